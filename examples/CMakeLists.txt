@@ -5,25 +5,26 @@ add_subdirectory(word_count)
 foreach(name IN ITEMS hello_swarm reconnect periodic_sync shared_plan vote_tally notes agent_team)
   add_executable(waggle_${name} ${name}.cc)
   target_link_libraries(waggle_${name} PRIVATE waggle)
+  waggle_use_precompiled(waggle_pch waggle_${name})
   set_target_properties(waggle_${name} PROPERTIES
     OUTPUT_NAME ${name}
     RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/examples")
 endforeach()
 
 if(WAGGLE_BUILD_TESTS)
-  add_test(NAME example_hello_swarm COMMAND waggle_hello_swarm)
-  add_test(NAME example_reconnect COMMAND waggle_reconnect)
-  add_test(NAME example_shared_plan COMMAND waggle_shared_plan)
-  add_test(NAME example_vote_tally COMMAND waggle_vote_tally)
-  add_test(NAME example_notes COMMAND waggle_notes)
-  add_test(NAME example_agent_team COMMAND waggle_agent_team)
-  add_test(NAME example_periodic_sync COMMAND waggle_periodic_sync 3 50)
-  add_test(NAME example_periodic_sync_script
+  waggle_add_test(example_hello_swarm COMMAND waggle_hello_swarm)
+  waggle_add_test(example_reconnect COMMAND waggle_reconnect)
+  waggle_add_test(example_shared_plan COMMAND waggle_shared_plan)
+  waggle_add_test(example_vote_tally COMMAND waggle_vote_tally)
+  waggle_add_test(example_notes COMMAND waggle_notes)
+  waggle_add_test(example_agent_team COMMAND waggle_agent_team)
+  waggle_add_test(example_periodic_sync COMMAND waggle_periodic_sync 3 50)
+  waggle_add_test(example_periodic_sync_script
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/periodic_sync.sh 2 1)
-  add_test(NAME example_parked_conflict
+  waggle_add_test(example_parked_conflict
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/parked_conflict.sh)
-  add_test(NAME example_receipts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/receipts.sh)
-  add_test(NAME example_notes_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/notes.py)
+  waggle_add_test(example_receipts COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/receipts.sh)
+  waggle_add_test(example_notes_python COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/notes.py)
   set_tests_properties(example_hello_swarm PROPERTIES
     PASS_REGULAR_EXPRESSION "found: 6.*the swarm moves to the (hollow oak|old barn)")
   set_tests_properties(example_reconnect PROPERTIES
@@ -45,10 +46,6 @@ if(WAGGLE_BUILD_TESTS)
     PASS_REGULAR_EXPRESSION "plan/move .* merge .*holds.*the same policy chooses the same")
   set_tests_properties(example_notes_python PROPERTIES
     PASS_REGULAR_EXPRESSION "bob hears: the oak is damp.*ada counts: 2")
-  set_tests_properties(example_periodic_sync_script example_parked_conflict example_receipts
-    example_notes_python PROPERTIES ENVIRONMENT "WAGGLE=$<TARGET_FILE:waggle_cli>")
-  set_tests_properties(example_hello_swarm example_reconnect example_shared_plan
-    example_vote_tally example_notes example_agent_team example_periodic_sync
-    example_periodic_sync_script
-    example_parked_conflict example_receipts example_notes_python PROPERTIES LABELS integration TIMEOUT 120)
+  set_property(TEST example_periodic_sync_script example_parked_conflict example_receipts
+    example_notes_python APPEND PROPERTY ENVIRONMENT "WAGGLE=$<TARGET_FILE:waggle_cli>")
 endif()

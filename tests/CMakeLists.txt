@@ -10,93 +10,133 @@ add_library(waggle_test_main OBJECT main.cc)
 target_compile_definitions(waggle_test_main PUBLIC BOOST_TEST_DYN_LINK)
 target_link_libraries(waggle_test_main PUBLIC Boost::unit_test_framework)
 
-set(waggle_unoptimized "$<$<CONFIG:RelWithDebInfo,Debug>:-O0>")
-waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main)
-waggle_precompile(waggle_unoptimized_test_pch HEADERS <boost/test/unit_test.hpp>
-  LIBS waggle_test_main OPTIONS ${waggle_unoptimized})
+waggle_precompile(waggle_test_pch HEADERS "${CMAKE_CURRENT_SOURCE_DIR}/cheap_assertions.h"
+  LIBS waggle_test_main)
 
 # What `./dev fast` builds.
 add_custom_target(waggle_fast_tests)
 
-# A test has so many seconds, and ten times as many under a sanitizer: TIMEOUT 180${waggle_tenfold}.
-set(waggle_tenfold "")
-if(WAGGLE_SANITIZE)
-  set(waggle_tenfold 0)
+# The system's Python comes first: PATH may lead to a wrapper that is slow to start. Scripts that
+# call python3 find it through the link.
+find_program(WAGGLE_PYTHON3 python3 HINTS /usr/bin REQUIRED)
+file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/bin")
+file(CREATE_LINK "${WAGGLE_PYTHON3}" "${CMAKE_CURRENT_BINARY_DIR}/bin/python3" SYMBOLIC)
+# The interpreter and PYTHONPATH of the tests, with the Python package if it is built.
+set(python "${WAGGLE_PYTHON3}")
+set(python_path "${CMAKE_CURRENT_SOURCE_DIR}/cli")
+if(TARGET waggle_python)
+  set(python "${Python_EXECUTABLE}")
+  string(APPEND python_path ":${PROJECT_BINARY_DIR}/bindings/python")
 endif()
 
-# A test that needs a program of ours passes its path: ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>".
-#
-# waggle_test(NAME <name> SOURCES <file>...
-#             [APART <file>...]        more sources, whose helpers are named as those of others
-#             [LIBS <target>...]       default: none
-#             [LABELS <label>...]      fast (default), property, sim, integration, exhaustive, bench
-#                                      or fuzz
-#             [TIMEOUT <seconds>]      default: 60
-#             [ENVIRONMENT <VAR=value>...]
-#             [ARGS <argument>...]
-#             [SPLIT <prefix>]         one CTest entry <prefix>_foo_test for each foo_test.cc
-#             [FILES])                 it reads files below WAGGLE_TEST_DIR, the folder of its CMakeLists.txt
-# makes the executable <name> of Boost.Test cases and registers it with CTest under that name.
-#
-# The macros of Boost.Test cost most of what a test takes to compile, and a test that mostly waits for
-# the library gains nothing from an optimiser: of these folders only the library is optimised.
-set(waggle_plain_tests agent capnp cli consensus coordinator cpp docs io memory ops protocol runtime)
-function(waggle_test)
-  cmake_parse_arguments(PARSE_ARGV 0 arg "FILES" "NAME;SPLIT;TIMEOUT"
-    "ARGS;SOURCES;APART;LIBS;LABELS;ENVIRONMENT")
-  if(arg_UNPARSED_ARGUMENTS OR NOT arg_NAME OR NOT arg_SOURCES)
-    message(FATAL_ERROR "waggle_test: NAME and SOURCES are needed; unknown: '${arg_UNPARSED_ARGUMENTS}'")
+# waggle_add_test(<name> COMMAND <word>... [LABEL <label>] [ENVIRONMENT <VAR=value>...])
+# adds a CTest entry. The label is integration (default), fast, property, sim, exhaustive or fuzz.
+function(waggle_add_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "LABEL" "COMMAND;ENVIRONMENT")
+  if(NOT arg_LABEL)
+    set(arg_LABEL integration)
+  elseif(NOT arg_LABEL MATCHES "^(fast|property|sim|integration|exhaustive|fuzz)$")
+    message(FATAL_ERROR "${name}: unknown label '${arg_LABEL}'")
   endif()
-  waggle_check_libs(${arg_NAME} ${arg_LIBS})
-  if(NOT arg_LABELS)
-    set(arg_LABELS fast)
-  endif()
-  foreach(label IN LISTS arg_LABELS)
-    if(NOT label MATCHES "^(fast|property|sim|integration|exhaustive|bench|fuzz)$")
-      message(FATAL_ERROR "waggle_test ${arg_NAME}: unknown label '${label}'")
-    endif()
-  endforeach()
-  if(NOT arg_TIMEOUT)
-    set(arg_TIMEOUT 60${waggle_tenfold})
-  endif()
-
-  add_executable(${arg_NAME} ${arg_SOURCES} ${arg_APART})
-  waggle_apart(${arg_APART})
-  if(arg_FILES)
-    target_compile_definitions(${arg_NAME} PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
-  endif()
-  target_link_libraries(${arg_NAME} PRIVATE waggle_test_main ${arg_LIBS})
-  get_filename_component(folder "${CMAKE_CURRENT_SOURCE_DIR}" NAME)
-  if(folder IN_LIST waggle_plain_tests)
-    target_compile_options(${arg_NAME} PRIVATE ${waggle_unoptimized})
-    waggle_use_precompiled(waggle_unoptimized_test_pch ${arg_NAME})
-  else()
-    waggle_use_precompiled(waggle_test_pch ${arg_NAME})
-  endif()
-  if(fast IN_LIST arg_LABELS)
-    add_dependencies(waggle_fast_tests ${arg_NAME})
-  endif()
-
-  set(entries "")
-  if(arg_SPLIT)
-    set_target_properties(${arg_NAME} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
-    set(files ${arg_SOURCES} ${arg_APART})
-    list(REMOVE_DUPLICATES files)
-    list(FILTER files INCLUDE REGEX "_test[.]cc$")
-    foreach(file IN LISTS files)
-      get_filename_component(stem "${file}" NAME_WE)
-      add_test(NAME ${arg_SPLIT}_${stem} COMMAND ${arg_NAME} ${arg_ARGS} -- ${stem}.cc)
-      list(APPEND entries ${arg_SPLIT}_${stem})
-    endforeach()
-  else()
-    add_test(NAME ${arg_NAME} COMMAND ${arg_NAME} ${arg_ARGS})
-    set(entries ${arg_NAME})
+  # The timeout only ends a test that hangs.
+  set(timeout 900)
+  if(WAGGLE_SANITIZE)
+    set(timeout 6000)
   endif()
   # Signals are left to the sanitizers and to CTest, which name them better than Boost.Test.
-  set_tests_properties(${entries} PROPERTIES
-    LABELS "${arg_LABELS}"
-    TIMEOUT ${arg_TIMEOUT}
-    ENVIRONMENT "BOOST_TEST_CATCH_SYSTEM_ERRORS=no;${arg_ENVIRONMENT}")
+  list(APPEND arg_ENVIRONMENT BOOST_TEST_CATCH_SYSTEM_ERRORS=no
+    "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>"
+    "PYTHONPYCACHEPREFIX=${PROJECT_BINARY_DIR}/tests/pycache" PYTHONDONTWRITEBYTECODE=)
+  add_test(NAME ${name} COMMAND ${arg_COMMAND})
+  set_tests_properties(${name} PROPERTIES
+    LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${arg_ENVIRONMENT}"
+    ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${PROJECT_BINARY_DIR}/tests/bin")
+endfunction()
+
+# waggle_python_tests(<prefix> [<VAR=value>...]) adds <prefix>_foo_test for each foo_test.py of this
+# folder. The variable foo_test_launcher may name a program that starts it.
+function(waggle_python_tests prefix)
+  file(GLOB scripts CONFIGURE_DEPENDS *_test.py)
+  foreach(script IN LISTS scripts)
+    get_filename_component(stem "${script}" NAME_WE)
+    waggle_add_test(${prefix}_${stem} COMMAND ${${stem}_launcher} "${python}" "${script}"
+      ENVIRONMENT ${ARGN})
+  endforeach()
+endfunction()
+
+# waggle_set_tests(<regex> <property> <value>...) applies to the matching entries of this folder.
+function(waggle_set_tests regex)
+  get_directory_property(entries TESTS)
+  list(FILTER entries INCLUDE REGEX "${regex}")
+  if(NOT entries)
+    message(FATAL_ERROR "no test matches '${regex}'")
+  endif()
+  set_tests_properties(${entries} PROPERTIES ${ARGN})
+endfunction()
+
+# Most entries wait, so CTest runs about four per core. One that keeps a core busy counts as three.
+# These start first, because three slots are rarely free at once later.
+function(waggle_busy_tests regex)
+  waggle_set_tests("${regex}" PROCESSORS 3 COST 200)
+endfunction()
+
+# Entries that wait for long start next, even before CTest has measured them.
+function(waggle_long_tests regex)
+  waggle_set_tests("${regex}" COST 100)
+endfunction()
+
+# Every unit parses the same headers and instantiates the same templates, so a unity build compiles
+# a target as one. The edit preset compiles its files one by one.
+function(waggle_one_unit)
+  set_target_properties(${ARGV} PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
+  if(WAGGLE_EDIT_FOLDER)
+    set_target_properties(${ARGV} PROPERTIES UNITY_BUILD OFF)
+  endif()
+endfunction()
+
+# waggle_test_program(<name> SOURCES <file>... [LIBS <target>...])
+# builds an executable of Boost.Test cases. WAGGLE_TEST_DIR is the folder of its CMakeLists.txt.
+function(waggle_test_program name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LIBS")
+  if(arg_UNPARSED_ARGUMENTS OR NOT arg_SOURCES)
+    message(FATAL_ERROR "${name}: SOURCES are needed; unknown: '${arg_UNPARSED_ARGUMENTS}'")
+  endif()
+  waggle_check_libs(${name} ${arg_LIBS})
+  add_executable(${name} ${arg_SOURCES})
+  target_compile_definitions(${name} PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
+  target_link_libraries(${name} PRIVATE waggle_test_main ${arg_LIBS})
+  if(WAGGLE_FAST_BUILD)
+    # -Og compiles faster than both -O0 and -O1. With it, GCC 12 reports this warning falsely.
+    target_compile_options(${name} PRIVATE -Og "$<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>")
+  endif()
+  waggle_one_unit(${name})
+  waggle_use_precompiled(waggle_test_pch ${name})
+endfunction()
+
+# waggle_test(NAME <name> <arguments of waggle_test_program>
+#             [LABEL <label>]          default: fast
+#             [ENVIRONMENT <VAR=value>...]
+#             [SPLIT <prefix>])        one entry <prefix>_foo_test for each foo_test.cc
+# builds the executable <name> and registers it with CTest under that name.
+function(waggle_test)
+  cmake_parse_arguments(PARSE_ARGV 0 arg "" "NAME;SPLIT;LABEL" "SOURCES;LIBS;ENVIRONMENT")
+  waggle_test_program(${arg_NAME} ${arg_UNPARSED_ARGUMENTS} SOURCES ${arg_SOURCES} LIBS ${arg_LIBS})
+  if(NOT arg_LABEL)
+    set(arg_LABEL fast)
+  endif()
+  if(arg_LABEL STREQUAL "fast")
+    add_dependencies(waggle_fast_tests ${arg_NAME})
+  endif()
+  set(options LABEL ${arg_LABEL} ENVIRONMENT ${arg_ENVIRONMENT})
+  if(NOT arg_SPLIT)
+    waggle_add_test(${arg_NAME} COMMAND ${arg_NAME} ${options})
+    return()
+  endif()
+  list(FILTER arg_SOURCES INCLUDE REGEX "_test[.]cc$")
+  foreach(file IN LISTS arg_SOURCES)
+    get_filename_component(stem "${file}" NAME_WE)
+    waggle_add_test(${arg_SPLIT}_${stem} COMMAND ${arg_NAME} -- ${stem}.cc ${options})
+  endforeach()
 endfunction()
 
 # `waggle` holds the inner libraries whole: beside one of them there would be two copies.
@@ -129,9 +169,8 @@ function(waggle_fuzz)
   add_dependencies(waggle_fuzz_targets ${arg_NAME})
   set(found "${CMAKE_CURRENT_BINARY_DIR}/found_${arg_NAME}")
   file(MAKE_DIRECTORY "${found}")
-  add_test(NAME ${arg_NAME} COMMAND ${arg_NAME} -max_total_time=60 -timeout=10
+  waggle_add_test(${arg_NAME} LABEL fuzz COMMAND ${arg_NAME} -max_total_time=60 -timeout=10
     "-artifact_prefix=${found}/" "${found}" "${CMAKE_CURRENT_SOURCE_DIR}/corpus/${arg_NAME}")
-  set_tests_properties(${arg_NAME} PROPERTIES LABELS fuzz TIMEOUT 180${waggle_tenfold})
 endfunction()
 
 foreach(folder IN ITEMS ${waggle_folders} cpp sim linearizability integration cluster cli python guarantees dashboard typescript fuzz docs)
@@ -140,14 +179,9 @@ foreach(folder IN ITEMS ${waggle_folders} cpp sim linearizability integration cl
   endif()
 endforeach()
 
-# Which folder may include what. The system's Python first: another one may come before it on PATH.
-find_program(WAGGLE_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(WAGGLE_PYTHON3 python3 REQUIRED)
-set(structure_test "${CMAKE_CURRENT_SOURCE_DIR}/structure_test.py")
-add_test(NAME structure_test COMMAND ${WAGGLE_PYTHON3} ${structure_test} ${PROJECT_SOURCE_DIR})
-add_test(NAME structure_test_catches_planted_faults
-  COMMAND ${WAGGLE_PYTHON3} ${structure_test} --self-test)
-add_test(NAME new_files_test
-  COMMAND ${WAGGLE_PYTHON3} -B "${CMAKE_CURRENT_SOURCE_DIR}/new_files_test.py")
-set_tests_properties(new_files_test structure_test structure_test_catches_planted_faults PROPERTIES
-  LABELS fast TIMEOUT 60${waggle_tenfold})
+# Which folder may include what.
+set(structure_test "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/structure_test.py")
+waggle_add_test(structure_test LABEL fast COMMAND ${structure_test} "${PROJECT_SOURCE_DIR}")
+waggle_add_test(structure_test_catches_planted_faults LABEL fast COMMAND ${structure_test} --self-test)
+waggle_add_test(new_files_test LABEL fast
+  COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/new_files_test.py")

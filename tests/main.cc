@@ -1,6 +1,7 @@
 // The main function of every Boost.Test executable; see waggle_test() in CMakeLists.txt.
-// `EXECUTABLE -- foo_test.cc` runs only the tests of that source file.
+// `EXECUTABLE -- foo_test.cc...` runs only the tests of those source files.
 
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -12,17 +13,17 @@ namespace {
 
 namespace unit_test = boost::unit_test;
 
-// Collects the top-level suites and cases that are defined outside `file`.
+// Collects the top-level suites and cases that are defined outside `files`.
 struct OtherFiles : unit_test::test_tree_visitor {
   using test_tree_visitor::visit;
   bool visit(const unit_test::test_unit& unit) override {
     if (unit.p_id == unit_test::framework::master_test_suite().p_id) return true;
     const std::string_view path(unit.p_file_name.begin(), unit.p_file_name.size());
-    if (path.substr(path.rfind('/') + 1) != file) units.push_back(unit.p_id);
+    if (!files.contains(path.substr(path.rfind('/') + 1))) units.push_back(unit.p_id);
     return false;
   }
 
-  std::string_view file;
+  std::set<std::string_view> files;
   std::vector<unit_test::test_unit_id> units;
 };
 
@@ -31,7 +32,7 @@ bool select_tests() {
   master.p_name.value = "waggle";
   if (master.argc < 2) return true;
   OtherFiles others;
-  others.file = master.argv[master.argc - 1];
+  others.files.insert(master.argv + 1, master.argv + master.argc);
   unit_test::traverse_test_tree(master, others, /*ignore_status=*/true);
   for (const unit_test::test_unit_id unit : others.units) master.remove(unit);
   return true;

@@ -8,6 +8,10 @@
 #include <string>
 #include <vector>
 
+#ifdef WAGGLE_KJ_COMPARE
+#include "capnp/kj_compare.h"
+#endif
+
 #include <boost/test/unit_test.hpp>
 #include <capnp/message.h>
 #include <capnp/serialize.h>

@@ -1,2 +1,2 @@
 waggle_sources(sources)
-waggle_test(NAME consensus_test SOURCES ${sources} LIBS waggle_consensus TIMEOUT 180${waggle_tenfold})
+waggle_test(NAME consensus_test SOURCES ${sources} LIBS waggle_consensus)

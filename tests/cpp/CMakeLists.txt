@@ -2,10 +2,10 @@ set(tsan "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle
-  LABELS integration TIMEOUT 240${waggle_tenfold} ENVIRONMENT ${tsan})
+  LABEL integration ENVIRONMENT ${tsan})
 
 # A project of a user: installed, found and built from outside.
-add_test(NAME api_consumer_test
+waggle_add_test(api_consumer_test
   COMMAND ${CMAKE_COMMAND}
     -DBUILD_DIR=${PROJECT_BINARY_DIR}
     -DSOURCE_DIR=${CMAKE_CURRENT_SOURCE_DIR}/consumer
@@ -15,10 +15,9 @@ add_test(NAME api_consumer_test
     -DSANITIZE=${WAGGLE_SANITIZE}
     -P ${CMAKE_CURRENT_SOURCE_DIR}/consumer_test.cmake)
 # The same project with FetchContent. It is only configured: building would compile Waggle again.
-add_test(NAME api_subproject_test
+waggle_add_test(api_subproject_test
   COMMAND ${CMAKE_COMMAND} --fresh -G ${CMAKE_GENERATOR}
     -S ${CMAKE_CURRENT_SOURCE_DIR}/consumer -B ${CMAKE_CURRENT_BINARY_DIR}/subproject
     -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} "-DCMAKE_PREFIX_PATH=${CMAKE_PREFIX_PATH}"
     -DFETCHCONTENT_SOURCE_DIR_WAGGLE=${PROJECT_SOURCE_DIR})
-set_tests_properties(api_consumer_test api_subproject_test PROPERTIES
-  LABELS integration TIMEOUT 300${waggle_tenfold})
+waggle_busy_tests("^api_(consumer|subproject)_test")

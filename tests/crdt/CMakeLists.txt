@@ -1,7 +1,5 @@
-waggle_sources(sources EXCEPT sequence/sequence_oracle_test.cc sequence/sequence_exhaustive_test.cc
-  rules/merge_laws_test.cc rules/merge_oracle.cc rules/merge_world.cc)
-waggle_test(NAME crdt_test SOURCES ${sources} LIBS waggle_protocol
-  APART value_delta_test.cc rules/merge_type_test.cc)
+waggle_sources(sources)
+waggle_test(NAME crdt_test SPLIT crdt SOURCES ${sources} LIBS waggle_protocol)
 
 # Laws by random schedules: WAGGLE_SCHEDULES and WAGGLE_SEED choose how many and which. `./dev test`
 # runs a sample; `./dev exhaustive` runs 20,000 per type and enumerates all short schedules.
@@ -9,15 +7,12 @@ set(sample WAGGLE_SCHEDULES=2000)
 if(WAGGLE_SANITIZE)
   set(sample WAGGLE_SCHEDULES=300)
 endif()
-waggle_test(NAME sequence_laws_test SOURCES sequence/sequence_oracle_test.cc LIBS waggle_crdt
-  LABELS property TIMEOUT 300${waggle_tenfold} ENVIRONMENT ${sample})
-waggle_test(NAME merge_laws_test SOURCES rules/merge_laws_test.cc rules/merge_oracle.cc rules/merge_world.cc
-  LIBS waggle_protocol ARGS "--run_test=!*/every_schedule_*"
-  LABELS property TIMEOUT 300${waggle_tenfold} ENVIRONMENT ${sample})
-
-waggle_test(NAME sequence_exhaustive_test SOURCES sequence/sequence_exhaustive_test.cc LIBS waggle_crdt
-  LABELS exhaustive TIMEOUT 600${waggle_tenfold})
-foreach(name IN ITEMS sequence_laws merge_laws)
-  add_test(NAME ${name}_exhaustive_test COMMAND ${name}_test)
-  set_tests_properties(${name}_exhaustive_test PROPERTIES LABELS exhaustive TIMEOUT 600${waggle_tenfold})
+foreach(name IN ITEMS sequence_oracle merge_laws)
+  set_tests_properties(crdt_${name}_test PROPERTIES LABELS property)
+  set_property(TEST crdt_${name}_test APPEND PROPERTY ENVIRONMENT ${sample})
+  waggle_add_test(crdt_${name}_exhaustive_test COMMAND crdt_test -- ${name}_test.cc)
 endforeach()
+set_property(TEST crdt_merge_laws_test APPEND PROPERTY
+  ENVIRONMENT "BOOST_TEST_RUN_FILTERS=!*/every_schedule_*")
+waggle_set_tests(_exhaustive_test LABELS exhaustive)
+waggle_busy_tests("oracle|laws|exhaustive")

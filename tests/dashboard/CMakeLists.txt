@@ -5,12 +5,11 @@ foreach(file IN LISTS files modules)
   configure_file("${file}" . COPYONLY)
 endforeach()
 
-add_test(NAME dashboard_install
+waggle_add_test(dashboard_install
   COMMAND npm ci --ignore-scripts --prefer-offline --no-audit --no-fund)
-add_test(NAME dashboard_browser_test COMMAND node browser_test.mjs)
-add_test(NAME dashboard_core_test COMMAND node core_test.mjs)
+waggle_add_test(dashboard_browser_test COMMAND node browser_test.mjs
+  ENVIRONMENT "WAGGLE_SOURCE=${PROJECT_SOURCE_DIR}")
+waggle_add_test(dashboard_core_test COMMAND node core_test.mjs)
 set_tests_properties(dashboard_install PROPERTIES FIXTURES_SETUP dashboard)
 set_tests_properties(dashboard_browser_test PROPERTIES FIXTURES_REQUIRED dashboard)
-set_tests_properties(dashboard_install dashboard_browser_test dashboard_core_test PROPERTIES
-  LABELS integration TIMEOUT 600${waggle_tenfold}
-  ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;WAGGLE_SOURCE=${PROJECT_SOURCE_DIR}")
+waggle_busy_tests(dashboard_browser_test)

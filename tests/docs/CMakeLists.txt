@@ -1,6 +1,4 @@
 # Compiles and runs the manual's C++ examples, as one translation unit.
-find_program(WAGGLE_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(WAGGLE_PYTHON3 python3 REQUIRED)
 
 file(GLOB_RECURSE pages CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/docs/*.md")
 set(extract "${CMAKE_CURRENT_SOURCE_DIR}/extract_examples.py")
@@ -11,5 +9,5 @@ add_custom_command(OUTPUT "${examples}"
   COMMENT "Extracting the manual's C++ examples"
   VERBATIM)
 
-waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABELS integration
+waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABEL integration
   ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp")

@@ -1,17 +1,13 @@
-# The driver of all replays, compiled once.
-add_library(waggle_fuzz_replay OBJECT replay_test.cc)
-target_link_libraries(waggle_fuzz_replay PRIVATE waggle_test_main)
-target_compile_definitions(waggle_fuzz_replay PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
-waggle_use_precompiled(waggle_test_pch waggle_fuzz_replay)
+# One program replays the corpus of any target, with any compiler.
+waggle_sources(sources EXCEPT libfuzzer_entry.cc)
+waggle_test_program(fuzz_replay SOURCES ${sources} LIBS waggle_cli_parts)
 
-# Each target and its replay: the same code over the corpus, with any compiler.
+# Adds a target and its replay. TESTS are further test files that run with the replay.
 function(waggle_fuzz_target name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LIBS;TESTS")
-  set(sources ${name}.cc ${arg_SOURCES})
-  waggle_fuzz(NAME ${name} SOURCES ${sources} LIBS ${arg_LIBS})
-  waggle_test(NAME ${name}_replay SOURCES ${sources} ${arg_TESTS} FILES
-    LIBS waggle_fuzz_replay ${arg_LIBS} LABELS property)
-  target_compile_definitions(${name}_replay PRIVATE WAGGLE_CORPUS="${name}")
+  waggle_fuzz(NAME ${name} SOURCES ${name}.cc libfuzzer_entry.cc ${arg_SOURCES} LIBS ${arg_LIBS})
+  waggle_add_test(${name}_replay COMMAND fuzz_replay -- replay_test.cc ${arg_TESTS}
+    LABEL property ENVIRONMENT WAGGLE_FUZZ_TARGET=${name})
 endfunction()
 
 waggle_fuzz_target(fuzz_codec LIBS waggle_capnp TESTS old_messages_test.cc)
@@ -40,4 +36,4 @@ waggle_fuzz_target(fuzz_cli LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_http LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_mcp LIBS waggle_cli_parts)
 waggle_fuzz_target(fuzz_settings LIBS waggle_cli_parts)
-set_tests_properties(fuzz_coordinator_replay fuzz_agent_replay PROPERTIES TIMEOUT 180${waggle_tenfold})
+waggle_busy_tests("^fuzz_(coordinator|agent)_replay")

@@ -10,7 +10,7 @@
 namespace waggle::testing {
 namespace {
 
-constexpr std::size_t kFramesKept = 8;
+constexpr std::size_t kEarlierFramesKept = 8;
 
 }  // namespace
 
@@ -72,7 +72,7 @@ void AgentPlace::deliver(const Message& message, bool broadcast) {
   } else if (fate < 248) {
     arrive({damaged(frame.bytes, in_), broadcast});
   }
-  if (earlier_.size() >= kFramesKept) earlier_.pop_front();
+  if (earlier_.size() >= kEarlierFramesKept) earlier_.pop_front();
   earlier_.push_back(std::move(frame));
 }
 

@@ -12,11 +12,10 @@
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "tests/fuzz/agent_place.h"
-#include "tests/fuzz/reached.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 #include "tests/fuzz/value_writes.h"
 
-namespace waggle::testing {
+namespace waggle::testing::fuzz_agent {
 namespace {
 
 // Bound: of time.
@@ -139,17 +138,6 @@ class Swarm {
   std::uint64_t requests_ = 0;
 };
 
-Reached& all_reached() {
-  static Reached all;
-  return all;
-}
-
-}  // namespace
-
-const Reached& reached() {
-  return all_reached();
-}
-
 std::vector<std::string> to_reach() {
   return {"coordinator_rolled_back",
           "deltas",
@@ -178,13 +166,14 @@ Seeds seeds() {
   return seeds;
 }
 
-}  // namespace waggle::testing
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::testing;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   Swarm swarm(input);
   for (std::size_t acts = 0; acts < kActsMax && !input.at_end(); ++acts) swarm.act();
-  swarm.tell(all_reached());
-  return 0;
+  swarm.tell(reached());
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_agent", try_input, seeds, to_reach});
+
+}  // namespace
+}  // namespace waggle::testing::fuzz_agent

@@ -21,12 +21,12 @@
 #include "ops/whole_values.h"
 #include "protocol/shape.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::cli {
+namespace waggle::cli::fuzz_cli {
 namespace {
 
-using testing::Input;
+using namespace testing;
 
 template <typename T>
 bool told(const Result<T>& result, Code code = Code::kRejected) {
@@ -116,10 +116,7 @@ void try_words(std::string_view text) {
   }
 }
 
-}  // namespace
-}  // namespace waggle::cli
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   Seeds seeds = {
       {"json", std::string(1, '\0') +
                    R"({"b":[1,-2.5e3,1e-400,18446744073709551616],"a":{"x":null},"\u00e9":"\n"})"},
@@ -165,8 +162,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
   return seeds;
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::cli;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   switch (input.below(5)) {
     case 0:
@@ -185,5 +181,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       try_words(input.rest());
       break;
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_cli", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::cli::fuzz_cli

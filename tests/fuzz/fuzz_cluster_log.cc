@@ -9,10 +9,12 @@
 #include "base/check.h"
 #include "memory/replicated/log_record.h"
 #include "memory/replicated/record_sealer.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_cluster_log {
 namespace {
+
+using namespace testing;
 
 void try_record(std::string_view bytes) {
   const auto record = cluster::decode_log_record(bytes);
@@ -36,9 +38,7 @@ void try_sealing(const StoreKeyPtr& key, std::string_view bytes) {
   WAGGLE_CHECK(!sealer.open(place, body));
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   using enum cluster::ChangeKind;
   const std::string record = cluster::encode_log_record({{7, 1, 300, 2, "0123456789abcdef"},
                                                          {{kPut, "meta", "key", "value"},
@@ -49,12 +49,14 @@ testing::Seeds testing::seeds() {
           {"seed_sealed", sealer.seal(cluster::entry_place(1, 1), record)}};
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
-  waggle::try_record(input);
-  waggle::try_sealing(nullptr, input);
-  waggle::try_sealing(std::make_shared<waggle::StoreKey>(waggle::StoreKey::Bytes{1}), input);
-  return 0;
+  try_record(input);
+  try_sealing(nullptr, input);
+  try_sealing(std::make_shared<waggle::StoreKey>(waggle::StoreKey::Bytes{1}), input);
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_cluster_log", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_cluster_log

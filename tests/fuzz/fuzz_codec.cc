@@ -10,9 +10,12 @@
 #include "capnp/codec.h"
 #include "protocol/packed_mutations.h"
 #include "tests/capnp/filled.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
+namespace waggle::fuzz_codec {
 namespace {
+
+using namespace testing;
 
 void try_frame(std::string_view frame) {
   const waggle::Result<waggle::Message> message = waggle::decode(frame);
@@ -38,30 +41,31 @@ void try_packed(std::string_view bytes) {
   WAGGLE_CHECK(waggle::unpack_mutations(submit).value() == *mutations);
 }
 
-}  // namespace
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   Seeds seeds;
   for (const Message& message : filled_messages(1))
     seeds["seed_" + std::string(name_of(message))] = encode(message);
   for (std::uint64_t turn = 0; turn < 3; ++turn)
-    seeds["packed_" + std::to_string(turn)] =
-        pack_mutations(Filler(turn).make<Submit>().mutations);
+    seeds["packed_" + std::to_string(turn)] = pack_mutations(Filler(turn).make<Submit>().mutations);
   return seeds;
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   try_frame(input);
   try_packed(input);
   // The same with a segment table that fits, so that the fuzzer need not find it.
   std::string fitted(input.substr(0, size - size % 8));
-  if (fitted.size() < 8) return 0;
+  if (fitted.size() < 8) return;
   const std::size_t words = fitted.size() / 8 - 1;
   for (int i = 0; i < 4; ++i) {
     fitted[i] = 0;
     fitted[4 + i] = static_cast<char>(words >> (8 * i));
   }
   try_frame(fitted);
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_codec", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_codec

@@ -9,25 +9,13 @@
 
 #include "base/prng.h"
 #include "tests/fuzz/crowd.h"
-#include "tests/fuzz/reached.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::testing {
+namespace waggle::testing::fuzz_coordinator {
 namespace {
 
 // Bound: of time. An input that is longer says nothing that two shorter ones can't.
 constexpr std::size_t kActsMax = 1'000;
-
-Reached& all_reached() {
-  static Reached all;
-  return all;
-}
-
-}  // namespace
-
-const Reached& reached() {
-  return all_reached();
-}
 
 std::vector<std::string> to_reach() {
   return {"access_denied",        "claims_ended",         "claims_expired",
@@ -57,14 +45,15 @@ Seeds seeds() {
   return seeds;
 }
 
-}  // namespace waggle::testing
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::testing;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   Crowd crowd(input);
   for (std::size_t acts = 0; acts < kActsMax && !input.at_end(); ++acts) crowd.act();
   crowd.end();
-  for (const auto& [name, count] : crowd.happened()) all_reached()[name] += count;
-  return 0;
+  for (const auto& [name, count] : crowd.happened()) reached()[name] += count;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_coordinator", try_input, seeds, to_reach});
+
+}  // namespace
+}  // namespace waggle::testing::fuzz_coordinator

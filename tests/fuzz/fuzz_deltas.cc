@@ -4,8 +4,8 @@
 //
 // To the version that it is against, a delta gives exactly the later one, also where the reader's
 // copy shares nothing with the writer's. To every other one it is refused, or gives some value that
-// keeps invariants and limits: who applies it compares the content hash (protocol/record.h). A list and
-// a text tell by themselves.
+// keeps invariants and limits: who applies it compares the content hash (protocol/record.h). A list
+// and a text tell by themselves.
 
 #include <algorithm>
 #include <array>
@@ -22,16 +22,14 @@
 #include "crdt/value_delta.h"
 #include "protocol/shape.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
 #include "tests/fuzz/sound_value.h"
+#include "tests/fuzz/target.h"
 #include "tests/fuzz/value_writes.h"
 
-namespace waggle {
+namespace waggle::fuzz_deltas {
 namespace {
 
-using testing::check_refused;
-using testing::check_sound;
-using testing::Input;
+using namespace testing;
 
 class World {
  public:
@@ -153,9 +151,7 @@ class World {
   std::vector<Value> versions_;
 };
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   Seeds seeds;
   for (std::size_t type = 0; type < kValueTypes.size(); ++type) {
     std::string played(1, static_cast<char>(type));
@@ -165,11 +161,13 @@ testing::Seeds testing::seeds() {
   return seeds;
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   waggle::testing::Input input(data, size);
   const std::size_t type = input.below(waggle::kValueTypes.size());
-  waggle::World(waggle::kValueTypes[type], input).play();
-  return 0;
+  World(waggle::kValueTypes[type], input).play();
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_deltas", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_deltas

@@ -21,12 +21,12 @@
 #include "resolver/text/diff3.h"
 #include "resolver/three_way.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_documents {
 namespace {
 
-using testing::Input;
+using namespace testing;
 
 // ---- JSON --------------------------------------------------------------------------------------
 
@@ -34,7 +34,7 @@ JsonValue number_of(std::string text) {
   return {JsonValue::Number{std::move(text)}};
 }
 
-JsonValue some_scalar(Input& input) {
+JsonValue some_json_scalar(Input& input) {
   const std::vector<JsonValue> scalars = {number_of("1"),
                                           number_of("2"),
                                           {std::string("s")},
@@ -54,7 +54,7 @@ std::string some_name(Input& input) {
 
 JsonValue some_json(Input& input, int depth) {
   const std::size_t what = input.below(depth < 4 ? 5 : 2);
-  if (what < 2) return some_scalar(input);
+  if (what < 2) return some_json_scalar(input);
   if (what == 2) {
     JsonValue::Array items;
     for (std::size_t count = input.below(5); count > 0; --count)
@@ -332,9 +332,7 @@ enum class What : std::uint8_t {
   kCount,
 };
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string nul(1, '\0');
   const auto choices = [](What what, unsigned step) {
     std::string bytes(1, static_cast<char>(what));
@@ -361,10 +359,7 @@ testing::Seeds testing::seeds() {
   };
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   switch (const auto what =
               static_cast<What>(input.below(static_cast<std::size_t>(What::kCount)))) {
@@ -380,5 +375,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       try_registers(input);
       break;
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_documents", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_documents

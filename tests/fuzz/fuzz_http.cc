@@ -9,9 +9,14 @@
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/transport/request_parser.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-waggle::testing::Seeds waggle::testing::seeds() {
+namespace waggle::gateway::http::fuzz_http {
+namespace {
+
+using namespace testing;
+
+Seeds seeds() {
   const std::string head = " HTTP/1.1\r\nHost: [::1]:80\r\nOrigin: http://[::1]:80\r\n";
   return {{"get",
            "GET /v1/get?keys=a%20b&keys=c&at_least=1" + head + "Authorization: Bearer x\r\n\r\n"},
@@ -22,9 +27,6 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"origin", "HTTPS://App.Example:443/"},
           {"tokens", "# team\n" + gateway::http::token_hash("x") + " ada lab\r\n"}};
 }
-
-namespace waggle::gateway::http {
-namespace {
 
 constexpr std::size_t kBodyLimit = 64;
 
@@ -58,11 +60,7 @@ void check_request(std::string_view bytes, std::size_t piece) {
   WAGGLE_CHECK(parser.take_body().size() <= kBodyLimit);
 }
 
-}  // namespace
-}  // namespace waggle::gateway::http
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::gateway::http;
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   for (const auto& [hash, who] : parse_tokens(bytes, "tokens").value_or(TokenTable{}))
     WAGGLE_CHECK(!who->agent.empty() && !waggle::is_reserved_agent(who->agent));
@@ -74,5 +72,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
   if (const auto origin = parse_origin(bytes)) WAGGLE_CHECK(parse_origin(*origin) == origin);
   for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_http", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::gateway::http::fuzz_http

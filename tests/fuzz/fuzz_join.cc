@@ -6,10 +6,15 @@
 #include "crdt/limits.h"
 #include "resolver/join/join.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
 #include "tests/fuzz/sound_value.h"
+#include "tests/fuzz/target.h"
 
-waggle::testing::Seeds waggle::testing::seeds() {
+namespace waggle::fuzz_join {
+namespace {
+
+using namespace testing;
+
+Seeds seeds() {
   const std::string offers =
       "42\n-4.5\ntrue\n[\"a\",1]\n{\"a\":{\"n\":1},\"b\":[2]}\n{\"a\":{\"n\":3}}";
   Seeds all;
@@ -18,8 +23,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
   return all;
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   testing::Input input(data, size);
   const ValueType type = kValueTypes[input.below(kValueTypes.size())];
   std::istringstream lines{std::string(input.rest())};
@@ -28,7 +32,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     offers.push_back({AgentId(std::to_string(offers.size())),
                       AnswerKind::kOffer,
                       {{ContentType::kJson, line}, {}, Hlc::of(1 + offers.size() / 2, 0)}});
-  if (offers.empty()) return 0;
+  if (offers.empty()) return;
   const auto join = [&](const Record* current, std::uint64_t revision) {
     return type == ValueType::kRegister ? join_registers(current, offers)
                                         : join_typed(type, current, offers, Revision(revision));
@@ -37,7 +41,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const Join first = join(nullptr, 1);
   std::ranges::reverse(offers);
   WAGGLE_CHECK(join(nullptr, 1).value == first.value, "the order of the offers mattered");
-  if (!first.value) return 0;
+  if (!first.value) return;
   testing::check_sound(*first.value);
 
   Record record;
@@ -47,5 +51,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   // An offer that was out of range at first can fit once the others are in.
   if (second.unused.size() == first.unused.size())
     WAGGLE_CHECK(second.value == first.value, "repeating the join changed the value");
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_join", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_join

@@ -17,12 +17,12 @@
 #include "protocol/shape.h"
 #include "resolver/json/json_patch.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_json {
 namespace {
 
-using testing::Input;
+using namespace testing;
 
 // The one number whose canonical text is read as another: -0.0, see base/json/json_document.h.
 bool has_negative_zero(std::string_view canonical) {
@@ -117,9 +117,7 @@ void try_numbers(std::string_view a, std::string_view b, std::string_view c) {
   if (sum) WAGGLE_CHECK(is_whole_json_number(*sum));
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string document =
       R"({"a":[1,-0.0,1e-400,2.50,{"b":null}],"c~/":"\u00e9\ud83d\udc1d","d":true})";
   const std::string patch =
@@ -138,10 +136,7 @@ testing::Seeds testing::seeds() {
   };
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   switch (input.below(6)) {
     case 0:
@@ -172,5 +167,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       break;
     }
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_json", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_json

@@ -13,10 +13,12 @@
 #include "runtime/io/keys/keys.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_keys {
 namespace {
+
+using namespace testing;
 
 template <typename T>
 bool told(const Result<T>& result) {
@@ -62,9 +64,7 @@ std::string public_key(std::uint8_t number) {
   return SecretKey(seed).pub().text();
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string zero(1, '\0');
   return {{"secret", zero + "# mine\nwaggle-secret-key-1 " + std::string(43, 'A') + "\n"},
           {"beacon", zero + Announcement{4600, "fingerprint"}.encode()},
@@ -79,10 +79,7 @@ testing::Seeds testing::seeds() {
                              public_key(2) + "\tagent=bob swarm=bees\n"}};
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   static const testing::ScratchFile file;
   testing::Input input(data, size);
   const bool list = input.flag();
@@ -100,5 +97,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     try_authorized(file.path());
   else
     try_key(file.path());
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_keys", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_keys

@@ -16,10 +16,12 @@
 #include "protocol/compact_outcomes.h"
 #include "protocol/counter_shares.h"
 #include "resolver/receipt.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_log {
 namespace {
+
+using namespace testing;
 
 RecordPtr set_with(std::uint64_t elements) {
   OrSet set;
@@ -110,9 +112,7 @@ void try_restamp(std::string_view bytes) {
   }
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string whole = image_of(*set_with(2), nullptr);
   const std::string delta = image_of(*set_with(101), set_with(100).get());
   const std::string entry = oplog::encode_entry({0,
@@ -139,13 +139,15 @@ testing::Seeds testing::seeds() {
       {"seed_value", encode_value(*set_with(3)->value)}};
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
-  waggle::try_log(input);
-  waggle::try_compact(input);
-  waggle::try_round_forms(input);
-  waggle::try_restamp(input);
-  return 0;
+  try_log(input);
+  try_compact(input);
+  try_round_forms(input);
+  try_restamp(input);
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_log", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_log

@@ -8,9 +8,14 @@
 #include "gateway/mcp/long_results.h"
 #include "gateway/mcp/rpc.h"
 #include "gateway/mcp/tool_call.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-waggle::testing::Seeds waggle::testing::seeds() {
+namespace waggle::cli::fuzz_mcp {
+namespace {
+
+using namespace testing;
+
+Seeds seeds() {
   const std::string start = R"({"jsonrpc":"2.0","id":1,"method":"m","params":)";
   return {{"changes", start + R"({"since":1,"wait":"1h","limit":2}})"},
           {"snapshot", start + R"({"since":"ab@1:aw==","wait":1,"text":"use --all"}})"},
@@ -18,12 +23,11 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"advanced", start + R"({"action":"conflict_list","arguments":{"offset":3}}})"}};
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::cli;
+void try_input(const std::uint8_t* data, std::size_t size) {
   const auto request = waggle::gateway::mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
   if (!request) {
     WAGGLE_CHECK(parse_json(request.error().dump()).value().find("error") != nullptr);
-    return 0;
+    return;
   }
   static const std::vector<waggle::gateway::mcp::Tool> kTools =
       waggle::gateway::mcp::make_tools(false);
@@ -38,5 +42,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   padded.set("padding", std::string(waggle::gateway::mcp::kResultBytesMax, '"'));
   WAGGLE_CHECK(waggle::gateway::mcp::LongResults().fit(padded.json(), {}).dump().size() <=
                waggle::gateway::mcp::kResultBytesMax);
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_mcp", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::cli::fuzz_mcp

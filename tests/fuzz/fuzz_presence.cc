@@ -13,10 +13,12 @@
 #include "features/presence/region.h"
 #include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::presence {
+namespace waggle::presence::fuzz_presence {
 namespace {
+
+using namespace testing;
 
 // The role "r", and an anonymizer "n" that fails in half of the space.
 CoordinatorOptions options_with_names() {
@@ -76,10 +78,7 @@ std::string history_seed(const Settings& settings) {
          encode(Call{RemoveCall{"s", {"a"}}});
 }
 
-}  // namespace
-}  // namespace waggle::presence
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   using namespace presence;
   const Sighting seen{"a", Position::xy(1, 2), {}, 3, 4, std::make_shared<const Details>()};
   const Privacy privacy{.hidden = {"n"}, .cloak = 9, .noise = 5, .k_anonymity = 2};
@@ -111,8 +110,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
       {"seed_region", "~region/s/wgs84-box:-1.5,170,2e1,-170"}};
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::presence;
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (const auto calls = decode_calls(input)) run_calls(*calls);
   if (const auto responses = decode_responses(input))
@@ -126,5 +124,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const std::string_view other = "~region/s/wgs84-circle:0,169,200000";
     WAGGLE_CHECK(regions_overlap(input, other) == regions_overlap(other, name));
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_presence", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::presence::fuzz_presence

@@ -9,12 +9,12 @@
 #include "consensus/proposal.h"
 #include "resolver/proposal_writes.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_proposals {
 namespace {
 
-using testing::Input;
+using namespace testing;
 
 // What is written of it, read and written again, is the same.
 void try_again(const Proposal& proposal) {
@@ -57,9 +57,7 @@ void try_given(Input& input) {
   try_again(*proposal);
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string head("\2\1\0", 3);
   return {
       {"plain", head + R"({"title":"t"})"},
@@ -74,10 +72,7 @@ testing::Seeds testing::seeds() {
        head + R"({"title":"t","state":"open","by":"a","electorate":{"a":{"weight":2}}})"}};
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   testing::Input input(data, size);
   try_given(input);
   // As it would be found.
@@ -86,5 +81,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     (void)to_json(*found);
   if (const std::optional<std::string> erased = without_written_values(text, "k"))
     WAGGLE_CHECK(!without_written_values(*erased, "k"));
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_proposals", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_proposals

@@ -8,10 +8,12 @@
 #include "protocol/messages/realtime.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/features/realtime/counting_game.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::realtime {
+namespace waggle::realtime::fuzz_realtime {
 namespace {
+
+using namespace testing;
 
 SimulationPtr shared_game() {
   return std::make_shared<const Simulation>(counting_game());
@@ -124,10 +126,7 @@ std::string up_seed(const std::string& category) {
                .results = {{1, {{}, {{"n", "1"}}, "done"}}, {2, {Error{Code::kDenied, "no"}}}}});
 }
 
-}  // namespace
-}  // namespace waggle::realtime
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   using namespace realtime;
   const std::string delta =
       encode_delta(base_table(), table_of({{"n", "2"}, {"new", ""}, {"o", R"({"x":[3,2]})"}}, 3));
@@ -149,8 +148,7 @@ waggle::testing::Seeds waggle::testing::seeds() {
           {"seed_packed", encode_delta({}, table_of({{"big", std::string(900, 'x')}}, 1))}};
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle::realtime;
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (const auto up = decode_up(input)) run_coordinator(*up);
   if (const auto down = decode_down(input)) run_client(*down);
@@ -159,5 +157,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = apply_delta(base, encode_delta(base, *table));
     WAGGLE_CHECK(again && encode_delta({}, *again) == encode_delta({}, *table));
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_realtime", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::realtime::fuzz_realtime

@@ -10,9 +10,12 @@
 #include "base/limits.h"
 #include "capnp/records.h"
 #include "tests/capnp/filled.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
+namespace waggle::fuzz_records {
 namespace {
+
+using namespace testing;
 
 void check_values(const waggle::Value& value) {
   waggle::check_invariants(value);
@@ -73,9 +76,7 @@ void try_kind(std::string_view bytes) {
   }
 }
 
-}  // namespace
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   Filler filler(2);
   const Record with_set = filler.make<Record>();
   Seeds seeds;
@@ -100,17 +101,21 @@ waggle::testing::Seeds waggle::testing::seeds() {
   return seeds;
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   try_kind(input);
   // The same with a segment table that fits, so that the fuzzer need not find it.
   std::string fitted(input.substr(0, size - size % 8));
-  if (fitted.size() < 8) return 0;
+  if (fitted.size() < 8) return;
   const std::size_t words = fitted.size() / 8 - 1;
   for (int i = 0; i < 4; ++i) {
     fitted[i] = 0;
     fitted[4 + i] = static_cast<char>(words >> (8 * i));
   }
   try_kind(fitted);
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_records", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_records

@@ -11,10 +11,12 @@
 #include "base/json/json_pointer.h"
 #include "base/text.h"
 #include "resolver/schema/json_schema.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_schema {
 namespace {
+
+using namespace testing;
 
 void check_schema_and_value(std::string_view schema_text, std::string_view value_text) {
   const Result<JsonSchema> schema = JsonSchema::compile(schema_text);
@@ -42,9 +44,7 @@ void check_schema_and_value(std::string_view schema_text, std::string_view value
                reversed.violation.has_value() != verdict.violation.has_value());
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const auto seed = [](std::string_view schema_text, std::string_view value_text) {
     return std::string(schema_text).append(1, '\0').append(value_text);
   };
@@ -72,12 +72,14 @@ testing::Seeds testing::seeds() {
   };
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   const std::size_t end = input.find('\0');
-  waggle::check_schema_and_value(input.substr(0, end),
-                                 end == std::string_view::npos ? "null" : input.substr(end + 1));
-  return 0;
+  check_schema_and_value(input.substr(0, end),
+                         end == std::string_view::npos ? "null" : input.substr(end + 1));
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_schema", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_schema

@@ -11,10 +11,12 @@
 #include "cli/config/config.h"
 #include "tests/fuzz/input.h"
 #include "tests/fuzz/scratch_file.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::cli {
+namespace waggle::cli::fuzz_settings {
 namespace {
+
+using namespace testing;
 
 // The text names the file, so that it can be found.
 bool told(const Error& error) {
@@ -53,10 +55,7 @@ void try_rules(const std::string& file, const Policies& policies) {
   }
 }
 
-}  // namespace
-}  // namespace waggle::cli
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   const std::string zero(1, '\0');
   const std::string role = "[[role]]\nname = \"expert\"\nagents = [\"ada\"]\nweight = 2\n";
   return {
@@ -70,13 +69,16 @@ waggle::testing::Seeds waggle::testing::seeds() {
                     "swarms = [\"b*\"]\nallow = [\"administer\"]\n"}};
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   static const testing::ScratchFile file;
   testing::Input input(data, size);
-  const cli::Config config = cli::try_config(input.up_to('\0'));
-  if (input.at_end()) return 0;
+  const cli::Config config = try_config(input.up_to('\0'));
+  if (input.at_end()) return;
   file.write(input.rest());
-  cli::try_rules(file.path(), config.policies);
-  return 0;
+  try_rules(file.path(), config.policies);
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_settings", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::cli::fuzz_settings

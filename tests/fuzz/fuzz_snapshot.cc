@@ -20,12 +20,12 @@
 #include "memory/snapshot/snapshot_file.h"
 #include "memory/store_format.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_snapshot {
 namespace {
 
-using testing::Input;
+using namespace testing;
 
 constexpr std::size_t kPreludeBytes = 27;
 
@@ -130,9 +130,7 @@ std::string piece(std::string_view bytes) {
   return static_cast<char>(bytes.size()) + std::string(bytes);
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   const std::string sound = sound_snapshot();
   WAGGLE_CHECK(check(sound));
   Seeds seeds = {{"sound", std::string(1, '\0') + sound},
@@ -172,10 +170,7 @@ testing::Seeds testing::seeds() {
   return seeds;
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   switch (input.below(4)) {
     case 0:
@@ -194,5 +189,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       break;
     }
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_snapshot", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_snapshot

@@ -15,10 +15,12 @@
 #include "features/tree/rules.h"
 #include "protocol/compressed_frame.h"
 #include "protocol/keyspace.h"
-#include "tests/fuzz/seeds.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle::tree {
+namespace waggle::tree::fuzz_tree {
 namespace {
+
+using namespace testing;
 
 RecordPtr stored(Register value) {
   auto record = std::make_shared<Record>();
@@ -72,10 +74,7 @@ void index_entries(const std::vector<Entry>& entries) {
   WAGGLE_CHECK(index.slots() == 0);
 }
 
-}  // namespace
-}  // namespace waggle::tree
-
-waggle::testing::Seeds waggle::testing::seeds() {
+Seeds seeds() {
   using namespace tree;
   using tree::Field;
   const std::string frame(600, '\0');
@@ -91,20 +90,23 @@ waggle::testing::Seeds waggle::testing::seeds() {
                      field_put(Field::kVector, "a", quantize(std::array{1.F, 2.F}, "m"))})}};
 }
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (is_compressed_frame(input)) {
     const Result<std::string> plain = expand_frame(input);
-    if (!plain) return 0;
+    if (!plain) return;
     WAGGLE_CHECK(plain->size() == expanded_size(input) && plain->size() <= 32 * size);
     for (const Packing codec : {Packing::kGzip, Packing::kLz4, Packing::kZstd}) {
       const std::string again = compress_frame(*plain, codec);
       WAGGLE_CHECK(again == *plain || (expand_frame(again).value() == *plain &&
                                        again.size() * 10 <= plain->size() * 7));
     }
-  } else if (const auto entries = tree::unpack_write(input, tree::base_text)) {
-    tree::index_entries(*entries);
+  } else if (const auto entries = tree::unpack_write(input, base_text)) {
+    index_entries(*entries);
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_tree", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::tree::fuzz_tree

@@ -16,15 +16,13 @@
 #include "protocol/shape.h"
 #include "tests/crdt/values_of_every_type.h"
 #include "tests/fuzz/input.h"
-#include "tests/fuzz/seeds.h"
 #include "tests/fuzz/sound_value.h"
+#include "tests/fuzz/target.h"
 
-namespace waggle {
+namespace waggle::fuzz_values {
 namespace {
 
-using testing::check_refused;
-using testing::check_sound;
-using testing::Input;
+using namespace testing;
 
 enum class Form : std::uint8_t {
   kValue,
@@ -139,9 +137,7 @@ std::string seed_of(Form form, std::size_t type, std::string_view bytes) {
   return std::string({static_cast<char>(form), static_cast<char>(type)}) + std::string(bytes);
 }
 
-}  // namespace
-
-testing::Seeds testing::seeds() {
+Seeds seeds() {
   Seeds seeds;
   for (std::size_t i = 0; i < kValueTypes.size(); ++i) {
     const std::string name(to_text(kValueTypes[i]));
@@ -179,10 +175,7 @@ testing::Seeds testing::seeds() {
   return seeds;
 }
 
-}  // namespace waggle
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace waggle;
+void try_input(const std::uint8_t* data, std::size_t size) {
   Input input(data, size);
   const auto form = static_cast<Form>(input.below(static_cast<std::size_t>(Form::kCount)));
   const std::size_t type = input.below(kValueTypes.size());
@@ -220,5 +213,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       if (const Result<Value> value = unpack_value(input.rest())) check_sound(*value);
       break;
   }
-  return 0;
 }
+
+const bool kAdded = add_fuzz_target({"fuzz_values", try_input, seeds});
+
+}  // namespace
+}  // namespace waggle::fuzz_values

@@ -20,6 +20,8 @@
 namespace waggle {
 namespace {
 
+BOOST_AUTO_TEST_SUITE(old_messages_test)
+
 // Of a struct what is not the default, in the order of its fields: one that was added since says
 // nothing, and the text stays as it is.
 template <typename T>
@@ -81,8 +83,6 @@ std::map<std::string, std::string> known_texts() {
   for (std::string name, text; in >> name && std::getline(in >> std::ws, text);) texts[name] = text;
   return texts;
 }
-
-BOOST_AUTO_TEST_SUITE(old_messages_test)
 
 BOOST_AUTO_TEST_CASE(every_message_of_the_corpus_says_what_it_said) {
   const auto corpus = std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / "fuzz_codec";

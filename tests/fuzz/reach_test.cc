@@ -13,21 +13,14 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
-#include "tests/fuzz/reached.h"
+#include "tests/fuzz/replay.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
-
-namespace waggle::testing {
+namespace waggle::testing::reach_test {
 namespace {
-
-void run(const std::string& bytes) {
-  LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
-}
 
 std::vector<std::string> corpus() {
   std::vector<std::string> all;
-  const auto folder = std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / WAGGLE_CORPUS;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
+  for (const auto& file : std::filesystem::directory_iterator(corpus_folder())) {
     std::ifstream in(file.path(), std::ios::binary);
     all.emplace_back(std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>());
   }
@@ -41,7 +34,7 @@ BOOST_AUTO_TEST_CASE(corpus_and_chance_reach_every_part_of_the_core) {
   const std::uint64_t runs = wanted == nullptr ? 200 : std::strtoull(wanted, nullptr, 10);
   const char* const kept = std::getenv("WAGGLE_KEEP");  // a file: the input that is run
   const std::vector<std::string> all = corpus();
-  for (const std::string& bytes : all) run(bytes);
+  for (const std::string& bytes : all) replay_input(bytes);
   Prng prng(wanted == nullptr ? 9 : runs);
   for (std::uint64_t i = 0; i < runs; ++i) {
     // Half of the time it goes on from somewhere in the corpus.
@@ -53,11 +46,11 @@ BOOST_AUTO_TEST_CASE(corpus_and_chance_reach_every_part_of_the_core) {
     for (std::uint64_t more = prng.below(3'000); more > 0; --more)
       bytes.push_back(static_cast<char>(prng.next()));
     if (kept != nullptr) std::ofstream(kept, std::ios::binary | std::ios::trunc) << bytes;
-    run(bytes);
+    replay_input(bytes);
   }
   for (const auto& [name, count] : reached()) BOOST_TEST_MESSAGE(name << " " << count);
-  for (const std::string& what : to_reach())
+  for (const std::string& what : replayed_target().to_reach())
     BOOST_CHECK_MESSAGE(reached().contains(what), "no input comes to " << what);
 }
 
-}  // namespace waggle::testing
+}  // namespace waggle::testing::reach_test

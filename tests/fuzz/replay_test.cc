@@ -1,9 +1,9 @@
-// Runs a fuzz target without a fuzzer: over its corpus and over damaged copies of it. Linked once
-// with each target, into an executable named TARGET_replay.
+// Runs a fuzz target without a fuzzer: over its corpus and over damaged copies of it.
 //
 // With WAGGLE_WRITE_CORPUS=1 in the environment the seeds are written anew first.
 
-#include <cerrno>
+#include "tests/fuzz/replay.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -17,29 +17,17 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
-#include "tests/fuzz/seeds.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
-
-namespace waggle {
+namespace waggle::testing::replay_test {
 namespace {
-
-const std::string_view kExecutable = program_invocation_short_name;
-const std::filesystem::path kCorpus = std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" /
-                                      kExecutable.substr(0, kExecutable.rfind("_replay"));
 
 std::map<std::string, std::string> read_corpus() {
   std::map<std::string, std::string> files;
-  for (const auto& file : std::filesystem::directory_iterator(kCorpus)) {
+  for (const auto& file : std::filesystem::directory_iterator(corpus_folder())) {
     std::ifstream in(file.path(), std::ios::binary);
     files[file.path().filename().string()] = {std::istreambuf_iterator<char>(in), {}};
   }
   return files;
-}
-
-void run(std::string_view bytes) {
-  BOOST_REQUIRE_EQUAL(
-      LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size()), 0);
 }
 
 std::string damaged(std::string bytes, Prng& prng) {
@@ -73,9 +61,9 @@ std::string damaged(std::string bytes, Prng& prng) {
 struct WriteSeeds {
   WriteSeeds() {
     if (std::getenv("WAGGLE_WRITE_CORPUS") == nullptr) return;
-    std::filesystem::create_directories(kCorpus);
-    for (const auto& [name, bytes] : testing::seeds())
-      std::ofstream(kCorpus / name, std::ios::binary) << bytes;
+    std::filesystem::create_directories(corpus_folder());
+    for (const auto& [name, bytes] : replayed_target().seeds())
+      std::ofstream(corpus_folder() / name, std::ios::binary) << bytes;
   }
 };
 BOOST_TEST_GLOBAL_FIXTURE(WriteSeeds);
@@ -84,12 +72,12 @@ BOOST_AUTO_TEST_SUITE(replay_test)
 
 BOOST_AUTO_TEST_CASE(the_corpus_has_a_seed_of_each_kind_and_passes) {
   const auto corpus = read_corpus();
-  for (const auto& [name, bytes] : testing::seeds())
+  for (const auto& [name, bytes] : replayed_target().seeds())
     BOOST_CHECK_MESSAGE(corpus.contains(name),
                         name << " is missing; run this test with WAGGLE_WRITE_CORPUS=1");
   for (const auto& [name, bytes] : corpus) {
     BOOST_TEST_CONTEXT(name) {
-      run(bytes);
+      replay_input(bytes);
     }
   }
 }
@@ -98,7 +86,7 @@ BOOST_AUTO_TEST_CASE(damaged_copies_of_the_corpus_pass) {
   Prng prng(7);
   for (const auto& [name, bytes] : read_corpus()) {
     BOOST_TEST_CONTEXT(name) {
-      for (int i = 0; i < 150; ++i) run(damaged(bytes, prng));
+      for (int i = 0; i < 150; ++i) replay_input(damaged(bytes, prng));
     }
   }
 }
@@ -107,13 +95,13 @@ BOOST_AUTO_TEST_CASE(short_inputs_pass) {
   Prng prng(8);
   for (std::size_t size = 0; size < 200; ++size) {
     std::string bytes(size, '\0');
-    run(bytes);
+    replay_input(bytes);
     for (char& byte : bytes) byte = static_cast<char>(prng.next());
-    run(bytes);
+    replay_input(bytes);
   }
 }
 
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
-}  // namespace waggle
+}  // namespace waggle::testing::replay_test

@@ -5,3 +5,4 @@ waggle_test(NAME register_history_test SOURCES register_history_test.cc register
 
 add_executable(waggle_linearizable main.cc register_history.cc)
 target_link_libraries(waggle_linearizable PRIVATE waggle_base)
+waggle_use_precompiled(waggle_pch waggle_linearizable)

@@ -1,11 +1,3 @@
-if(NOT TARGET waggle_python)
-  return()
+if(TARGET waggle_python)
+  waggle_python_tests(python "PYTHONPATH=${python_path}")
 endif()
-set(path "${PROJECT_BINARY_DIR}/bindings/python:${PROJECT_SOURCE_DIR}/tests/cli")
-file(GLOB tests CONFIGURE_DEPENDS *_test.py)
-foreach(file IN LISTS tests)
-  get_filename_component(name "${file}" NAME_WE)
-  add_test(NAME python_${name} COMMAND ${Python_EXECUTABLE} "${file}")
-  set_tests_properties(python_${name} PROPERTIES LABELS integration TIMEOUT 180
-    ENVIRONMENT "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;PYTHONPATH=${path}")
-endforeach()

@@ -1,26 +1,12 @@
-# The simulator: real cores and the real host loop over simulated ports. The few sources of
-# runtime/io/ and memory/ that it needs are compiled in, so that it brings no socket and no database along.
+# The simulator: real cores and the real host loop over simulated ports.
 
 option(WAGGLE_SIM_CODEC "Let the frames of some simulated worlds pass through the codec" ON)
 
-add_library(waggle_sim_world STATIC
-  answer_checkers.cc checkers.cc claim_checker.cc claim_truth.cc client.cc decision_truth.cc ephemeral_checker.cc flooder.cc
-  frame_codec.cc history.cc ledger.cc limit_checker.cc link_checker.cc machine.cc network.cc order_checker.cc
-  output_hash.cc partial_replicas.cc plan.cc random_world.cc reader_checkers.cc round_checker.cc saboteur.cc scenario.cc stamp_truth.cc store.cc
-  store_audit.cc story.cc swappers.cc task_truth.cc tree_edits.cc typed_effects.cc typed_writes.cc workload.cc world.cc
-  apps/application.cc apps/application_bugs.cc apps/applications.cc apps/causal_reader.cc
-  apps/document_editor.cc apps/interval_monitor.cc apps/lock_checker.cc apps/locked_counter.cc
-  apps/own_write_reader.cc apps/presence_tracker.cc apps/realtime_game.cc
-  apps/realtime_guesses.cc apps/tree_editor.cc
-  "${PROJECT_SOURCE_DIR}/runtime/io/host.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/compact_receipt.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/row_audit.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/row_table.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/state_digest.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/store_keys.cc"
-  "${PROJECT_SOURCE_DIR}/memory/rows/stored_rows.cc"
+waggle_sources(sources EXCEPT main.cc mutants_main.cc)
+list(FILTER sources EXCLUDE REGEX "_test[.]cc$")
+add_library(waggle_sim_world STATIC ${sources}
   "${PROJECT_SOURCE_DIR}/tests/linearizability/register_history.cc")
-target_link_libraries(waggle_sim_world PUBLIC waggle_coordinator waggle_agent waggle_capnp)
+target_link_libraries(waggle_sim_world PUBLIC waggle_coordinator waggle_agent waggle_io waggle_memory)
 if(WAGGLE_SIM_CODEC)
   target_compile_definitions(waggle_sim_world PRIVATE WAGGLE_SIM_CODEC)
 endif()
@@ -31,18 +17,14 @@ target_link_libraries(waggle_sim PRIVATE waggle_sim_world)
 # 400 seeds in four parts. A longer run: ./dev sim --seeds 100000
 foreach(part RANGE 3)
   math(EXPR from "${part} * 100 + 1")
-  add_test(NAME sim_seeds_${part} COMMAND waggle_sim --seeds 100 --from ${from} --jobs 1)
-  set_tests_properties(sim_seeds_${part} PROPERTIES LABELS sim TIMEOUT 300${waggle_tenfold})
+  waggle_add_test(sim_seeds_${part} LABEL sim COMMAND waggle_sim --seeds 100 --from ${from} --jobs 1)
 endforeach()
 
-add_test(NAME sim_catch_ups_after_a_stalled_pull COMMAND waggle_sim --seed 2327)
-add_test(NAME sim_read_behind_a_refused_put COMMAND waggle_sim --seed 9101474)
-set_tests_properties(sim_catch_ups_after_a_stalled_pull sim_read_behind_a_refused_put
-  PROPERTIES LABELS sim)
+waggle_add_test(sim_catch_ups_after_a_stalled_pull LABEL sim COMMAND waggle_sim --seed 2327)
+waggle_add_test(sim_read_behind_a_refused_put LABEL sim COMMAND waggle_sim --seed 9101474)
 
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} FILES LIBS waggle_sim_world LABELS sim
-            TIMEOUT 300${waggle_tenfold})
+waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL sim)
 
 # Bugs in the cores themselves: copies of these sources with the mutations of mutants.py, linked before
 # the libraries that hold the originals. A longer run: ./dev mutants
@@ -66,8 +48,6 @@ foreach(source IN LISTS mutated_sources)
   list(APPEND mutated_copies "${mutated_dir}/${flat}")
   list(APPEND mutated_originals "${PROJECT_SOURCE_DIR}/${source}")
 endforeach()
-find_program(WAGGLE_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH)
-find_program(WAGGLE_PYTHON3 python3 REQUIRED)
 add_custom_command(
   OUTPUT ${mutated_copies} "${mutated_dir}/mutants.inc"
   COMMAND ${WAGGLE_PYTHON3} "${CMAKE_CURRENT_SOURCE_DIR}/mutants.py" "${PROJECT_SOURCE_DIR}"
@@ -82,10 +62,11 @@ target_link_libraries(waggle_sim_mutants PRIVATE waggle_sim_world)
 target_link_options(waggle_sim_mutants PRIVATE -Wl,--allow-multiple-definition)
 # That holds only for GCC. Clang inlines the original into callers in the same object.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  add_test(NAME sim_finds_planted_mutants COMMAND waggle_sim_mutants)
-  set_tests_properties(sim_finds_planted_mutants PROPERTIES LABELS sim TIMEOUT 600${waggle_tenfold})
+  waggle_add_test(sim_finds_planted_mutants LABEL sim COMMAND waggle_sim_mutants)
 else()
   set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
 waggle_use_precompiled(waggle_pch waggle_sim_world waggle_sim waggle_sim_mutants)
+waggle_one_unit(waggle_sim_world waggle_sim_mutants)
+waggle_busy_tests("^sim_")

@@ -5,26 +5,16 @@ foreach(file IN LISTS scripts)
 endforeach()
 
 set(package "${PROJECT_BINARY_DIR}/bindings/typescript")
-set(python "${WAGGLE_PYTHON3}")
-set(path "${PROJECT_SOURCE_DIR}/tests/cli")
-if(TARGET waggle_python)
-  set(python "${Python_EXECUTABLE}")
-  string(APPEND path ":${PROJECT_BINARY_DIR}/bindings/python")
-endif()
+set(environment "WAGGLE_TYPESCRIPT=${package}" "PYTHONPATH=${python_path}")
 
-add_test(NAME typescript_pack
+waggle_add_test(typescript_pack
   COMMAND "${PROJECT_SOURCE_DIR}/bindings/typescript/pack.sh" "${package}")
-add_test(NAME typescript_package_test
-  COMMAND "${python}" -B "${CMAKE_CURRENT_SOURCE_DIR}/package_test.py")
-set(tests typescript_package_test)
+waggle_python_tests(typescript ${environment})
 foreach(name IN ITEMS agent_test browser_test encoding_test faults_test)
-  add_test(NAME typescript_${name} COMMAND node ${name}.mjs)
-  list(APPEND tests typescript_${name})
+  waggle_add_test(typescript_${name} COMMAND node ${name}.mjs ENVIRONMENT ${environment})
 endforeach()
 
 set_tests_properties(typescript_pack PROPERTIES FIXTURES_SETUP typescript)
-set_tests_properties(${tests} PROPERTIES FIXTURES_REQUIRED typescript)
+waggle_set_tests("_test$" FIXTURES_REQUIRED typescript)
 set_property(TEST typescript_browser_test APPEND PROPERTY FIXTURES_REQUIRED dashboard)
-set_tests_properties(typescript_pack ${tests} PROPERTIES
-  LABELS integration TIMEOUT 300${waggle_tenfold} ENVIRONMENT
-  "WAGGLE_PROGRAM=$<TARGET_FILE:waggle_cli>;WAGGLE_TYPESCRIPT=${package};PYTHONPATH=${path}")
+waggle_busy_tests("_(browser|package)_test")

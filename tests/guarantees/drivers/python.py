@@ -13,7 +13,7 @@ class PythonDriver(MemberDriver):
     def launch(self, endpoint):
         if importlib.util.find_spec("waggle") is None:
             self.case.skipTest("the Python package is not built")
-        return self.case.start("-B", SCRIPT, endpoint, self.name, self.data,
+        return self.case.start(SCRIPT, endpoint, self.name, self.data,
                                self.replica.subscription, self.replica.max_hz,
                                self.replica.flush_after_ms, self.replica.sync_every_ms,
                                self.report, program=sys.executable)

@@ -2,10 +2,7 @@
 set(tsan "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp")
 
 waggle_sources(sources)
-waggle_test(NAME io_test SPLIT io SOURCES ${sources} LIBS waggle_io waggle_memory
-  TIMEOUT 180${waggle_tenfold} ENVIRONMENT ${tsan})
+waggle_test(NAME io_test SPLIT io SOURCES ${sources} LIBS waggle_io waggle_memory ENVIRONMENT ${tsan})
 
 # These wait for real sockets and timers.
-get_directory_property(slow TESTS)
-list(FILTER slow INCLUDE REGEX "^io_(connection_guard|handshake_watch|loop|zmq)_")
-set_tests_properties(${slow} PROPERTIES LABELS integration)
+waggle_set_tests("^io_(connection_guard|handshake_watch|loop|zmq)_" LABELS integration)
