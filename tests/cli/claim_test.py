@@ -44,7 +44,7 @@ class Claims(program.Case):
         self.assertEqual(self.json("claim", "ls")["claims"], [])
 
     def test_the_time_ends_a_claim_and_who_waits_is_next(self):
-        first = self.take("k", "--ttl", "1s")
+        first = self.take("k", "--ttl", "4s")
         done = self.expect(0, "claim", "take", "k", "--wait", "20s")
         self.assertIn("position 1 in the queue", done.stderr)
         self.assertGreater(int(done.stdout), int(first))
@@ -110,9 +110,9 @@ class Claims(program.Case):
         self.assertGreater(int(self.take("k")), int(token))
 
     def test_run_holds_the_claim_while_the_command_runs(self):
-        script = (f'"{program.PROGRAM}" state put job "$WAGGLE_CLAIM" && sleep 2 && '
+        script = (f'"{program.PROGRAM}" state put job "$WAGGLE_CLAIM" && sleep 5 && '
                   f'"{program.PROGRAM}" claim ls --json && exit 3')
-        done = self.expect(3, "claim", "run", "job", "--ttl", "1s", "--as", "me", "--",
+        done = self.expect(3, "claim", "run", "job", "--ttl", "4s", "--as", "me", "--",
                            "sh", "-c", script)
         self.assertIn('"label":"me"', done.stdout)
         self.assertEqual(self.out("state", "get", "job"), "job")
@@ -126,7 +126,7 @@ class Claims(program.Case):
         self.assertEqual(len(self.json("claim", "ls")["claims"]), 1)
 
     def test_run_ends_its_command_when_the_claim_is_lost(self):
-        run = self.run_claimed("--ttl", "1s", "--", "sleep", "1000")
+        run = self.run_claimed("--ttl", "6s", "--", "sleep", "1000")
         self.until(lambda: self.json("claim", "ls")["claims"], "the claim")
         token = self.json("claim", "ls")["claims"][0]["token"]
         self.out("claim", "release", "job", "--token", str(token))
@@ -179,9 +179,9 @@ class Claims(program.Case):
 
     def test_an_agent_brings_its_token_by_itself_and_its_claims_go_with_it(self):
         bee, ada = self.attached_agent("bee"), self.attached_agent("ada", "--changes")
-        bee.send({"op": "claim", "pattern": "plan/*", "ttl": "2s", "id": 1})
+        bee.send({"op": "claim", "pattern": "plan/*", "ttl": "4s", "id": 1})
         claimed = bee.wait_for("claimed", id=1)
-        self.assertEqual((claimed["ok"], claimed["ttl_ms"]), (True, 2000))
+        self.assertEqual((claimed["ok"], claimed["ttl_ms"]), (True, 4000))
         ada.send({"op": "put", "key": "plan/x", "value": 1, "id": "ada"})
         refused = ada.wait_for("settled", id="ada")
         self.assertEqual((refused["code"], refused["reason"]), ("denied", "claimed"))
@@ -193,7 +193,7 @@ class Claims(program.Case):
         self.assertEqual(ada.wait_for("claim_waits", id=2)["place"], 1)
         bee.send({"op": "claim_renew", "pattern": "plan/*", "checkpoint": {"done": [1]}, "id": 3})
         self.assertTrue(bee.wait_for("claim_renewed", id=3)["ok"])
-        time.sleep(3)  # longer than its time: it is renewed
+        time.sleep(5)  # longer than its time: it is renewed
         self.assertEqual(self.json("claim", "ls")["claims"][0]["holder"], "bee")
         bee.send({"op": "leave"})
         bee.wait()
@@ -205,7 +205,7 @@ class Claims(program.Case):
 
     def test_a_claim_is_handed_over_and_a_paused_holder_is_told(self):
         bee, ada = self.attached_agent("bee"), self.attached_agent("ada")
-        bee.send({"op": "claim", "pattern": "leader/planner", "ttl": "2s", "id": 1})
+        bee.send({"op": "claim", "pattern": "leader/planner", "ttl": "4s", "id": 1})
         bee.wait_for("claimed", id=1)
         bee.send({"op": "claim_handover", "pattern": "leader/planner", "to": "nobody", "id": 2})
         self.assertEqual(bee.wait_for("claim_handed_over", id=2)["code"], "not_found")

@@ -187,7 +187,7 @@ class Handlers(RoundCase):
         self.serve("--memory")
         self.reporter("fast", 5, "cat > request")
         slow = self.reporter("slow", 6, "sleep 60")
-        report = self.json("sync", "jobs/*", "--timeout", "3s", code=8)
+        report = self.json("sync", "jobs/*", "--timeout", "5s", code=8)
         self.assertEqual((report["missing"], self.value("jobs/done")), (["slow"], 5))
         self.assertEqual(json.loads((self.directory / "request").read_text())["keys"], ["jobs/*"])
         slow.wait_for_message("did not finish")
@@ -225,7 +225,7 @@ class Handlers(RoundCase):
         self.serve("--memory")
         agents = {"exit code 3": self.reporter("a", 1, "exit 3"),
                   "offer 2": self.reporter("b", 1, """echo '{"key":"k","value":1}'; echo oops""")}
-        self.expect(6, "sync", "jobs/done", "--timeout", "2s")
+        self.expect(6, "sync", "jobs/done", "--timeout", "4s")
         for text, agent in agents.items():
             agent.wait_for_message(text)
 

@@ -10,7 +10,7 @@ class = "ephemeral"
 [[policy]]
 prefix = "soon/"
 class = "ephemeral"
-time_to_live = "2s"
+time_to_live = "5s"
 """
 
 

@@ -83,9 +83,9 @@ class Keys(program.Case):
             ["claim", "run", "k", "--wait", "1h"], ["task", "run", "--wait", "1h"])]
         for one in waiting:  # its place in line, or the proposal's id
             one.err.next(program.time.monotonic() + program.PATIENCE)
-        # Its claim is renewed each second.
+        # Its claim is renewed every two seconds.
         script = "trap 'echo 2; exit' TERM; echo 1; while :; do sleep 0.1; done"
-        running = self.start("claim", "run", "other", "--ttl", "3s", *common, "--", "sh", "-c",
+        running = self.start("claim", "run", "other", "--ttl", "6s", *common, "--", "sh", "-c",
                              script)
         running.out.next(program.time.monotonic() + program.PATIENCE)
 

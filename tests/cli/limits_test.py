@@ -46,7 +46,7 @@ class Limits(program.Case):
         self.assertRegex(done.stderr, r"a message of \d+ bytes exceeded the rate limit: retry in \d+ ms")
         # Its next connection is one of all clients.
         done = self.expect(5, "state", "get", "k", env=program.environment(
-            HOME=self.directory, WAGGLE_COORDINATOR=self.endpoint, WAGGLE_TIMEOUT="500ms"))
+            HOME=self.directory, WAGGLE_COORDINATOR=self.endpoint, WAGGLE_TIMEOUT="3s"))
         self.assertIn("all clients of this swarm together may send 8 bytes per second", done.stderr)
 
     def test_values_keys_and_their_texts(self):

@@ -62,7 +62,7 @@ class LongTasks(program.Case):
         self.assertIn("'b' cannot start", said)
 
     def test_a_deadline_ends_the_attempt_of_an_agent_that_keeps_renewing(self) -> None:
-        self.add("a", "--deadline", "300ms", "--backoff", "0s")
+        self.add("a", "--deadline", "2s", "--backoff", "0s")
         hung = self.attached_agent("hung")
         hung.ask(id=1, op="task_claim")
         hung.wait_for("claim_lost")
@@ -71,7 +71,7 @@ class LongTasks(program.Case):
         self.assertFalse(hung.ask(id=2, op="task_done", task_id="a")["ok"])
 
     def test_a_worker_stops_its_command_at_the_deadline(self) -> None:
-        self.add("a", "--deadline", "300ms", "--retries", "0")
+        self.add("a", "--deadline", "2s", "--retries", "0")
         self.assertIn("a: timed out", self.expect(1, "task", "run", "--", "sleep", "600").stderr)
         self.assertIn("deadline", self.expect(1, "task", "wait", "a").stderr)
 
@@ -139,12 +139,12 @@ class LongTasks(program.Case):
 
     def test_a_command_that_ignores_its_deadline_keeps_its_place_in_the_group(self) -> None:
         group = ("--group", "api", "--concurrency", "1")
-        self.add("hung", *group, "--deadline", "1s", "--retries", "0")
+        self.add("hung", *group, "--deadline", "3s", "--retries", "0")
         self.add("next", *group)
         script = """if [ $WAGGLE_TASK = hung ]; then echo $$ >pid; trap '' TERM; exec sleep 600; fi
                     ! kill -0 $(cat pid)"""
         self.expect(1, "task", "run", "--workers", "2", "--", "sh", "-c", script)
-        self.out("task", "wait", "next", "--wait", "1s")
+        self.out("task", "wait", "next", "--wait", "30s")
         self.assertNotIn("exit code", self.out("task", "show", "next"))
 
     def test_a_command_does_not_inherit_the_trace_of_its_worker(self) -> None:

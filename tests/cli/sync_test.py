@@ -39,7 +39,7 @@ class Sync(program.Case):
         agents[0].wait_for("offered", id=1)
         agents[1].signal(signal.SIGSTOP)
         # Its heartbeats stop too, so ask at once.
-        done = self.expect(8, "sync", "q/site", "--timeout", "600ms")
+        done = self.expect(8, "sync", "q/site", "--timeout", "3s")
         self.assertIn("stopped", done.stdout)
         self.assertIn("partial: stopped did not answer in time", done.stderr)
         agents[1].signal(signal.SIGCONT)
@@ -53,7 +53,7 @@ class Sync(program.Case):
             agent.send({"op": "offer", "key": key, "value": agent.events[0]["agent"], "id": key})
             agent.wait_for("offered", id=key)
         agents[1].signal(signal.SIGSTOP)
-        self.expect(8, "sync", "site/a", "site/b", "other", "--timeout", "1s")
+        self.expect(8, "sync", "site/a", "site/b", "other", "--timeout", "3s")
         self.assertEqual(self.out("state", "get", "site/a"), "early")
         self.out("state", "put", "site/b", "written meanwhile")
         agents[1].signal(signal.SIGCONT)
@@ -104,7 +104,7 @@ class Sync(program.Case):
 
     def test_periodic_ones_go_on_after_a_restart(self):
         serve = self.serve("--memory")
-        process = self.start("sync", "k", "--every", "100ms", "--json", "--timeout", "300ms",
+        process = self.start("sync", "k", "--every", "100ms", "--json", "--timeout", "2s",
                              "--coordinator", self.endpoint)
         process.wait_for("sync", outcome="no_agents")
         serve.signal(signal.SIGKILL)

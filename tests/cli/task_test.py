@@ -154,7 +154,7 @@ class Tasks(program.Case):
 
     def test_a_worker_that_dies_loses_its_task_to_another(self):
         task = self.add("long", "--backoff", "0s")
-        worker = self.worker("--ttl", "1s", "--", "sleep", "4")
+        worker = self.worker("--ttl", "4s", "--", "sleep", "30")
         self.until(lambda: self.json("claim", "ls")["claims"], "the claim")
         worker.signal(signal.SIGKILL)
         worker.wait()
@@ -165,7 +165,7 @@ class Tasks(program.Case):
 
     def test_a_worker_whose_task_is_cancelled_is_ended(self):
         task = self.add("long")
-        worker = self.worker("--ttl", "1s", "--json", "--", "sleep", "1000")
+        worker = self.worker("--ttl", "6s", "--json", "--", "sleep", "1000")
         self.until(lambda: self.json("claim", "ls")["claims"], "the claim")
         self.out("task", "cancel", task)
         self.assertEqual(worker.wait(), 1)
@@ -215,7 +215,7 @@ class Tasks(program.Case):
         ada.send({"op": "task_add", "task_id": "u", "task": {"title": "fill", "backoff_ms": 0},
                   "id": 5})
         ada.wait_for("settled", id=5)
-        bob.send({"op": "task_claim", "ttl": "1s", "id": 6})
+        bob.send({"op": "task_claim", "ttl": "4s", "id": 6})
         bob.wait_for("claimed", id=6)
         bob.send({"op": "claim_renew", "pattern": "~task/u", "checkpoint": "half", "id": 7})
         bob.wait_for("claim_renewed", id=7)

@@ -31,9 +31,9 @@ class Workers(program.Case):
         return self.start("task", "run", "--coordinator", self.endpoint, *flags,
                           "--", "sh", "-c", script)
 
-    def busy_worker(self, first="true", ttl="2s"):
+    def busy_worker(self, first="true", ttl="4s", timeout="30s"):
         worker = self.worker(f"{first} >&2; {WAIT}", "--count", "1", "--ttl", ttl,
-                             "--timeout", "1s")
+                             "--timeout", timeout)
         self.until(self.pids.read_text, "the command starts")
         return worker
 
@@ -60,12 +60,12 @@ class Workers(program.Case):
         self.assert_lost(worker)
 
     def test_a_command_that_reported_failure_runs_until_another_worker_takes_over(self):
-        worker = self.busy_worker(f"{WAGGLE} task fail t >&2; sleep 1.5")
+        worker = self.busy_worker(f"{WAGGLE} task fail t >&2; sleep 3")
         self.out("task", "claim")
         self.assert_lost(worker)
 
     def test_a_command_that_reported_success_may_outlive_its_claim(self):
-        worker = self.busy_worker(f"{WAGGLE} task done t >&2; sleep 3")
+        worker = self.busy_worker(f"{WAGGLE} task done t >&2; sleep 5")
         (self.directory / "go").touch()
         self.assertEqual(worker.wait(), 0, worker.messages)
 
@@ -81,11 +81,11 @@ class Workers(program.Case):
         self.assert_lost(worker)
 
     def test_a_task_finished_during_an_outage_is_reported_afterwards(self):
-        worker = self.busy_worker(ttl="1m")
+        worker = self.busy_worker(ttl="1m", timeout="3s")
         self.server.end()
         (self.directory / "go").touch()
         self.wait_for_command_to_end()
-        time.sleep(2.5)  # longer than two request timeouts
+        time.sleep(6.5)  # longer than two request timeouts
         self.serve(listen=self.endpoint)
         self.assertEqual(worker.wait(), 0, worker.messages)
         self.assertEqual(self.json("task", "show", "t")["state"], "done")

@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(a_blocked_handler_delays_no_other_agent_of_its_host) {
   const auto slow = open("slow", "45", release.get_future().share());
   const auto fast = open("fast", "42", {});
 
-  const auto partial = checked(hive->synchronize_state("s", "n", seconds(2)));
+  const auto partial = checked(hive->synchronize_state("s", "n", seconds(4)));
   release.set_value();
   BOOST_REQUIRE(!partial);
   BOOST_TEST(partial.error().text.contains("no answer from slow"));

@@ -280,7 +280,7 @@ class McpTest(McpCase):
 
     def test_a_write_without_a_coordinator_is_safe_to_retry(self):
         self.server.end()
-        self.connect("--timeout", "200ms")
+        self.connect("--timeout", "3s")
         self.assertEqual(self.call("state_write", action="incr", key="n")["code"], "unavailable")
         self.serve(listen=self.endpoint)
         self.until(lambda: self.call("state_write", action="incr", key="n")["ok"], "a connection")

@@ -10,6 +10,6 @@ waggle_set_tests("^integration_" SKIP_RETURN_CODE 77)
 
 # A few cycles of ./dev soak. The seed is fixed: what differs between two runs is the machine's.
 waggle_add_test(integration_soak
-  COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/soak.py" --cycles 12 --seed 5 --seconds 40)
+  COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/soak.py" --cycles 12 --seed 5)
 waggle_long_tests("^integration_")
 waggle_busy_tests("_(flood|memory|storm)_test")

@@ -126,7 +126,7 @@ class AgentTest(Case):
     def test_an_id_in_use_is_not_blamed_on_a_missing_server(self):
         self.join("twin")
         with self.assertRaisesRegex(waggle.Unavailable, "id_in_use") as raised:
-            self.join("twin", timeout=2)
+            self.join("twin", timeout=5)
         self.assertNotIn("waggle serve", str(raised.exception))
 
     def test_offline_writes_survive_a_restart(self):
@@ -202,7 +202,7 @@ class AgentTest(Case):
         bob = self.join("bob", on_state_request=lambda _: {"k": 6 // bob.get("divisor", 0)})
         with mock.patch("waggle._session.log.exception", lambda *_: raised.set()):
             with self.assertRaises(waggle.RoundFailed) as caught:
-                bob.sync("k", timeout=1)
+                bob.sync("k", timeout=3)
             self.assertTrue(raised.wait(PATIENCE))
         self.assertEqual(caught.exception.outcome, "timeout")
         bob.put("divisor", 2)

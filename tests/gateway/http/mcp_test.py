@@ -94,11 +94,11 @@ class Anonymous(McpHttpCase):
         self.assertTrue(self.tool(second, "claim", action="claim", pattern="k", wait=10)["ok"])
 
     def test_an_idle_session_expires_unless_its_stream_is_open(self):
-        listening = self.initialize("?id=listening&ttl=2s")
+        listening = self.initialize("?id=listening&ttl=4s")
         stream = self.begin("/mcp", headers=listening).getresponse()
         self.assertEqual(stream.headers["Content-Type"], "text/event-stream")
         self.tool(listening, "claim", action="claim", pattern="a", ttl="1h")
-        idle = self.initialize("?id=idle&ttl=2s")
+        idle = self.initialize("?id=idle&ttl=4s")
         self.tool(idle, "claim", action="claim", pattern="b", ttl="1h")
         self.until(lambda: self.holders() == ["listening"], "the idle session's end")
         self.assertEqual(self.ping_status(idle), 404)

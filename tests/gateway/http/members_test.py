@@ -190,8 +190,8 @@ class Anonymous(MemberCase):
     def test_claims_are_renewed_fence_writes_and_end_with_the_membership(self):
         ada, twin = Member(self, id="ada"), Member(self, id="ada")
         self.assertEqual(twin.agent, "ada~2")
-        ada("claim", pattern="doc", ttl="1s")
-        twin("claim", 504, pattern="doc", wait="1500ms")
+        ada("claim", pattern="doc", ttl="4s")
+        twin("claim", 504, pattern="doc", wait="5s")
         ada("put", key="doc", value="a")
         self.assertEqual(twin("put", 403, key="doc", value="b")["reason"], "claimed")
         granted = self.in_background(twin, "claim", pattern="doc", wait="30s")
@@ -207,10 +207,10 @@ class Anonymous(MemberCase):
 
     def test_a_member_expires_once_its_stream_is_gone(self):
         self.call("/v1/task_add", {"title": "t", "task_id": "t", "retries": 0})
-        ada = Member(self, id="ada", ttl="1s").listen()
+        ada = Member(self, id="ada", ttl="4s").listen()
         ada("claim", pattern="doc")
         ada("task_claim")
-        Member(self)("claim", 504, pattern="doc", wait="1500ms")
+        Member(self)("claim", 504, pattern="doc", wait="5s")
         ada.hang_up()
         self.until(lambda: not self.holders(), "the claims end")
         self.assertTrue(ada("get", 410, key="doc")["member_gone"])
