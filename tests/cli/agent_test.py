@@ -243,6 +243,7 @@ class Offline(program.Case):
         self.assertEqual(self.out("state", "get", "n"), "101\n")
 
     def test_a_coordinator_that_dies_again_and_again_loses_nothing(self):
+        self.heartbeat = program.SHORT_HEARTBEAT
         serve = self.serve()
         agent = self.attached_agent("a", "--data", "agent")
         sent = 0

@@ -123,6 +123,7 @@ class Inspection(program.Case):
             self.assertEqual(self.call("agent_page", **wrong)["code"], "rejected", wrong)
 
     def test_a_crashed_agent_stays_failed_until_it_returns(self):
+        self.heartbeat = "1s"
         self.begin("--memory")
         bob, cy = self.attached_agent("bob"), self.attached_agent("cy")
         self.call("claim", bob, pattern="door")

@@ -6,9 +6,7 @@ NEVER = ("--sync-every", "1h", "--flush-after", "1h")
 
 
 class IntervalCase(program.Case):
-    def serve_patiently(self, config=""):
-        """With short heartbeats, a busy machine would cause reconnects, and each one syncs."""
-        return self.serve("--memory", config=config, heartbeat="30s")
+    heartbeat = program.LONG_HEARTBEAT  # every reconnect syncs
 
     def idle_agent(self, name, *arguments):
         agent = self.attached_agent(name, *arguments)

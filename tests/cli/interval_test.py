@@ -15,7 +15,7 @@ class Interval(IntervalCase):
     def test_the_fiftieth_write_and_the_end_of_input_flush_with_each_codec(self):
         for codec in ("zstd", "lz4", "gzip", "none"):
             with self.subTest(codec):
-                self.serve_patiently()
+                self.serve("--memory")
                 agent = self.idle_agent("ada", *NEVER, "--compression", codec, "--drain", "30s")
                 writes = puts(51)
                 agent.send(*writes[:49])
@@ -28,7 +28,7 @@ class Interval(IntervalCase):
                 self.assertEqual(len(self.out("state", "ls").split()), 51)
 
     def test_acknowledged_edits_are_in_the_replica_at_the_next_offline_start(self):
-        coordinator = self.serve_patiently()
+        coordinator = self.serve("--memory")
         options = (*NEVER, "--data", self.directory / "ada", "--drain", "30s")
         agent = self.idle_agent("ada", *options)
         agent.send({"op": "node_create", "tree": "t", "node": "a", "content": "kept"})
@@ -39,7 +39,7 @@ class Interval(IntervalCase):
         self.assertEqual(node.get("content"), "kept", node)
 
     def test_timers_flush_a_write_and_pull_with_nothing_to_send(self):
-        self.serve_patiently()
+        self.serve("--memory")
         reader = self.idle_agent("bob", "--sync-every", "100ms")
         reader.ask(op="watch", id="watch")
         writer = self.idle_agent("ada", "--sync-every", "1h", "--flush-after", "50ms")
@@ -47,7 +47,7 @@ class Interval(IntervalCase):
         self.assertEqual(reader.wait_for("change")["source"], "delta")
 
     def test_a_failed_sync_is_reported_and_retried(self):
-        coordinator = self.serve_patiently()
+        coordinator = self.serve("--memory")
         agent = self.idle_agent("ada", "--sync-every", "100ms")
         coordinator.signal(signal.SIGSTOP)
         agent.send(*puts(1))
@@ -57,7 +57,7 @@ class Interval(IntervalCase):
         agent.wait_for("settled", again=True, ok=True)
 
     def test_a_replica_behind_the_floor_is_reconciled_and_keeps_its_edits(self):
-        self.serve_patiently()
+        self.serve("--memory")
         text = random.Random(1).randbytes(2000).hex()
         self.out("tree", "create", "t", "gone", "--content", text)
         agent = self.idle_agent("ada", *NEVER)
@@ -73,7 +73,7 @@ class Interval(IntervalCase):
         self.assertEqual(self.out("tree", "get", "t", "gone"), text + "!")
 
     def test_a_partial_replica_exchanges_its_keys_only_in_syncs(self):
-        coordinator = self.serve_patiently()
+        coordinator = self.serve("--memory")
         options = (*NEVER, "--subscribe", "plan/*", "--data", self.directory / "ada")
         agent = self.idle_agent("ada", *options, "--drain", "30s")
         agent.send({"op": "put", "key": "plan/mine", "value": 1})
@@ -91,7 +91,7 @@ class Interval(IntervalCase):
         self.assertEqual([one["key"] for one in listed], ["plan/mine", "plan/theirs"])
 
     def test_a_handover_wakes_a_partial_replica(self):
-        self.serve_patiently()
+        self.serve("--memory")
         ada = self.idle_agent("ada", *NEVER, "--subscribe", "plan/*")
         bob = self.attached_agent("bob")
         bob.ask(op="claim", id=1, pattern="plan/*")
@@ -101,7 +101,7 @@ class Interval(IntervalCase):
         self.assertEqual(ada.ask(op="get", id=4, key="plan/a")["value"], "draft")
 
     def test_invalid_options_are_refused(self):
-        self.serve_patiently()
+        self.serve("--memory")
         run = ("agent", "run", "--id", "ada")
         self.assertIn("sync interval", self.expect(2, *run, "--sync-every", "1ms").stderr)
         for pacing in ("--max-hz", "2"), ("--batch", "1s"), ("--total-bandwidth", "1KiB"):

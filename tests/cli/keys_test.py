@@ -213,6 +213,7 @@ class Keys(program.Case):
             self.authorized, coordinator=False).stderr)
 
     def test_the_coordinator_survives_a_restart_with_its_key(self):
+        self.heartbeat = program.SHORT_HEARTBEAT
         self.key("a")
         coordinator = self.guarded()
         agent = self.attached_agent("a", "--data", self.directory / "a", *self.with_key("a"))

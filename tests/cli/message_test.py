@@ -224,6 +224,7 @@ class Messages(ReplyCase):
         self.assertTrue(call(ada, "message_send", to="ada~2", body=large)["ok"])
 
     def test_a_removed_agent_that_crashed_gets_no_new_mailbox(self) -> None:
+        self.heartbeat = program.SHORT_HEARTBEAT
         self.serve("--memory")
         bob = self.attached_agent("bob")
         call(bob, "put", key="k", value="v")

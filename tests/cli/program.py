@@ -19,6 +19,11 @@ import unittest
 
 PROGRAM = os.environ.get("WAGGLE_PROGRAM", "waggle")
 PATIENCE = 40.0  # seconds; far above what is needed, for slow machines
+REQUEST_TIMEOUT = "35s"  # for requests that are not meant to time out
+
+# An agent reconnects after three silent heartbeats, and its session ends after nine.
+SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time
+LONG_HEARTBEAT = "30s"     # for tests that suspend a process, or that any reconnect would disturb
 
 
 def environment(**more):
@@ -167,6 +172,8 @@ class Case(unittest.TestCase):
     """A test with a directory of its own; what it starts is ended with it."""
 
     maxDiff = None
+    # Outlasts the pauses of a busy machine. An idle agent notices a restart after one heartbeat.
+    heartbeat = "2s"
 
     def setUp(self):
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="waggle-cli-"))
@@ -178,11 +185,10 @@ class Case(unittest.TestCase):
         self.addCleanup(process.end)
         return process
 
-    def serve(self, *arguments, listen="tcp://127.0.0.1:0", config="", heartbeat="200ms",
-              **options):
+    def serve(self, *arguments, listen="tcp://127.0.0.1:0", config="", heartbeat=None, **options):
         """A coordinator that is ready; `endpoint` is its own from now on."""
         file = self.directory / "serve.toml"
-        file.write_text(f'[timing]\nheartbeat = "{heartbeat}"\n' + config)
+        file.write_text(f'[timing]\nheartbeat = "{heartbeat or self.heartbeat}"\n' + config)
         if not any(a in ("--memory", "--data") for a in arguments):
             arguments = (*arguments, "--data", self.directory / "coordinator")
         process = self.start("serve", "--json", "--listen", listen, "--config", file, *arguments,
@@ -192,6 +198,7 @@ class Case(unittest.TestCase):
         return process
 
     def agent(self, name, *arguments, **options):
+        options.setdefault("env", environment(WAGGLE_TIMEOUT=REQUEST_TIMEOUT))
         process = self.start("agent", "run", "--id", name, "--coordinator", self.endpoint,
                              *arguments, **options)
         process.wait_for("hello")
@@ -203,10 +210,10 @@ class Case(unittest.TestCase):
         return process
 
     def waggle(self, *arguments, input=None, env=None, coordinator=True, patient=False):
-        """Runs one command to its end; `patient`: it must succeed, on however slow a machine."""
+        """Runs one command to its end; `patient`: it is not meant to time out."""
         where = {"WAGGLE_COORDINATOR": self.endpoint} if coordinator and self.endpoint else {}
         if patient:
-            where["WAGGLE_TIMEOUT"] = f"{int(PATIENCE) - 5}s"
+            where["WAGGLE_TIMEOUT"] = REQUEST_TIMEOUT
         data = input.encode() if isinstance(input, str) else input
         done = subprocess.run(
             [PROGRAM, *map(str, arguments)], cwd=self.directory, input=data or b"",
@@ -218,8 +225,8 @@ class Case(unittest.TestCase):
         return done
 
     def expect(self, code, *arguments, **options):
-        quick = arguments[:1] in [("state",), ("delta",), ("status",), ("agent",), ("snapshot",)]
-        done = self.waggle(*arguments, patient=code == 0 and quick, **options)
+        # A timeout leads to exit code 5 or 6.
+        done = self.waggle(*arguments, patient=code not in (5, 6), **options)
         self.assertEqual(done.returncode, code, f"{arguments}: {done.stdout}{done.stderr}")
         return done
 
@@ -231,10 +238,12 @@ class Case(unittest.TestCase):
 
     def until(self, condition, what):
         deadline = time.monotonic() + PATIENCE
+        pause = 0.02  # grows, because most conditions start a process
         while not condition():
             if time.monotonic() > deadline:
                 self.fail(f"not in time: {what}")
-            time.sleep(0.02)
+            time.sleep(pause)
+            pause = min(1.5 * pause, 0.25)
 
 
 def main():

@@ -146,7 +146,7 @@ class QueuedWrites(IntervalCase):
         self.assertEqual(self.json("state", "get", "short/map")["fields"][0]["value"], "world!")
 
     def test_positions_do_not_count_a_conditional_edit_that_the_last_read_left_out(self):
-        self.serve_patiently()
+        self.serve("--memory")
         ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")
         for key, holds, result in (("fails", False, "world"), ("holds", True, "Oh, world")):
             version = self.json("state", "append", key, "hello world")["revision"]
@@ -176,7 +176,7 @@ class QueuedWrites(IntervalCase):
         self.assertEqual(self.value("text"), "world")
 
     def test_a_put_does_not_overwrite_what_a_rebuilt_patch_took_in(self):
-        self.serve_patiently(CONFIG)
+        self.serve("--memory", config=CONFIG)
         bob = self.idle_agent("bob", *NEVER, "--flush-count", "999")
         for key, put_is_queued in (("manual/later", False), ("manual/queued", True)):
             self.out("state", "put", key, '{"age":1}', "--type", "json")
@@ -253,7 +253,7 @@ class QueuedWrites(IntervalCase):
             self.assertEqual(self.value(key), {"age": 1, "a": 1})
 
     def test_a_rebuilt_write_keeps_its_order_and_its_token(self):
-        self.serve_patiently(CONFIG)
+        self.serve("--memory", config=CONFIG)
         self.out("state", "append", "short", "hello world")
         ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")
         ask(ada, "claim", pattern="short")
@@ -297,7 +297,7 @@ class QueuedWrites(IntervalCase):
         self.assertEqual(self.value("~tree/t/meta/n"), {"tag": "a"})
 
     def test_a_sealed_patch_is_rebuilt_but_never_stored(self):
-        self.serve_patiently()
+        self.serve("--memory")
         self.out("keys", "group", "team", "--for", "secret", coordinator=False)
         key = ("--group-key", "team")
         self.out("state", "put", "secret", "{}", "--type", "json", *key)

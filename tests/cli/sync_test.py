@@ -38,7 +38,6 @@ class Sync(program.Case):
         agents[0].send({"op": "offer", "key": "q/site", "value": "north", "id": 1})
         agents[0].wait_for("offered", id=1)
         agents[1].signal(signal.SIGSTOP)
-        # Its heartbeats stop too, so ask at once.
         done = self.expect(8, "sync", "q/site", "--timeout", "3s")
         self.assertIn("stopped", done.stdout)
         self.assertIn("partial: stopped did not answer in time", done.stderr)
@@ -47,7 +46,7 @@ class Sync(program.Case):
     def test_a_late_answer_amends_the_round_where_the_policy_gives_it_time(self):
         # A long beat, so that the stopped one keeps its session on a slow machine too.
         self.serve(config='[[policy]]\nprefix = "site/"\namend = "5m"\n',
-                   env=program.environment(WAGGLE_HEARTBEAT="10s"))
+                   heartbeat=program.LONG_HEARTBEAT)
         agents = [self.attached_agent(name) for name in ("early", "stopped")]
         for agent, key in [(a, k) for a in agents for k in ("site/a", "site/b", "other")]:
             agent.send({"op": "offer", "key": key, "value": agent.events[0]["agent"], "id": key})

@@ -150,7 +150,7 @@ class Conflicts(TreeCase):
     def race(self, first, second, strategy=None, reverse=False, policy=""):
         """`first` is written earlier, and synced first unless `reverse`. Returns the last reply."""
         policy += f'[[policy]]\nprefix = "~tree/"\nstrategy = "{strategy}"\n' if strategy else ""
-        self.serve_patiently(policy)
+        self.serve("--memory", config=policy)
         self.edit(self.attached_agent("setup"), op("create", "a", content=LINES),
                   op("create", "b", metadata={"x": 1, "y": 1}), op("create", "c", parent="a"))
         devices = []

@@ -81,8 +81,9 @@ class Validation(IntervalCase):
                 self.assertEqual(self.out("state", "get", good[1]), before)
 
     def test_offline_writes_are_handed_back_and_never_parked(self):
-        self.serve_patiently(policy("p", PERSON, 'strategy = "merge"\notherwise = "manual"')
-                             + policy("~tree/t/meta/", PERSON))
+        self.serve("--memory", config=(
+            policy("p", PERSON, 'strategy = "merge"\notherwise = "manual"')
+            + policy("~tree/t/meta/", PERSON)))
         for key in ("p/merged", "p/overlap"):
             self.out("state", "put", key, '{"age":1}', "--type", "json")
         ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")

@@ -10,6 +10,8 @@ from postgres import wait_until
 class MoveFaults(MoveCase):
     """Leases are short, so the test must tolerate extra takeovers on a busy machine."""
 
+    heartbeat = program.SHORT_HEARTBEAT
+
     def start_node(self, name, **options):
         self.nodes[name] = self.node(name, "--cluster-shards", 2, lease="1s", **options)
         self.endpoint = ",".join(node.ready["endpoint"] for node in self.nodes.values())

@@ -49,10 +49,12 @@ def free_port() -> int:
 
 def wait_until(condition: Callable[[], T | None], what: str) -> T:
     deadline = time.monotonic() + TIMEOUT_SECONDS
+    pause = 0.05  # grows, because most conditions start a process
     while not (result := condition()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"timed out waiting for {what}")
-        time.sleep(0.05)
+        time.sleep(pause)
+        pause = min(1.25 * pause, 0.25)
     return result
 
 

@@ -30,11 +30,10 @@ class Coordinator:
         self.endpoint = self.direct_endpoint = f"tcp://{self._host}:{self._port}"
         self.http_addresses = [f"{self._host}:{http_port}"]
         settings = environment(
-            WAGGLE_HEARTBEAT=heartbeat,
             WAGGLE_BROADCAST_PORTS=f"{self._broadcast_port}-{self._broadcast_port}")
         self._serve = functools.partial(
             case.serve, *options, "--http", self.http_addresses[0], "--timeout", CALL_TIMEOUT,
-            listen=self.endpoint, config=policies, env=settings)
+            listen=self.endpoint, config=policies, heartbeat=heartbeat, env=settings)
         self._process = self._serve()
 
     def kill_and_restart(self):

@@ -16,7 +16,7 @@ HELD = 6000             # connections at once
 AGENTS = 10
 VALUE = "x" * 900_000   # few of them fill a file of the store
 # On a slow machine nobody is taken for dead meanwhile.
-PATIENT = program.environment(WAGGLE_HEARTBEAT="5s")
+HEARTBEAT = "5s"
 
 
 class Crowd:
@@ -82,7 +82,7 @@ class Flood(program.Case):
         self.assertIsNone(coordinator.process.poll())
 
     def test_a_crowd_of_strangers(self):
-        coordinator = self.serve(env=PATIENT)
+        coordinator = self.serve(heartbeat=HEARTBEAT)
         self.check_served(coordinator, self.attached_agent)
 
     def test_a_crowd_of_strangers_before_a_coordinator_with_keys(self):
@@ -94,7 +94,7 @@ class Flood(program.Case):
                      "authorized_keys", coordinator=False)
         def key(name):
             return ["--key", f"{name}.key", "--coordinator-key", "hive.key.pub"]
-        coordinator = self.serve("--key", "hive.key", env=PATIENT)
+        coordinator = self.serve("--key", "hive.key", heartbeat=HEARTBEAT)
         self.check_served(coordinator, lambda name: self.attached_agent(name, *key(name)),
                           *key("a0"))
 

@@ -24,7 +24,7 @@ PAIRS = 3
 REGISTERS = 2     # written by compare-and-set
 OPEN_MAX = 24     # writes of one agent that wait for their outcome
 ROUND_SECONDS = 4  # far above what one takes
-HEARTBEAT = 0.2   # program.Case serves with it
+HEARTBEAT = 0.2   # program.SHORT_HEARTBEAT in seconds
 LEASE = 9 * HEARTBEAT
 
 
@@ -67,6 +67,7 @@ class Member:
 class World(program.Case):
     """Agents that write, one coordinator, a reader of the feed, and what is known of all of them."""
 
+    heartbeat = program.SHORT_HEARTBEAT
     seed = 0
     config = ""  # of the coordinator, beside program.Case's own
 

@@ -173,6 +173,7 @@ def untold(clients):
 
 
 class Linearizable(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
     options = argparse.Namespace(seed=0, rounds=3)
 
     def check(self, operations):

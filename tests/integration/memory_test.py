@@ -16,6 +16,8 @@ REFUSING_AFTER = 3  # seconds without an answer
 
 
 class OutOfMemory(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
+
     def address_space(self, process):
         with open(f"/proc/{process.pid}/status") as file:
             return next(int(line.split()[1]) << 10 for line in file if line.startswith("VmSize"))

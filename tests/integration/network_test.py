@@ -19,6 +19,7 @@ def setUpModule():
 
 
 class Links(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
     seed = 0
     flaps = 12
 

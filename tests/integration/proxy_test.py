@@ -15,6 +15,7 @@ from inbox import program
 
 
 class BadLink(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
     options = argparse.Namespace(seed=0, rounds=8)
 
     def setUp(self):

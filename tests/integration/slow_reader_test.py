@@ -19,6 +19,7 @@ AT_ONCE = 40
 
 
 class SlowReaders(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
     mebibytes = 150
 
     def memory(self):

@@ -63,7 +63,7 @@ class Storm(program.Case):
 
     def begin(self, **options):
         # Else the beats of so many agents would be the test.
-        return self.serve(env=program.environment(WAGGLE_HEARTBEAT="3s"), **options)
+        return self.serve(heartbeat="3s", **options)
 
     def settle(self, what):
         """All are back and hold the same."""

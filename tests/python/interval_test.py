@@ -13,7 +13,7 @@ NEVER = waggle.Interval(flush_after="1h", sync_every=timedelta(hours=1))
 class IntervalTest(IntervalCase):
     def setUp(self):
         super().setUp()
-        self.serve_patiently()
+        self.serve("--memory")
 
     def join(self, name, interval=NEVER, **options):
         agent = self.enterContext(

@@ -9,7 +9,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import waggle
-from program import PATIENCE, Case, environment, main
+from program import LONG_HEARTBEAT, PATIENCE, Case, main
 
 EXAMPLE = pathlib.Path(__file__).resolve().parents[2] / "examples/python_arena.py"
 
@@ -48,7 +48,7 @@ class RealtimeTest(Case):
                          "predicted: {'x': 30}\nrefused: too fast\nshot: hit\n")
 
     def test_inputs_are_predicted_without_an_answer_and_run_at_the_claim_holder(self):
-        server = self.serve(env=environment(WAGGLE_HEARTBEAT="10s"))
+        server = self.serve(heartbeat=LONG_HEARTBEAT)
         host, ada = self.join("host", self.endpoint), self.join("ada", self.endpoint)
         host.claim("realtime/game/*", ttl=600)
         host.realtime_join("game", rules(lambda move, scene: scene.put("n", move.value * 100)))
