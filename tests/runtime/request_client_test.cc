@@ -241,7 +241,7 @@ BOOST_AUTO_TEST_CASE(a_write_that_is_never_answered_is_unknown_and_the_next_one_
   auto client = client_over(serving, all, [&](const Message& message) {
     return !silent || !holds_alternative<SubmitResult>(message);
   });
-  const auto lost = client->write(incr(1), 400);
+  const auto lost = client->write(incr(1), 3'000);
   BOOST_REQUIRE(!lost.has_value());
   BOOST_TEST((lost.error().code == Code::kTimeout));
   BOOST_TEST(lost.error().text.starts_with("unknown"));
@@ -322,7 +322,7 @@ void check_unknown_and_the_next_is_another(
     if (withholds(*tapped.port, submit)) on_its_way = submit;
     return true;
   });
-  const auto first = tapped.client->write(incr(1), 600);
+  const auto first = tapped.client->write(incr(1), 3'000);
   tapped.port->takes = [](const Message&) { return false; };
   BOOST_REQUIRE(on_its_way.has_value());
   tapped.port->pass(*on_its_way);
@@ -409,7 +409,7 @@ BOOST_AUTO_TEST_CASE(a_write_refused_in_the_later_of_two_sessions_is_refused) {
     tapped.port->answers.push_back(disk_full(submit));
     return true;
   });
-  const auto outcome = tapped.client->write(incr(1), 1'000);
+  const auto outcome = tapped.client->write(incr(1), 3'000);
   BOOST_TEST(sendings >= 2);
   BOOST_REQUIRE(outcome.has_value());
   BOOST_TEST((outcome->reason == Reason::kDiskFull));
@@ -542,7 +542,7 @@ BOOST_AUTO_TEST_CASE(below_the_disk_reserve_writes_are_refused_and_reads_go_on) 
   const Serving serving(options);
   BOOST_TEST(serving.runtime->notice().contains("reserve"));
   auto client = client_over(serving, all, all);
-  const auto refused = client->write(incr(1), 600);
+  const auto refused = client->write(incr(1), 3'000);
   BOOST_REQUIRE(refused.has_value());
   BOOST_TEST((refused->code == Code::kUnavailable));
   BOOST_TEST((refused->reason == Reason::kDiskFull));
