@@ -31,6 +31,7 @@ struct AgentOptions {
   std::string device = {};
   std::optional<IntervalOptions> interval = {};  // empty: syncs continuously
   bool accept_new_store = false;  // give up the stored replica for an unrelated store
+  bool assigned_name = false;     // see kFeatureAssignedName
 };
 
 }  // namespace waggle

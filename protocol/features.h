@@ -37,6 +37,8 @@ inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // 
 // Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
 // refusal, and a coordinator with it postpones those writes until then.
 inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
+// Only in a Hello, and not part of kFeatures: the front end picked the first free instance.
+inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 inline constexpr std::uint64_t kFeatures =
     kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
     kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |

@@ -1,17 +1,18 @@
 #pragma once
 
-// A process can return as another instance of its agent. Its first total for a counter must then
-// replace the share that it had under its former name, as it would under the same name.
+// A process that joins as the first free instance of its agent can return under another name. Its
+// first total for a counter must then replace its former share, as it would under the same name. A
+// name that the user chose neither gives nor takes a share.
 
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/state/sessions.h"
 
 namespace waggle {
 
-// For each share that is new in `joined`, looks in `current` for that of a departed instance of the
-// same agent, which has been silent since the new one connected. Returns `current` with those
-// shares renamed, or null if there are none.
-[[nodiscard]] RecordPtr hand_over_shares(Sessions& sessions, const Round& round,
-                                         const Record& current, const MergeState& joined);
+// Notes each share that an assigned name begins in `joined`, and looks in `current`, which may be
+// null, for a noted share of a sibling that has been silent since the newcomer connected. Returns
+// `current` with those shares renamed, or null if there are none.
+[[nodiscard]] RecordPtr hand_over_shares(Sessions& sessions, const Round& round, const Key& key,
+                                         const Record* current, const MergeState& joined);
 
 }  // namespace waggle

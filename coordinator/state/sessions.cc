@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/limits.h"
+#include "protocol/features.h"
 
 namespace waggle {
 namespace {
+
+constexpr std::size_t kAssignedNotesMax = 100'000;
 
 // The identity of a forwarded token is decoded again for each message.
 bool same_identity(const IdentityPtr& a, const IdentityPtr& b) {
@@ -30,6 +32,16 @@ Session& Sessions::open(Session session) {
     if (holder != holders_.end()) close(SessionId(holder->second));
     holders_[{session.swarm, session.agent}] = session.id;
   }
+  if (assigned_notes_ >= kAssignedNotesMax) {
+    assigned_.clear();
+    assigned_notes_ = 0;
+  }
+  if (session.role == Role::kMember) {
+    if ((session.features & kFeatureAssignedName) == 0)
+      assigned_.erase({session.swarm, session.agent});
+    else if (assigned_.try_emplace({session.swarm, session.agent}).second)
+      ++assigned_notes_;
+  }
   by_peer_[session.peer] = session.id;
   return by_id_[session.id] = std::move(session);
 }
@@ -42,10 +54,7 @@ void Sessions::close(SessionId id) {
     by_peer_.erase(peer);
   const auto holder = holders_.find({session.swarm, session.agent});
   if (holder != holders_.end() && holder->second == id) holders_.erase(holder);
-  if (departed_.size() >= limits::kSessions)
-    for (const auto& [member, heard] : std::exchange(departed_, {}))
-      latest_forgotten_ = std::max(latest_forgotten_, heard);
-  if (session.role == Role::kMember) departed_[{session.swarm, session.agent}] = session.heard;
+  if (AssignedName* name = assigned(session.swarm, session.agent)) name->heard = session.heard;
   if (session.role != Role::kClient) ended_.push_back(std::move(found->second));
   by_id_.erase(found);
 }
@@ -80,9 +89,13 @@ Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
   return found == holders_.end() ? nullptr : &by_id_.at(found->second);
 }
 
-Instant Sessions::silent_since(const SwarmId& swarm, const AgentId& agent) const {
-  const auto found = departed_.find({swarm, agent});
-  return found == departed_.end() ? latest_forgotten_ : found->second;
+AssignedName* Sessions::assigned(const SwarmId& swarm, const AgentId& agent) {
+  const auto found = assigned_.find({swarm, agent});
+  return found == assigned_.end() ? nullptr : &found->second;
+}
+
+void Sessions::note_share(AssignedName& name, std::uint64_t counter) {
+  if (assigned_notes_ < kAssignedNotesMax && name.shares.insert(counter).second) ++assigned_notes_;
 }
 
 std::vector<SessionId> Sessions::expired(Instant now) const {

@@ -79,6 +79,12 @@ struct Session {
   [[nodiscard]] const AgentId& writer() const { return acts_for.empty() ? agent : acts_for; }
 };
 
+// A name whose latest member had kFeatureAssignedName.
+struct AssignedName {
+  Instant heard;                   // when its last closed session was last heard from
+  std::set<std::uint64_t> shares;  // hashes of the counters in which such members began its share
+};
+
 class Sessions {
  public:
   explicit Sessions(Beat beat) : beat_(beat) {}
@@ -94,8 +100,10 @@ class Sessions {
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.
   Session* holder(const SwarmId& swarm, const AgentId& agent);
-  // For a member without a session: a time after which it has not been heard from.
-  [[nodiscard]] Instant silent_since(const SwarmId& swarm, const AgentId& agent) const;
+  [[nodiscard]] bool has_assigned_names() const { return !assigned_.empty(); }
+  // Null if the user chose the name, or if that is not known.
+  AssignedName* assigned(const SwarmId& swarm, const AgentId& agent);
+  void note_share(AssignedName& name, std::uint64_t counter);
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);
@@ -123,9 +131,8 @@ class Sessions {
   std::vector<Session> ended_;
   std::map<PeerId, SessionId> by_peer_;
   std::map<std::pair<SwarmId, AgentId>, SessionId> holders_;
-  // When departed members were last heard from. Emptied when it has limits::kSessions entries.
-  std::map<std::pair<SwarmId, AgentId>, Instant> departed_;
-  Instant latest_forgotten_;  // of the entries that were dropped
+  std::map<std::pair<SwarmId, AgentId>, AssignedName> assigned_;
+  std::size_t assigned_notes_ = 0;  // names and shares added since `assigned_` was emptied
 };
 
 }  // namespace waggle

@@ -15,6 +15,7 @@
 
 #include "gateway/namespace.h"
 #include "ops/client_executor.h"
+#include "protocol/actor.h"
 
 namespace waggle::gateway::mcp {
 
@@ -32,6 +33,8 @@ class InstanceFinder {
   [[nodiscard]] Result<AgentId> find(std::chrono::milliseconds wait);
   // Another process turned out to use this id.
   void avoid(const AgentId& id) { avoided_.insert(id); }
+  // True if the user asked for this numbered instance.
+  [[nodiscard]] bool is_chosen(const AgentId& id) const { return id == agent_ && is_instance(id); }
 
  private:
   struct Roster {

@@ -39,6 +39,7 @@ void ToolRunner::open_agent(std::chrono::milliseconds wait) {
     return;
   }
   options_.agent = *id;
+  options_.assigned_name = !instances_.is_chosen(*id);
   auto opened = AgentExecutor::open(
       options_, timeout_millis_,
       {.on_event = [this](const Json& event) { notices_.add(event); },

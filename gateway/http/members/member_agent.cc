@@ -27,6 +27,7 @@ AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices&
   AgentRuntimeOptions options;
   options.swarm = member.swarm();
   options.agent = member.agent();
+  options.assigned_name = !wanted.exact_id;
   options.role = wanted.observer ? Role::kObserver : Role::kMember;
   options.partial.emplace();
   if (wanted.follows_proposals && !wanted.observer)

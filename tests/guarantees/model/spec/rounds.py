@@ -137,17 +137,6 @@ def reordered(swarm, key, offers):
     return [replace(one, stamp=next(stamps)) if one in tied else one for one in offers]
 
 
-def handed_over(swarm, current, offers):
-    """An instance's first total replaces the share of a sibling that left before it connected.
-    The model does not know when a member last reconnected."""
-    shares = dict(current.shares)
-    for offer, former in itertools.product(offers, current.shares):
-        if (offer.member not in shares and former.split("~")[0] == offer.member.split("~")[0]
-                and swarm.members[former].link != "online" and swarm.choose([False, True])):
-            shares[offer.member] = shares.pop(former)
-    return replace(current, shares=shares)
-
-
 def decide(swarm, call, key, offers, late):
     roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
     current = swarm.current(key)
@@ -158,8 +147,8 @@ def decide(swarm, call, key, offers, late):
                and "quorum" in kind_of(key).strategies
                and arrived(swarm, key).version == current.version]
     ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
-    question = strategies.Question(handed_over(swarm, current, usable),
-                                   reordered(swarm, key, usable), ancestors, holders, list(roster))
+    question = strategies.Question(current, reordered(swarm, key, usable), ancestors, holders,
+                                   list(roster))
     decision = strategies.decide(key, question, swarm.choose)
     usable = [one for one in usable if one not in decision.unused]
     record, outcomes = decision.record, set(decision.outcomes)
