@@ -233,14 +233,4 @@ Result<Message> decode_from_agent(std::string_view frame) {
   return decode_frame(frame, From::kAgent);
 }
 
-std::optional<std::uint16_t> protocol_of(std::string_view frame) {
-  const Result<std::uint16_t> version = codec::unframe(frame, [](FrameReader& reader) {
-    const auto envelope = reader.root<wire::Envelope>();
-    check_magic(envelope);
-    return envelope.getProtocol();
-  });
-  if (!version) return std::nullopt;
-  return *version;
-}
-
 }  // namespace waggle

@@ -12,8 +12,7 @@
 //
 // Thread-safe: each thread has scratch memory of its own, of at most limits::kFrameBytes.
 
-#include <cstdint>
-#include <optional>
+#include <cstddef>
 #include <string>
 #include <string_view>
 
@@ -39,8 +38,5 @@ inline constexpr std::size_t kListElements = std::size_t{1} << 16;
 // can take far longer than its bytes. Packed mutations stay packed, and are checked as they are
 // read.
 [[nodiscard]] Result<Message> decode_from_agent(std::string_view frame);
-
-// The protocol version that a frame names, whatever else it holds; nothing if it isn't ours at all.
-[[nodiscard]] std::optional<std::uint16_t> protocol_of(std::string_view frame);
 
 }  // namespace waggle

@@ -111,7 +111,6 @@ struct CoordinatorRuntime::Parts {
   Instant start_again_at{0};   // with a store that could only be opened for reading, not before
   Millis between_starts = kBetweenStarts;
   std::optional<Error> failure;  // set on the loop's thread, read after run()
-  std::atomic<bool> running = false;
   // Reads the store on a thread of its own, so it ends before the store does.
   std::unique_ptr<SnapshotSocket> snapshots;
 
@@ -479,9 +478,7 @@ std::string CoordinatorRuntime::notice() const {
 }
 
 Status CoordinatorRuntime::run() {
-  parts_->running = true;
   parts_->loop.run();
-  parts_->running = false;
   parts_->local.close();
   if (parts_->failure) return std::unexpected(*parts_->failure);
   return {};
@@ -530,29 +527,6 @@ std::unique_ptr<LocalPort> CoordinatorRuntime::local_port() {
 Backend CoordinatorRuntime::backend() {
   return {[this](const SwarmId&, IdentityPtr who) { return parts_->local.open_as(std::move(who)); },
           [this] { return parts_->monitor.observe(); }};
-}
-
-Status CoordinatorRuntime::compact_files() {
-  while (true) {
-    // Empty: a batch is with the commit thread, and the store belongs to one thread at a time.
-    auto answer = std::make_shared<std::promise<std::optional<Status>>>();
-    std::future<std::optional<Status>> done = answer->get_future();
-    const bool taken = parts_->running && parts_->loop.call([parts = parts_.get(), answer] {
-      const Parts::Service& service = parts->service;
-      if (service.host == nullptr) {
-        answer->set_value(failed(Code::kUnavailable, "the coordinator is shutting down"));
-      } else if (service.on_disk == nullptr) {
-        answer->set_value(Status{});
-      } else if (service.host->waiting_for_journal()) {
-        answer->set_value(std::nullopt);
-      } else {
-        answer->set_value(service.on_disk->compact());
-      }
-    });
-    if (!taken) return failed(Code::kUnavailable, "the coordinator is not running");
-    if (std::optional<Status> status = done.get()) return std::move(*status);
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-  }
 }
 
 }  // namespace waggle

@@ -104,8 +104,6 @@ class CoordinatorRuntime final : public Server {
   [[nodiscard]] std::unique_ptr<LocalPort> local_port();
   // For gateways. Valid as long as this runtime.
   [[nodiscard]] Backend backend() override;
-  // Compacts the store's files, on the loop's thread. For `waggle compact` at an embedder.
-  [[nodiscard]] Status compact_files();
 
  private:
   struct Parts;

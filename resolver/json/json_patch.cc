@@ -38,11 +38,12 @@ Result<std::optional<JsonValue>> parse_document(std::string_view text) {
   return std::move(*value);
 }
 
-Result<std::string> within_value_bytes(std::string_view what, const JsonValue& value) {
+Result<std::string> within_value_bytes(const JsonValue& value) {
   std::string text = to_json(value);
   if (text.size() > limits::kValueBytes)
-    return failed(Code::kRejected, fmt::format("the {}: {} bytes, expected at most {}", what,
-                                               text.size(), limits::kValueBytes));
+    return failed(Code::kRejected,
+                  fmt::format("the patched document: {} bytes, expected at most {}", text.size(),
+                              limits::kValueBytes));
   return text;
 }
 
@@ -66,33 +67,6 @@ void merge_patch(JsonValue& target, const JsonValue& patch) {
       merge_patch((*target.object())[name], change);
     }
   }
-}
-
-// What makes `to` of `from`: by merge_patch(), `from` becomes `to`. Where they are equal, an object
-// without members. `from` is null where there is nothing; `path` is where they stand.
-Result<JsonValue> difference(const JsonValue* from, const JsonValue& to, const std::string& path) {
-  if (to.object() == nullptr) return to;
-  static const JsonValue::Object kNoMembers;
-  const bool had_members = from != nullptr && from->object() != nullptr;
-  const JsonValue::Object& before = had_members ? *from->object() : kNoMembers;
-  JsonValue::Object changes;
-  for (const auto& [name, value] : before)
-    if (!to.object()->contains(name)) changes.emplace(name, JsonValue{});
-  for (const auto& [name, value] : *to.object()) {
-    const auto old = before.find(name);
-    if (old != before.end() && old->second == value) continue;
-    const std::string below = json_pointer_below(path, name);
-    if (value.is_null())
-      return failed(Code::kRejected,
-                    fmt::format("a merge patch can't set {} to null, which removes it; use a JSON "
-                                "patch or put the whole document",
-                                excerpt(below)));
-    Result<JsonValue> change =
-        difference(old == before.end() ? nullptr : &old->second, value, below);
-    if (!change) return change;
-    changes.emplace(name, std::move(*change));
-  }
-  return JsonValue{std::move(changes)};
 }
 
 // Equality as RFC 6902 section 4.6 defines it: as ==, with numbers compared by value.
@@ -295,7 +269,7 @@ class Operation {
     if (*kind != "add" && *kind != "replace" && *kind != "test")
       return unfit("\"op\" to be add, remove, replace, move, copy or test",
                    fmt::format("\"{}\"", excerpt(*kind)));
-    const JsonValue* value = member("value");
+    const JsonValue* value = written_.find("value");
     if (value == nullptr) return unfit("a member \"value\"", shown(written_));
     if (*kind == "add") return document.add(*path, *value);
     return *kind == "replace" ? document.replace(*path, *value) : document.test(*path, *value);
@@ -310,14 +284,8 @@ class Operation {
   }
 
  private:
-  [[nodiscard]] const JsonValue* member(const std::string& name) const {
-    const JsonValue::Object* members = written_.object();
-    if (members == nullptr) return nullptr;
-    const auto at = members->find(name);
-    return at == members->end() ? nullptr : &at->second;
-  }
   [[nodiscard]] Result<std::string> text(const std::string& name) const {
-    const JsonValue* found = member(name);
+    const JsonValue* found = written_.find(name);
     if (found == nullptr) return unfit(fmt::format("a member \"{}\"", name), shown(written_));
     if (found->text() == nullptr)
       return unfit(fmt::format("\"{}\" to be a string", name), shown(*found));
@@ -344,7 +312,7 @@ Result<std::string> apply_merge_patch(std::string_view document, std::string_vie
   const Result<JsonValue> changes = parse_named("patch", patch);
   if (!changes) return std::unexpected(changes.error());
   merge_patch(target, *changes);
-  return within_value_bytes("patched document", target);
+  return within_value_bytes(target);
 }
 
 Result<std::string> apply_json_patch(std::string_view document, std::string_view patch) {
@@ -365,18 +333,7 @@ Result<std::string> apply_json_patch(std::string_view document, std::string_view
                     fmt::format("{}: {}", operation.name(number), applied.error().text));
   }
   if (!patched.root()) return unfit("an operation that adds a document at \"\"", "none");
-  return within_value_bytes("patched document", *patched.root());
-}
-
-Result<std::string> make_merge_patch(std::string_view from, std::string_view to) {
-  const Result<std::optional<JsonValue>> before = parse_document(from);
-  if (!before) return std::unexpected(before.error());
-  const Result<JsonValue> after = parse_named("target document", to);
-  if (!after) return std::unexpected(after.error());
-  const Result<JsonValue> changes =
-      difference(before->has_value() ? &**before : nullptr, *after, "");
-  if (!changes) return std::unexpected(changes.error());
-  return within_value_bytes("merge patch", *changes);
+  return within_value_bytes(*patched.root());
 }
 
 }  // namespace waggle

@@ -205,7 +205,6 @@ BOOST_AUTO_TEST_CASE(a_misaligned_frame_is_read_like_an_aligned_one) {
       const Result<Message> decoded = decode(std::string_view(moved).substr(offset));
       BOOST_REQUIRE(decoded);
       BOOST_CHECK(testing::same(*decoded, message));
-      BOOST_CHECK(protocol_of(std::string_view(moved).substr(offset)) == kProtocolVersion);
     }
   }
 }
@@ -238,22 +237,19 @@ BOOST_AUTO_TEST_CASE(a_frame_beyond_the_limit_is_refused) {
 
 BOOST_AUTO_TEST_CASE(another_protocol_version_is_told_from_ours_before_anything_else) {
   std::string frame = encode(Filler(0).make<Hello>());
-  BOOST_CHECK(protocol_of(frame) == kProtocolVersion);
   store<std::uint16_t>(frame, 20, 513);
   store<std::uint16_t>(frame, 22, 999);  // and a message that only it knows
-  BOOST_CHECK(protocol_of(frame) == 513);
   BOOST_CHECK(refused(frame, "protocol 513", Code::kUnsupported));
   BOOST_CHECK(refused(frame, "protocol 1,", Code::kUnsupported));
 }
 
-BOOST_AUTO_TEST_CASE(a_frame_that_is_not_ours_has_no_protocol_version) {
+BOOST_AUTO_TEST_CASE(a_frame_that_is_not_ours_is_refused) {
   std::string frame = encode(Filler(0).make<Hello>());
   frame[16] ^= 1;
   BOOST_CHECK(refused(frame, "magic"));
-  BOOST_CHECK(!protocol_of(frame));
-  BOOST_CHECK(!protocol_of(""));
-  BOOST_CHECK(!protocol_of(std::string(64, '\0')));
-  BOOST_CHECK(!protocol_of(std::string_view(frame).substr(0, 20)));
+  BOOST_CHECK(!decode(""));
+  BOOST_CHECK(!decode(std::string(64, '\0')));
+  BOOST_CHECK(!decode(std::string_view(frame).substr(0, 20)));
   // A null root.
   std::string null_root(16, '\0');
   store<std::uint32_t>(null_root, 4, 1);

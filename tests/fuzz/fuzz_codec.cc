@@ -23,7 +23,6 @@ void try_frame(std::string_view frame) {
     WAGGLE_CHECK(!message.error().text.empty());
     return;
   }
-  WAGGLE_CHECK(waggle::protocol_of(frame) == waggle::kProtocolVersion);
   const std::string encoded = waggle::encode(*message);
   // A frame whose pointers share their targets may say more than fits one that doesn't share.
   if (encoded.size() > waggle::limits::kFrameBytes) return;

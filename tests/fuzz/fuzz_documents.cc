@@ -178,15 +178,11 @@ void merge_documents(const Documents& of, JsonMergeOptions options) {
   }
 }
 
-void patch_documents(const JsonValue& from, const JsonValue& to) {
-  const std::string before = to_json(from);
-  const std::string after = to_json(to);
-  const Result<std::string> patch = make_merge_patch(before, after);
-  if (!patch) {
-    WAGGLE_CHECK(patch.error().code == Code::kRejected);
-    return;
-  }
-  WAGGLE_CHECK(apply_merge_patch(before, *patch) == after, "a patch that gives something else");
+void patch_documents(const JsonValue& document, const JsonValue& changes) {
+  const std::string patch = to_json(changes);
+  const Result<std::string> patched = apply_merge_patch(to_json(document), patch);
+  WAGGLE_CHECK(patched ? parse_json_document(*patched).has_value()
+                       : patched.error().code == Code::kRejected);
 }
 
 void try_documents(bool as_they_stand, Input& input) {

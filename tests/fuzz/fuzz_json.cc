@@ -66,19 +66,6 @@ void try_merge_patch(std::string_view document, std::string_view patch) {
   if (has_negative_zero(*patched)) return;
   // Once more changes nothing: a merge patch says what is, not what to add.
   WAGGLE_CHECK(apply_merge_patch(*patched, patch) == *patched);
-  const Result<std::string> back = make_merge_patch(document, *patched);
-  if (back) WAGGLE_CHECK(apply_merge_patch(document, *back) == *patched);
-}
-
-// What makes the second document of the first.
-void try_make_patch(std::string_view from, std::string_view to) {
-  const Result<std::string> patch = make_merge_patch(from, to);
-  check_result(patch);
-  if (!patch) return;
-  const Result<JsonValue> wanted = parse_json_document(to);
-  WAGGLE_CHECK(wanted.has_value());
-  const std::string canonical = to_json(*wanted);
-  WAGGLE_CHECK(has_negative_zero(canonical) || apply_merge_patch(from, *patch) == canonical);
 }
 
 void try_pointer(std::string_view text) {
@@ -154,7 +141,7 @@ void try_input(const std::uint8_t* data, std::size_t size) {
     }
     case 3: {
       const std::string_view from = input.up_to('\0');
-      try_make_patch(from, input.rest());
+      try_merge_patch(from, input.rest());
       break;
     }
     case 4:

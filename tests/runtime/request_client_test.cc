@@ -548,7 +548,6 @@ BOOST_AUTO_TEST_CASE(below_the_disk_reserve_writes_are_refused_and_reads_go_on) 
   BOOST_TEST((refused->reason == Reason::kDiskFull));
   BOOST_TEST(!refused->text.empty());
   BOOST_TEST(client->query(StatusQuery{}, kPatienceMillis).has_value());
-  BOOST_TEST(serving.runtime->compact_files().has_value());
 }
 
 BOOST_AUTO_TEST_CASE(nobody_at_the_endpoint_is_said_within_the_time) {
