@@ -79,11 +79,7 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   write_text(to, from.text);
   if (from.checkpoint) write(to.initCheckpoint(), *from.checkpoint);
   if (from.task) write(to.initTask(), *from.task);
-  if (!from.results.empty()) {
-    auto results = to.initResults(static_cast<unsigned>(from.results.size()));
-    unsigned at = 0;
-    for (const auto& result : from.results) write(results[at++], result);
-  }
+  write_list(from.results, [&](unsigned size) { return to.initResults(size); }, write);
   write_texts(from.results_omitted, [&](unsigned size) { return to.initResultsOmitted(size); });
 }
 

@@ -225,41 +225,31 @@ void write(wire::Query::Builder to, const Query& from) {
 }
 
 Query read(wire::Query::Reader from) {
-  Query query{SessionId(from.getSession()), RequestId(from.getRequest()), {}};
+  const SessionId session(from.getSession());
+  const RequestId request(from.getRequest());
   switch (from.which()) {
     case wire::Query::GET:
-      query.ask = read_get(from.getGet());
-      return query;
+      return {session, request, read_get(from.getGet())};
     case wire::Query::LIST:
-      query.ask = read_list_query(from.getList());
-      return query;
+      return {session, request, read_list_query(from.getList())};
     case wire::Query::STATUS:
-      query.ask = StatusQuery{};
-      return query;
+      return {session, request, StatusQuery{}};
     case wire::Query::AGENTS:
-      query.ask = AgentsQuery{};
-      return query;
+      return {session, request, AgentsQuery{}};
     case wire::Query::SCHEDULES:
-      query.ask = SchedulesQuery{};
-      return query;
+      return {session, request, SchedulesQuery{}};
     case wire::Query::LOG:
-      query.ask = read_log_query(from.getLog());
-      return query;
+      return {session, request, read_log_query(from.getLog())};
     case wire::Query::VERSIONS:
-      query.ask = read_versions_query(from.getVersions());
-      return query;
+      return {session, request, read_versions_query(from.getVersions())};
     case wire::Query::INSPECT:
-      query.ask = read_inspect_query(from.getInspect());
-      return query;
+      return {session, request, read_inspect_query(from.getInspect())};
     case wire::Query::AWAIT:
-      query.ask = read_await_query(from.getAwait());
-      return query;
+      return {session, request, read_await_query(from.getAwait())};
     case wire::Query::CONFLICTS:
-      query.ask = read_conflicts_query(from.getConflicts());
-      return query;
+      return {session, request, read_conflicts_query(from.getConflicts())};
     case wire::Query::RECEIPTS:
-      query.ask = read_receipts_query(from.getReceipts());
-      return query;
+      return {session, request, read_receipts_query(from.getReceipts())};
   }
   refuse_unsupported(
       fmt::format("question {}: this Waggle knows 0..10", static_cast<unsigned>(from.which())));

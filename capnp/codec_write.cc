@@ -158,17 +158,6 @@ DeltaRequest read(wire::DeltaRequest::Reader from) {
           .compact = from.getCompact()};
 }
 
-namespace {
-
-std::vector<Change> read_chunk_changes(wire::DeltaChunk::Reader from) {
-  if (!from.hasCompactChanges()) return read_changes(from.getChanges());
-  Result<std::vector<Change>> changes = decode_compact(view_of(from.getCompactChanges()));
-  if (!changes) refuse(std::move(changes.error().text));
-  return *std::move(changes);
-}
-
-}  // namespace
-
 void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setSession(from.session.value());
   to.setRequest(from.request.value());
@@ -199,7 +188,9 @@ DeltaChunk read(wire::DeltaChunk::Reader from) {
           .complete = from.getComplete(),
           .reset = from.getReset(),
           .text = read_text(from.getText(), "text"),
-          .changes = read_chunk_changes(from),
+          .changes = from.hasCompactChanges()
+                         ? value_or_refuse(decode_compact(view_of(from.getCompactChanges())))
+                         : read_changes(from.getChanges()),
           // All that the coordinator remembers of the agent.
           .applied = read_own(from.getApplied(), "applied", 2 * limits::kSessionIncarnations),
           .compact = from.getCompact()};

@@ -33,6 +33,11 @@ inline void require(Status status) {
   if (!status) [[unlikely]]
     throw Refusal{status.error().code, std::move(status.error().text)};
 }
+template <typename T>
+[[nodiscard]] T value_or_refuse(Result<T>&& result) {
+  if (!result) refuse(std::move(result.error().text));
+  return *std::move(result);
+}
 
 // Zeroed words that the next message of this thread is built in.
 [[nodiscard]] kj::ArrayPtr<capnp::word> build_scratch();

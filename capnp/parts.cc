@@ -31,6 +31,17 @@ void refuse_fence(const Holder& from) {
     refuse_unsupported("fence token: not supported in this message");
 }
 
+void write_writer(auto group, const Writer& writer) {
+  if (!writer.agent.empty()) group.setAgent(text_of(writer.agent));
+  group.setIncarnation(writer.incarnation.value());
+  group.setSeq(writer.seq.value());
+}
+
+Writer read_writer(auto group) {
+  return {read_optional_agent(group.getAgent()), Incarnation(group.getIncarnation()),
+          read_seq(group.getSeq())};
+}
+
 std::vector<std::string> read_elements(capnp::List<capnp::Data>::Reader list) {
   return read_list(list, limits::kValueBytes, "elements",
                    [](capnp::Data::Reader data) { return std::string(view_of(data)); });
@@ -352,9 +363,7 @@ Record read(wire::Record::Reader from) {
   record.version = read_revision(from.getVersion());
   record.commit_wall_millis = read_wall(from.getCommitWallMillis());
   record.hlc = {from.getHlc()};
-  const auto writer = from.getWriter();
-  record.writer = {read_optional_agent(writer.getAgent()), Incarnation(writer.getIncarnation()),
-                   read_seq(writer.getSeq())};
+  record.writer = read_writer(from.getWriter());
   record.metadata = read_metadata(from.getMetadata());
   record.content = read_hash(from.getContent());
   record.receipt = read_array<sizeof(ChainHash)>(from.getReceipt(), "receipt hash");
@@ -365,12 +374,8 @@ Record read(wire::Record::Reader from) {
     if (over >= record.version)
       refuse(fmt::format("choice: expected one over a version below {}, got {}",
                          record.version.value(), over.value()));
-    const auto of = choice.getWriter();
     record.choice = std::make_shared<const Choice>(
-        Choice{read_text(choice.getRule(), "rule"),
-               over,
-               {read_optional_agent(of.getAgent()), Incarnation(of.getIncarnation()),
-                read_seq(of.getSeq())}});
+        Choice{read_text(choice.getRule(), "rule"), over, read_writer(choice.getWriter())});
   }
   if (from.hasOrigin() && from.getOrigin().hasSignature())
     record.signature = std::make_shared<const Signature>(
@@ -418,10 +423,7 @@ void write_record(wire::Record::Builder to, const Record& record, bool value) {
   to.setVersion(record.version.value());
   to.setCommitWallMillis(record.commit_wall_millis);
   to.setHlc(record.hlc.bits);
-  auto writer = to.getWriter();
-  if (!record.writer.agent.empty()) writer.setAgent(text_of(record.writer.agent));
-  writer.setIncarnation(record.writer.incarnation.value());
-  writer.setSeq(record.writer.seq.value());
+  write_writer(to.getWriter(), record.writer);
   write_hash(to.getContent(), record.content);
   if (record.value && value) write(to.initValue(), *record.value);
   write_list(record.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
@@ -431,10 +433,7 @@ void write_record(wire::Record::Builder to, const Record& record, bool value) {
     auto choice = to.initChoice();
     choice.setRule(text_of(record.choice->rule));
     choice.setOver(record.choice->over.value());
-    auto of = choice.getWriter();
-    if (!record.choice->writer.agent.empty()) of.setAgent(text_of(record.choice->writer.agent));
-    of.setIncarnation(record.choice->writer.incarnation.value());
-    of.setSeq(record.choice->writer.seq.value());
+    write_writer(choice.getWriter(), record.choice->writer);
   }
   to.setValueClass(record.ephemeral ? kEphemeral : kDurable);
   if (record.signature) to.initOrigin().setSignature(data_of(*record.signature));
@@ -461,10 +460,8 @@ Change read_delta(Key key, wire::Change::Delta::Reader from) {
               std::make_shared<const Delta>(Delta{base, std::string(view_of(from.getBody()))})};
     }
     case DeltaForm::kPacked: {
-      Result<Value> value = unpack_value(view_of(from.getBody()));
-      if (!value) refuse(std::move(value.error().text));
-      spend(size_of(*value));
-      header.value = *std::move(value);
+      header.value = value_or_refuse(unpack_value(view_of(from.getBody())));
+      spend(size_of(*header.value));
       return {std::move(key), std::make_shared<const Record>(std::move(header))};
     }
   }
