@@ -79,9 +79,13 @@ Result<Change> completed(const Change& change, const Record* held) {
 }
 
 std::optional<Register> register_of(const Record* record) {
-  if (record == nullptr || !record->live()) return std::nullopt;
-  const auto* value = std::get_if<Register>(&*record->value);
+  const Register* value = register_in(record);
   return value != nullptr ? std::optional(*value) : std::nullopt;
+}
+
+std::string metadata_text(const Metadata& metadata, const char* name) {
+  const auto found = metadata.find(name);
+  return found == metadata.end() ? std::string() : found->second;
 }
 
 std::shared_ptr<const Choice> choice_over(const Record* standing, std::string rule) {

@@ -102,5 +102,12 @@ struct Change {
 
 // The value of a register that stands; empty: there is none, it is deleted, or of another type.
 [[nodiscard]] std::optional<Register> register_of(const Record* record);
+// The same without a copy; null instead of empty.
+[[nodiscard]] inline const Register* register_in(const Record* record) {
+  return record != nullptr && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
+}
+
+// Empty if there is no such entry.
+[[nodiscard]] std::string metadata_text(const Metadata& metadata, const char* name);
 
 }  // namespace waggle

@@ -269,7 +269,7 @@ bool add_metadata(Metadata& metadata, const std::string& name, std::string text)
 bool readable_again(const Record& record) {
   std::size_t size = 0;
   for (const auto& [name, text] : record.metadata) size += name.size() + text.size();
-  const auto* value = record.live() ? std::get_if<Register>(&*record.value) : nullptr;
+  const auto* value = register_in(&record);
   return size <= limits::kMetadataBytes &&
          (value == nullptr || value->bytes.size() <= limits::kValueBytes);
 }

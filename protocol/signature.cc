@@ -33,7 +33,7 @@ bool verifies(const SigningKey& key, std::string_view bytes, const Signature& si
 }
 
 bool verifies(const SigningKey& key, const SwarmId& swarm, const Key& of, const Record& record) {
-  const auto* value = record.live() ? std::get_if<Register>(&*record.value) : nullptr;
+  const auto* value = register_in(&record);
   return value != nullptr && record.signature != nullptr &&
          verifies(key, bytes_to_sign(swarm, of, record.writer, *value, record.metadata),
                   *record.signature);

@@ -173,7 +173,7 @@ class Chain {
 
   // In the words of the merge what stands is `ours` and the write is `theirs`.
   std::optional<Verdict> merge() {
-    const auto* stands = w_.standing.live() ? std::get_if<Register>(&*w_.standing.value) : nullptr;
+    const auto* stands = register_in(&w_.standing);
     if (stands == nullptr || !w_.value) return std::nullopt;  // a deletion is on one side
     const auto* base = w_.ancestor != nullptr && w_.ancestor->live()
                            ? std::get_if<Register>(&*w_.ancestor->value)
@@ -241,7 +241,7 @@ class Chain {
   }
 
   std::optional<Verdict> join() {
-    const auto* stands = w_.standing.live() ? std::get_if<Register>(&*w_.standing.value) : nullptr;
+    const auto* stands = register_in(&w_.standing);
     const Merger* merger = w_.policies.merger(w_.policy.merger);
     if (stands == nullptr || !w_.value || merger == nullptr) return std::nullopt;
     const Result<std::string> joined = join_by(*merger, stands->bytes, w_.value->bytes);

@@ -51,8 +51,7 @@ ReceiptInput input_of(const AgentId& agent, Revision version, Hlc hlc,
 
 ReceiptInput input_of(const Record& standing) {
   std::optional<Register> value;
-  if (const auto* reg = standing.live() ? std::get_if<Register>(&*standing.value) : nullptr)
-    value = *reg;
+  if (const auto* reg = register_in(&standing)) value = *reg;
   ReceiptInput input =
       input_of(standing.writer.agent, standing.version, standing.stamp(), value, true);
   if (!value && standing.live() && size_of(*standing.value) <= limits::kReceiptValueBytes)

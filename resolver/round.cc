@@ -52,10 +52,6 @@ bool moved(const RoundQuestion& q) {
   return (live ? q.present->version : Revision{}) != q.asked;
 }
 
-const Register* standing(const Record* record) {
-  return record != nullptr && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
-}
-
 bool same_value(const Register& a, const Register& b) {
   return a.content == b.content && a.bytes == b.bytes;
 }
@@ -90,7 +86,7 @@ struct Tally {
 
 Tally tally(const RoundQuestion& q) {
   const std::size_t committed = q.answers.size();
-  const Register* stands = standing(q.present);
+  const Register* stands = register_in(q.present);
   std::map<std::pair<ContentType, std::string_view>, std::size_t> first_with;  // of the answers
   Tally tally;
   for (const auto& [kind, others] : q.others) {
@@ -129,8 +125,8 @@ Stamp stamp_of(const RoundInput& input) {
 
 // True if the offer is based on a value that has been deleted since.
 bool misses_deletion(const RoundQuestion& q, const RoundInput& input) {
-  return q.deletions_known && standing(q.present) == nullptr && input.kind == AnswerKind::kOffer &&
-         input.offer.based_on;
+  return q.deletions_known && register_in(q.present) == nullptr &&
+         input.kind == AnswerKind::kOffer && input.offer.based_on;
 }
 
 // Walks the chain of the policy.
@@ -186,7 +182,7 @@ class Decider {
 
   // Applies when there are several values, counting the current one, and all are equal.
   std::optional<RoundDecision> all_equal() const {
-    const Register* const current = standing(q_.present);
+    const Register* const current = register_in(q_.present);
     // Creating the key must not bypass a quorum, or an answer that may still differ.
     if (current == nullptr && (no_quorum_ || answered(q_) < q_.roster)) return std::nullopt;
     const Register* value = current;
@@ -209,7 +205,7 @@ class Decider {
     if (std::optional<RoundDecision> equal = all_equal()) return *std::move(equal);
     if (no_quorum_) {
       decision.outcome = RoundOutcome::kNoQuorum;
-    } else if (!passed_.empty() || standing(q_.present) == nullptr) {
+    } else if (!passed_.empty() || register_in(q_.present) == nullptr) {
       const Strategy strategy = q_.policy->strategy;
       const bool uses_bases = strategy == Strategy::kMerge || strategy == Strategy::kVector;
       decision = reject_offers(
@@ -243,7 +239,7 @@ class Decider {
     RoundDecision decision;
     decision.winner = winner;
     decision.rule = std::move(rule);
-    const Register* stands = standing(q_.present);
+    const Register* stands = register_in(q_.present);
     decision.commit = stands == nullptr || !same_value(q_.answers[winner].offer.value, *stands);
     if (decision.commit) decision.outcome = RoundOutcome::kResolved;
     return decision;
@@ -252,7 +248,7 @@ class Decider {
   RoundDecision makes(Register value, std::string rule) const {
     RoundDecision decision;
     decision.rule = std::move(rule);
-    const Register* stands = standing(q_.present);
+    const Register* stands = register_in(q_.present);
     if (stands != nullptr && same_value(value, *stands)) return decision;
     for (std::size_t i = 0; i < q_.answers.size(); ++i)
       if (q_.answers[i].kind == AnswerKind::kOffer && same_value(q_.answers[i].offer.value, value))
@@ -289,7 +285,7 @@ class Decider {
     };
     RoundDecision kept;
     kept.rule = rule;
-    if (!greatest && standing(q_.present) != nullptr) return kept;
+    if (!greatest && register_in(q_.present) != nullptr) return kept;
     struct Side {
       Stamp stamp;
       const Register* value;  // null: a deletion
@@ -297,7 +293,8 @@ class Decider {
     };
     std::vector<Side> sides;
     if (q_.present != nullptr && greatest)
-      sides.push_back({{q_.present->stamp(), q_.present->writer.agent}, standing(q_.present), {}});
+      sides.push_back(
+          {{q_.present->stamp(), q_.present->writer.agent}, register_in(q_.present), {}});
     for (std::size_t i = 0; i < q_.answers.size(); ++i)
       if (q_.answers[i].kind == AnswerKind::kOffer)
         sides.push_back({stamp_of(q_.answers[i]), &q_.answers[i].offer.value, i});
@@ -316,7 +313,7 @@ class Decider {
   }
 
   std::optional<RoundDecision> by_clock() {
-    const bool live = standing(q_.present) != nullptr;
+    const bool live = register_in(q_.present) != nullptr;
     const VectorClock& current = merge_state_of(q_.present).clock;
     std::vector<ClockedValue> values;
     std::vector<std::size_t> offers;
@@ -328,7 +325,7 @@ class Decider {
     if (live && !current.empty()) values.push_back({&current, q_.present->content});
     const std::optional<std::size_t> latest = causally_latest(values);
     if (!latest) return pass(kVectorClockRule);
-    if (*latest == offers.size()) return makes(*standing(q_.present), kVectorClockRule);
+    if (*latest == offers.size()) return makes(*register_in(q_.present), kVectorClockRule);
     // A value written without a clock is replaced only by an agent that had seen it.
     if (live && current.empty() && q_.answers[offers[*latest]].offer.based_on < q_.present->version)
       return pass(kVectorClockRule);
@@ -365,7 +362,7 @@ class Decider {
     const MergeRule& rule = q_.policy->merging;
     const std::string name = to_text(rule);
     if (missed_deletion()) return pass(name);
-    const Register* stands = standing(q_.present);
+    const Register* stands = register_in(q_.present);
     std::optional<Register> value;
     if (stands != nullptr) value = *stands;
     for (const RoundInput& input : q_.answers) {
@@ -375,7 +372,7 @@ class Decider {
         continue;
       }
       const RecordPtr base = base_of(input);
-      const Register* began = standing(base.get());
+      const Register* began = register_in(base.get());
       if (began == nullptr && same_value(*value, input.offer.value)) continue;
       if (began == nullptr) return pass(name);
       std::optional<ThreeWay> merged = merge_three_way(*began, *value, input.offer.value, rule);
@@ -393,9 +390,9 @@ class Decider {
     for (const RoundInput& input : q_.answers)
       if (input.kind == AnswerKind::kOffer)
         offers.push_back({&input.offer.value, stamp_of(input),
-                          standing(bases.emplace_back(base_of(input)).get())});
+                          register_in(bases.emplace_back(base_of(input)).get())});
     std::optional<TimestampMerge> merged = merge_by_timestamp(
-        *q_.policy, {standing(q_.present), {q_.present->stamp(), q_.present->writer.agent}},
+        *q_.policy, {register_in(q_.present), {q_.present->stamp(), q_.present->writer.agent}},
         std::move(offers));
     return merged ? makes(std::move(merged->value), to_text(merged->rule)) : pass(name);
   }
@@ -413,7 +410,7 @@ class Decider {
     const Merger* merger =
         q_.policies != nullptr ? q_.policies->merger(q_.policy->merger) : nullptr;
     if (merger == nullptr) return pass(rule);
-    const Register* stands = standing(q_.present);
+    const Register* stands = register_in(q_.present);
     std::optional<Register> value;
     if (stands != nullptr) value = *stands;
     for (const RoundInput& input : q_.answers) {
@@ -443,7 +440,7 @@ bool must_ask_again(const RoundQuestion& q) {
 
 // An offer that equals the current value renews its timestamp. Under fww, the first one counts.
 void renew_timestamp(const RoundQuestion& q, MergeState& state) {
-  const Register* const current = standing(q.present);
+  const Register* const current = register_in(q.present);
   if (current == nullptr || q.policy->uses(Strategy::kFww)) return;
   Hlc newest = q.present->stamp();
   for (const RoundInput& input : q.answers)
@@ -548,7 +545,7 @@ bool settled(const RoundQuestion& q) {
   if (members == q.roster || must_ask_again(q)) return true;
   if (members == 0) return false;  // the first one makes something else of `timeout`
   if (round_type(q) != ValueType::kRegister) return false;  // every offer counts in a join
-  if (q.policy->strategy == Strategy::kKeep) return standing(q.present) != nullptr;
+  if (q.policy->strategy == Strategy::kKeep) return register_in(q.present) != nullptr;
   if (q.policy->strategy == Strategy::kFww)  // what stands was first
     return q.present != nullptr && q.present->live();
   // A missing offer could be the greatest, or change what is made of all.
@@ -557,7 +554,7 @@ bool settled(const RoundQuestion& q) {
   if (covered(q, votes.answered) && reaches(votes.most, electorate_of(q), q.policy->quorum))
     return true;
   // Without a differing offer nothing is in question yet, but a missing answer may bring one.
-  const auto differs = [current = standing(q.present)](const RoundInput& input) {
+  const auto differs = [current = register_in(q.present)](const RoundInput& input) {
     return input.kind == AnswerKind::kOffer &&
            (current == nullptr || *current != input.offer.value);
   };

@@ -30,10 +30,9 @@ std::optional<std::string> sealed_write(const GroupKeys& keys, const JsonValue& 
       continue;
     }
     for (const JsonValue& write : *writes) {
-      if (write.object() == nullptr) continue;
-      const auto key = write.object()->find("key");
-      if (key == write.object()->end() || key->second.text() == nullptr) continue;
-      if (keys.sealing(*key->second.text()) != nullptr) return *key->second.text();
+      const Json* const key = write.find("key");
+      if (key == nullptr || key->text() == nullptr) continue;
+      if (keys.sealing(*key->text()) != nullptr) return *key->text();
     }
   }
   return std::nullopt;

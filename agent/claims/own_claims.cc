@@ -24,9 +24,8 @@ bool opens(const Mutation& mutation) {
   if (put == nullptr) return false;
   const Result<JsonValue> document = parse_json_document(put->bytes);
   if (!document || document->object() == nullptr) return false;
-  const auto state = document->object()->find("state");
-  return state == document->object()->end() ||
-         (state->second.text() != nullptr && *state->second.text() == "open");
+  const Json* const state = document->find("state");
+  return state == nullptr || *state == Json("open");
 }
 
 }  // namespace

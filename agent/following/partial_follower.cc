@@ -29,10 +29,8 @@ bool is_outcome(const Change& change) {
   const std::optional<Register> document = register_of(change.record.get());
   if (!document) return false;
   const Result<JsonValue> json = parse_json_document(document->bytes);
-  if (!json || json->object() == nullptr) return false;
-  const auto state = json->object()->find("state");
-  return state != json->object()->end() && state->second.text() != nullptr &&
-         *state->second.text() != "open";
+  const Json* const state = json ? json->find("state") : nullptr;
+  return state != nullptr && state->text() != nullptr && *state->text() != "open";
 }
 
 }  // namespace

@@ -16,9 +16,7 @@ JsonValue document_in(const Value* value) {
 }
 
 const JsonValue* member_of(const JsonValue* parent, const std::string& name) {
-  if (parent == nullptr || parent->object() == nullptr) return nullptr;
-  const auto found = parent->object()->find(name);
-  return found != parent->object()->end() ? &found->second : nullptr;
+  return parent != nullptr ? parent->find(name) : nullptr;
 }
 
 bool enters_different_array(const JsonValue* pointer, const JsonValue* written_for,

@@ -27,10 +27,6 @@ Author author_of(const RoundInput& input) {
   return author;
 }
 
-const Register* register_in(const Record* record) {
-  return record != nullptr && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
-}
-
 // True if a round has made the author's previous offer the current value, and this one differs.
 bool follows_own_offer(const RoundInput& input, const Record& present) {
   const auto winner = present.metadata.find(kOfferedBy);

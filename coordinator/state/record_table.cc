@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kPackedValueBytes = kPackLeast - 1;
 
 const Register* packable_value(const Record& record) {
-  const auto* value = record.live() ? std::get_if<Register>(&*record.value) : nullptr;
+  const auto* value = register_in(&record);
   const bool fits = value != nullptr && value->bytes.size() <= kPackedValueBytes &&
                     record.writer.seq.value() <= UINT32_MAX && is_bare(record);
   return fits ? value : nullptr;

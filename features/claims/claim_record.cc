@@ -18,11 +18,6 @@ std::optional<Number> number_in(const Metadata& metadata, const char* name, int 
   return number;
 }
 
-std::string text_in(const Metadata& metadata, const char* name) {
-  const auto found = metadata.find(name);
-  return found == metadata.end() ? std::string() : found->second;
-}
-
 }  // namespace
 
 Key claim_key(std::string_view pattern) {
@@ -53,19 +48,19 @@ std::optional<Claim> claim_of(const Key& key, const Record& record) {
   const auto token = number_in<std::uint64_t>(record.metadata, "token", 10);
   const auto process = number_in<std::uint64_t>(record.metadata, "process", 16);
   const auto ttl = number_in<std::int64_t>(record.metadata, "ttl_ms", 10);
-  const std::string holder = text_in(record.metadata, "holder");
+  const std::string holder = metadata_text(record.metadata, "holder");
   const std::string pattern(pattern_of(key.value()));
   if (!token || *token == 0 || !process || !ttl || holder.empty()) return std::nullopt;
   if (!check_claim_pattern(pattern) || !check_claim_time(*ttl)) return std::nullopt;
   return Claim{pattern,
                {AgentId(holder), Incarnation(*process)},
-               text_in(record.metadata, "label"),
-               AgentId(text_in(record.metadata, "handed_by")),
+               metadata_text(record.metadata, "label"),
+               AgentId(metadata_text(record.metadata, "handed_by")),
                FenceToken(*token),
                *ttl,
-               text_in(record.metadata, "of") == "session",
+               metadata_text(record.metadata, "of") == "session",
                RequestId(number_in<std::uint64_t>(record.metadata, "asked", 16).value_or(0)),
-               text_in(record.metadata, "key"),
+               metadata_text(record.metadata, "key"),
                number_in<std::int64_t>(record.metadata, "started", 10).value_or(0)};
 }
 

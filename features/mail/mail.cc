@@ -23,11 +23,6 @@ Entry guarded_entry(Key key, Op op, Metadata metadata = {}) {
           std::move(metadata)};
 }
 
-std::string metadata_text(const Metadata& metadata, const char* name) {
-  const auto found = metadata.find(name);
-  return found == metadata.end() ? std::string() : found->second;
-}
-
 // 0 if it is absent, and -1 if it is malformed.
 std::int64_t metadata_number(const Metadata& metadata, const char* name) {
   const std::string text = metadata_text(metadata, name);

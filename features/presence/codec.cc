@@ -151,29 +151,13 @@ bool is_set(const T& member) {
 enum class Sharing : std::uint8_t { kNull, kSameAsLast, kFollows };
 using LastShared = std::tuple<SettingsPtr, std::shared_ptr<const Details>>;
 
-constexpr auto highest(Sharing) {
-  return Sharing::kFollows;
-}
-constexpr auto highest(SetMode) {
-  return SetMode::kUpdateOnly;
-}
-constexpr auto highest(RuleEffect) {
-  return RuleEffect::kAllow;
-}
-constexpr auto highest(System) {
-  return System::kPair;
-}
-constexpr auto highest(PowerMode) {
-  return PowerMode::kAdaptive;
-}
-constexpr auto highest(EventKind) {
-  return EventKind::kEnded;
-}
-constexpr auto highest(ConsistencyLevel) {
-  return ConsistencyLevel::kSpatial;
-}
-constexpr auto highest(Code) {
-  return Code::kInternal;
+// The largest valid value of each enumeration.
+constexpr std::tuple kHighestEnumerators{
+    Sharing::kFollows,    SetMode::kUpdateOnly, RuleEffect::kAllow,         System::kPair,
+    PowerMode::kAdaptive, EventKind::kEnded,    ConsistencyLevel::kSpatial, Code::kInternal};
+template <typename T>
+constexpr T highest(T) {
+  return std::get<T>(kHighestEnumerators);
 }
 template <std::unsigned_integral T>
 constexpr T highest(T) {
@@ -224,11 +208,7 @@ class Encoder {
   void put(std::int64_t value) { out_.signed_number(value); }
   void put(Duration value) { out_.signed_number(value.count()); }
   void put(const std::string& value) { out_.string(value); }
-  void put(double value) {
-    const auto bytes =
-        std::bit_cast<std::array<char, 8>>(little_endian(std::bit_cast<std::uint64_t>(value)));
-    out_.raw({bytes.data(), bytes.size()});
-  }
+  void put(double value) { out_.fixed64(std::bit_cast<std::uint64_t>(value)); }
   void put(const Position& value) {
     put(value.system);
     for (std::size_t axis = 0; value && axis < dimensions(value.system); ++axis)

@@ -1,6 +1,7 @@
 #include "memory/rows/store_keys.h"
 
 #include <cstddef>
+#include <utility>
 
 #include "base/check.h"
 #include "base/limits.h"
@@ -37,8 +38,11 @@ class Reader {
   std::string_view name() { return take(number<1>()); }
   std::string_view key() { return take(number<2>()); }
   std::string_view rest() { return take(rest_.size()); }
-  // Every part was there, and nothing is left.
-  [[nodiscard]] bool done() const { return whole_ && rest_.empty(); }
+  // Returns `at` if every part was there, and nothing is left.
+  template <typename At>
+  [[nodiscard]] std::optional<At> finish(At at) const {
+    return whole_ && rest_.empty() ? std::optional(std::move(at)) : std::nullopt;
+  }
 
  private:
   std::string_view take(std::size_t count) {
@@ -54,11 +58,7 @@ class Reader {
 };
 
 WriterAt take_writer(Reader& reader) {
-  WriterAt at;
-  at.swarm = SwarmId(reader.name());
-  at.agent = AgentId(reader.name());
-  at.incarnation = Incarnation(reader.number<8>());
-  return at;
+  return {SwarmId(reader.name()), AgentId(reader.name()), Incarnation(reader.number<8>())};
 }
 
 // The end of everything that begins so and goes on with `tail_max` bytes at most.
@@ -162,75 +162,45 @@ Range values_of(std::string_view space, std::string_view prefix) {
 
 std::optional<StateAt> read_state(std::string_view bytes) {
   Reader reader(bytes);
-  StateAt at;
-  at.swarm = SwarmId(reader.name());
-  at.key = Key(reader.rest());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(StateAt{SwarmId(reader.name()), Key(reader.rest())});
 }
 
 std::optional<WriterAt> read_writer(std::string_view bytes) {
   Reader reader(bytes);
-  WriterAt at = take_writer(reader);
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(take_writer(reader));
 }
 
 std::optional<OutcomeAt> read_outcome(std::string_view bytes) {
   Reader reader(bytes);
-  OutcomeAt at;
-  at.writer = take_writer(reader);
-  at.seq = Seq(reader.number<8>());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(OutcomeAt{take_writer(reader), Seq(reader.number<8>())});
 }
 
 std::optional<ReceiptAt> read_receipt(std::string_view bytes) {
   Reader reader(bytes);
-  ReceiptAt at;
-  at.swarm = SwarmId(reader.name());
-  at.place.key = Key(reader.key());
-  at.place.at = Revision(reader.number<8>());
-  at.place.index = static_cast<std::uint32_t>(reader.number<4>());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(ReceiptAt{SwarmId(reader.name()),
+                                 {Key(reader.key()), Revision(reader.number<8>()),
+                                  static_cast<std::uint32_t>(reader.number<4>())}});
 }
 
 std::optional<ConflictAt> read_conflict(std::string_view bytes) {
   Reader reader(bytes);
-  ConflictAt at;
-  at.swarm = SwarmId(reader.name());
-  at.id = ConflictId(reader.number<8>());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(ConflictAt{SwarmId(reader.name()), ConflictId(reader.number<8>())});
 }
 
 std::optional<VersionAt> read_version(std::string_view bytes) {
   Reader reader(bytes);
-  VersionAt at;
-  at.swarm = SwarmId(reader.name());
-  at.key = Key(reader.key());
-  at.version = Revision(reader.number<8>());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(
+      VersionAt{SwarmId(reader.name()), Key(reader.key()), Revision(reader.number<8>())});
 }
 
 std::optional<OutboxAt> read_outbox(std::string_view bytes) {
   Reader reader(bytes);
-  OutboxAt at;
-  at.incarnation = Incarnation(reader.number<8>());
-  at.seq = Seq(reader.number<8>());
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(OutboxAt{Incarnation(reader.number<8>()), Seq(reader.number<8>())});
 }
 
 std::optional<ValueAt> read_value(std::string_view bytes) {
   Reader reader(bytes);
-  ValueAt at;
-  at.space = reader.name();
-  at.key = reader.rest();
-  if (!reader.done()) return std::nullopt;
-  return at;
+  return reader.finish(ValueAt{std::string(reader.name()), std::string(reader.rest())});
 }
 
 std::string order(std::uint64_t order) {

@@ -117,7 +117,6 @@ Seeds seeds() {
       {"json_patch", "\1" + document + nul + patch},
       {"json_patch_of_nothing", "\1" + nul + R"([{"op":"add","path":"","value":[1]}])"},
       {"merge_patch", "\2" + document + nul + R"({"a":null,"d":{"x":1},"n":[1,null]})"},
-      {"make_patch", "\3" + document + nul + R"({"a":[1],"d":true,"e":{"f":2}})"},
       {"pointer", "\4/a~0b/c~1d//0/01"},
       {"numbers", "\5" + std::string("12") + nul + "-1.20e1" + nul + "18446744073709551615"},
   };
@@ -134,14 +133,10 @@ void try_input(const std::uint8_t* data, std::size_t size) {
       check_result(apply_json_patch(document, input.rest()));
       break;
     }
-    case 2: {
+    case 2:
+    case 3: {
       const std::string_view document = input.up_to('\0');
       try_merge_patch(document, input.rest());
-      break;
-    }
-    case 3: {
-      const std::string_view from = input.up_to('\0');
-      try_merge_patch(from, input.rest());
       break;
     }
     case 4:
