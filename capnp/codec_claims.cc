@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "capnp/codec.h"
 #include "capnp/messages.h"
 #include "capnp/parts.h"
 

@@ -1,6 +1,5 @@
 // Ephemeral keys.
 
-#include "base/limits.h"
 #include "capnp/codec.h"
 #include "capnp/messages.h"
 #include "capnp/parts.h"

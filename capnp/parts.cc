@@ -1,6 +1,5 @@
 #include "capnp/parts.h"
 
-#include <algorithm>
 #include <memory>
 #include <variant>
 

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "base/excerpt.h"
-#include "base/limits.h"
 
 namespace waggle {
 namespace {

@@ -27,7 +27,6 @@
 #include "consensus/ballot.h"
 #include "consensus/choice.h"
 #include "consensus/proposed_write.h"
-#include "crdt/value.h"
 #include "protocol/decision_keys.h"
 #include "protocol/signature.h"
 

@@ -1,6 +1,5 @@
 #include "crdt/amount.h"
 
-#include <algorithm>
 #include <charconv>
 #include <optional>
 #include <ostream>

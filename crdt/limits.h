@@ -3,7 +3,6 @@
 // The bounds that only crdt/ uses.
 
 #include <cstddef>
-#include <cstdint>
 
 #include "base/limits.h"
 

@@ -13,7 +13,6 @@
 // et al., "Riak DT map", 2014. Cost: O(log n) for each field on the path; a delta names only the
 // fields that changed.
 
-#include <cstdint>
 #include <memory>
 #include <string>
 

@@ -1,7 +1,6 @@
 #include "crdt/value.h"
 
 #include <bit>
-#include <utility>
 
 #include "base/check.h"
 #include "base/limits.h"

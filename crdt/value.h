@@ -8,7 +8,6 @@
 // between versions.
 
 #include <cstddef>
-#include <memory>
 #include <variant>
 
 #include "base/hash.h"

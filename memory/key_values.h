@@ -5,7 +5,6 @@
 //
 // Not thread-safe: one thread at a time.
 
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>

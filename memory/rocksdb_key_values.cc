@@ -2,7 +2,6 @@
 #include <string>
 #include <utility>
 
-#include "base/limits.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/database/store_directory.h"
 #include "memory/key_values.h"

@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <cerrno>
-#include <filesystem>
 #include <optional>
 #include <utility>
 #include <variant>

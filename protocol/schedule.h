@@ -4,7 +4,6 @@
 #include <string>
 #include <vector>
 
-#include "protocol/message.h"
 #include "protocol/round_options.h"
 
 namespace waggle {

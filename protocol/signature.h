@@ -14,12 +14,10 @@
 #include <array>
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/ids.h"
-#include "crdt/value.h"
 #include "protocol/record.h"
 
 namespace waggle {

@@ -18,8 +18,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
-#include <vector>
 
 #include "base/ids.h"
 #include "crdt/rules/author.h"

@@ -1,7 +1,5 @@
 #include "resolver/receipt.h"
 
-#include <string_view>
-
 #include <fmt/format.h>
 
 #include "base/limits.h"

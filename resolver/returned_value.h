@@ -5,7 +5,6 @@
 #include <optional>
 #include <span>
 
-#include "crdt/value.h"
 #include "protocol/mutation.h"
 
 namespace waggle {

@@ -3,7 +3,6 @@
 // A whole agent: store, core, sockets, on a loop that many agents of a process may share. The
 // program `waggle agent run`, `waggle tail` and the public SwarmAgent are faces of it.
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -12,7 +11,6 @@
 #include "agent/options.h"
 #include "base/ids.h"
 #include "base/status.h"
-#include "protocol/event.h"
 #include "runtime/io/host.h"
 #include "runtime/local_transport.h"
 #include "runtime/state_responder.h"

@@ -1,13 +1,10 @@
 #include "runtime/coordinator_runtime.h"
 
 #include <atomic>
-#include <chrono>
 #include <filesystem>
-#include <future>
 #include <mutex>
 #include <optional>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,7 +15,6 @@
 #include "protocol/token_identity.h"
 #include "runtime/io/host.h"
 #include "runtime/io/journal.h"
-#include "runtime/io/keys/keys.h"
 #include "runtime/io/polling/loop.h"
 #include "runtime/io/random.h"
 #include "runtime/io/snapshot_socket.h"

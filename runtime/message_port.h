@@ -4,7 +4,6 @@
 // lost on it in either direction. One thread at a time.
 
 #include <chrono>
-#include <cstdint>
 #include <memory>
 #include <string>
 

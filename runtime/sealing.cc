@@ -1,7 +1,6 @@
 #include "runtime/sealing.h"
 
 #include <string>
-#include <string_view>
 #include <variant>
 
 #include <fmt/format.h>

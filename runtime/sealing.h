@@ -18,7 +18,6 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/event.h"
-#include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "runtime/io/keys/group_keys.h"
 

@@ -1,7 +1,5 @@
 #include "runtime/store_key_file.h"
 
-#include <utility>
-
 #include "runtime/io/keys/keys.h"
 
 namespace waggle {

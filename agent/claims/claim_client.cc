@@ -12,7 +12,6 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
-#include "features/tasks/task_queue.h"
 #include "protocol/presence_keys.h"
 
 namespace waggle::agent_core {

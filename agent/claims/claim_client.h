@@ -9,7 +9,6 @@
 //
 // OwnClaims does the bookkeeping of what has been sent.
 
-#include <cstddef>
 #include <cstdint>
 #include <list>
 #include <map>

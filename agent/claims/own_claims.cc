@@ -9,7 +9,6 @@
 #include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
-#include "features/tasks/task_queue.h"
 #include "protocol/shape.h"
 
 namespace waggle {

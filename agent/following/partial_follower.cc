@@ -7,7 +7,6 @@
 #include "agent/following/batch_merge.h"
 #include "agent/limits.h"
 #include "base/json/json_document.h"
-#include "features/claims/claim_record.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/decision_keys.h"
 

@@ -12,10 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
-#include <string_view>
-#include <vector>
 
 #include "base/collections/hashed_map.h"
 #include "base/hash.h"

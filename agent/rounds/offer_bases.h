@@ -3,10 +3,8 @@
 // Chooses the base of each offer and report: the version of its key that the application knew.
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <unordered_map>
-#include <utility>
 
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"

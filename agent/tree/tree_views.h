@@ -10,7 +10,6 @@
 
 #include "agent/reading/view.h"
 #include "features/tree/index.h"
-#include "protocol/event.h"
 
 namespace waggle {
 

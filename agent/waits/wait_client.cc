@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "agent/answer_time.h"
-#include "base/limits.h"
 #include "features/tasks/task_queue.h"
 #include "protocol/calls/waits.h"
 #include "protocol/mail_keys.h"

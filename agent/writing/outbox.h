@@ -24,7 +24,6 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "protocol/message.h"
 #include "protocol/mutation.h"
 #include "protocol/row.h"
 
@@ -42,7 +41,7 @@ struct Pending {
   bool committed = false;              // the result says so
   bool conditional = false;            // has an expected version: enters the view only on commit
   std::optional<Revision> decided_at;  // known from result or update
-  std::size_t bytes = 0;  // counted for it in Outbox::bytes(), however it is changed later
+  std::size_t bytes = 0;      // counted for it in Outbox::bytes(), however it is changed later
   std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
   bool awaits_claim = false;  // not sent until an earlier claim request is answered
   bool stale_token = false;   // bound to be refused: this agent has a later token for its keys
@@ -183,7 +182,7 @@ class Outbox {
   // looks at, so that an update costs nothing for the writes that still wait.
   std::set<std::pair<Revision, Place>> decided_;
   std::multimap<Revision, OutboxRow> kept_rows_;  // the deletion of each, by its commit
-  std::vector<Place> newly_reflected_;             // see update_rows()
+  std::vector<Place> newly_reflected_;            // see update_rows()
   Place left_view_;
   bool stores_rows_;
   std::uint64_t next_order_ = 1;

@@ -8,7 +8,6 @@
 
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
-#include "features/tasks/task_queue.h"
 #include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"

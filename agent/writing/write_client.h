@@ -3,7 +3,6 @@
 // Turns the application's writes into mutations: it validates them, records what the writer had
 // seen, and adds them to the outbox.
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -11,7 +10,6 @@
 #include "agent/claims/claim_client.h"
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
-#include "agent/reading/view.h"
 #include "agent/writing/outbox.h"
 #include "agent/writing/submitter.h"
 

@@ -29,7 +29,6 @@
 #include "base/collections/tree_cursor.h"
 #include "base/collections/tree_edit.h"
 #include "base/collections/tree_node.h"
-#include "base/hash.h"
 
 namespace waggle {
 

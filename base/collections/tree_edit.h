@@ -2,7 +2,6 @@
 
 // How PersistentMap's tree is built and changed. Inner header.
 
-#include <algorithm>
 #include <cstddef>
 #include <iterator>
 #include <memory>

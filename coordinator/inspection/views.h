@@ -5,9 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <string>
 
-#include "base/json/document_fields.h"
 #include "coordinator/swarm.h"
 
 namespace waggle::coord::inspection {

@@ -1,11 +1,8 @@
 // EntityTable: imports, restores and reverts of durable entities.
 
-#include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
-#include <vector>
 
 #include <fmt/format.h>
 

@@ -13,7 +13,6 @@
 #include <unordered_map>
 #include <vector>
 
-#include "protocol/message.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/offer.h"
 

@@ -1,6 +1,5 @@
 #include "coordinator/rounds/offer_results.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <iterator>
 #include <utility>

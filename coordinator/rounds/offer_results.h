@@ -2,7 +2,6 @@
 
 // Tells the members of a round what became of their offers.
 
-#include <cstddef>
 #include <vector>
 
 #include "coordinator/rounds/round_committer.h"

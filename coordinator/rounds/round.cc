@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/glob.h"
 #include "coordinator/rounds/rounds.h"
 
 namespace waggle {

@@ -8,7 +8,6 @@
 
 #include "base/glob.h"
 #include "coordinator/rounds/round_request.h"
-#include "protocol/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -33,7 +33,6 @@
 
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -49,7 +48,6 @@
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
 #include "protocol/access.h"
-#include "protocol/message.h"
 #include "protocol/round_options.h"
 #include "resolver/policy.h"
 #include "resolver/round.h"

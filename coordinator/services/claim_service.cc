@@ -11,7 +11,6 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
-#include "features/tasks/task_queue.h"
 #include "protocol/actor.h"
 #include "protocol/presence_keys.h"
 #include "protocol/token_identity.h"

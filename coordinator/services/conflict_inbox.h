@@ -4,9 +4,7 @@
 // it waits, without having seen what was parked, adds a side. Bounds: limits::kConflicts, and about
 // limits::kConflictsBytes of values: what comes last may bring its ancestor beyond it.
 
-#include <cstdint>
 #include <map>
-#include <optional>
 #include <string_view>
 #include <vector>
 

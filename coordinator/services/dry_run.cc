@@ -17,7 +17,6 @@
 #include "protocol/counter_shares.h"
 #include "protocol/dry_run.h"
 #include "protocol/keyspace.h"
-#include "protocol/shape.h"
 #include "resolver/apply.h"
 #include "resolver/overwrite.h"
 

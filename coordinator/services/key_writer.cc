@@ -1,7 +1,6 @@
 #include "coordinator/services/key_writer.h"
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <utility>
 #include <variant>

@@ -3,7 +3,6 @@
 // Owns a swarm's broadcast channel: opens it, numbers its messages, and publishes commits and
 // heartbeats.
 
-#include <cstddef>
 #include <map>
 #include <set>
 #include <span>

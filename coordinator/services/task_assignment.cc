@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/limits.h"
 #include "coordinator/services/task_service.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"

@@ -16,7 +16,6 @@
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
-#include "protocol/shape.h"
 
 namespace waggle::coord {
 namespace {

@@ -7,7 +7,6 @@
 // structure, so an earlier one costs what has changed since.
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <list>
 #include <map>

@@ -4,7 +4,6 @@
 // differ by edits that were refused: the believed one has units that never existed, and lacks units
 // that were never removed.
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>

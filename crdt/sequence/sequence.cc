@@ -11,7 +11,6 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/element.h"
-#include "base/limits.h"
 #include "base/text.h"
 #include "crdt/sequence/sequence_runs.h"
 #include "crdt/sequence/sequence_view.h"

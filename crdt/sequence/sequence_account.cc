@@ -11,9 +11,7 @@
 
 #include <algorithm>
 #include <optional>
-#include <utility>
 
-#include "base/check.h"
 #include "crdt/sequence/sequence_joints.h"
 #include "crdt/sequence/sequence_tree.h"
 

@@ -1,7 +1,6 @@
 // What sequence_format.h says, written.
 
 #include <algorithm>
-#include <utility>
 #include <vector>
 
 #include "base/bytes.h"

@@ -13,7 +13,6 @@
 // The keys are written by the coordinator alone.
 
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "features/claims/claims.h"

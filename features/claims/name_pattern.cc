@@ -1,6 +1,5 @@
 #include "features/claims/name_pattern.h"
 
-#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>

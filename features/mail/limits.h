@@ -3,7 +3,6 @@
 // The bounds of messages.
 
 #include <cstddef>
-#include <cstdint>
 
 #include "base/limits.h"
 

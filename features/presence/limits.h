@@ -3,7 +3,6 @@
 // The bounds of presence.
 
 #include <cstddef>
-#include <cstdint>
 
 #include "base/limits.h"
 

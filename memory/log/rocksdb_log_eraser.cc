@@ -5,7 +5,6 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <vector>
 
 #include "memory/rows/store_keys.h"
 #include "resolver/proposal_writes.h"

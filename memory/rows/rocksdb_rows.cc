@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <functional>
-#include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>

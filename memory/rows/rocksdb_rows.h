@@ -5,7 +5,6 @@
 // what RowTable gives for the same rows; tests/memory compares the two.
 
 #include <cstdint>
-#include <string>
 #include <vector>
 
 #include <rocksdb/write_batch.h>

@@ -1,7 +1,6 @@
 #include "memory/rows/row_table.h"
 
 #include <algorithm>
-#include <limits>
 #include <variant>
 
 #include "base/check.h"

@@ -6,10 +6,8 @@
 //
 // A plain value: copying one takes a snapshot that shares the immutable records. Not thread-safe.
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
-#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>

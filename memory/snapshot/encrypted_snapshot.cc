@@ -1,7 +1,6 @@
 #include "memory/snapshot/encrypted_snapshot.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <cstring>
 #include <tuple>
 #include <utility>

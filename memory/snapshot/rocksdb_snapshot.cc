@@ -1,7 +1,6 @@
 #include "memory/snapshot/rocksdb_snapshot.h"
 
 #include <algorithm>
-#include <memory>
 #include <string_view>
 #include <utility>
 #include <vector>

@@ -1,7 +1,5 @@
 #include "memory/snapshot/snapshot_format.h"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "base/bytes.h"

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "protocol/call.h"
 #include "protocol/messages/claims.h"

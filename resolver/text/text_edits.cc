@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <span>
-#include <utility>
 
 #include "resolver/text/text_diff.h"
 #include "resolver/text/text_units.h"

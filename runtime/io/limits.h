@@ -3,7 +3,6 @@
 // The bounds that only runtime/io/ uses.
 
 #include <cstddef>
-#include <cstdint>
 
 #include "base/limits.h"
 

@@ -1,6 +1,5 @@
 #include "runtime/io/local_peers.h"
 
-#include <atomic>
 #include <deque>
 #include <map>
 #include <mutex>

@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstddef>
 #include <list>
-#include <optional>
 #include <vector>
 
 #include "runtime/io/host.h"

@@ -13,7 +13,6 @@
 #include <string>
 #include <unordered_map>
 
-#include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 
 namespace waggle {

@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
-#include <string_view>
 #include <unordered_map>
 
 #include "base/status.h"

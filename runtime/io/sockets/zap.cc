@@ -1,6 +1,5 @@
 #include "runtime/io/sockets/zap.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 

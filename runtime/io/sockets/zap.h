@@ -16,10 +16,8 @@
 // thread before its context's ends the process. libzmq can't close the connection of one peer, so a
 // key that is no longer in the table is refused by find() at each frame.
 
-#include <cstdint>
 #include <functional>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <set>
 #include <string>
