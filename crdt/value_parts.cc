@@ -14,7 +14,7 @@
 namespace waggle {
 namespace {
 
-constexpr std::uint8_t kFormat = 1;
+constexpr std::uint8_t kPartsFormat = 1;
 constexpr std::uint8_t kFormatWithFractions = 2;
 constexpr std::size_t kIncarnationBytes = 8;
 constexpr std::size_t kDotLeast = 4;
@@ -68,7 +68,7 @@ void ValueWriter::collect(const Value& value) {
 }
 
 void ValueWriter::begin() {
-  out_.u8(fractions_ ? kFormatWithFractions : kFormat);
+  out_.u8(fractions_ ? kFormatWithFractions : kPartsFormat);
   out_.number(places_.size());
   std::size_t next_place = 0;
   for (auto& [row, place] : places_) {
@@ -176,7 +176,7 @@ void ValueWriter::body(const Value& value) {
 ValueReader::ValueReader(std::string_view what, std::string_view bytes) : in_(what, bytes) {
   const std::uint8_t format = in_.u8();
   fractions_ = format == kFormatWithFractions;
-  if (!in_.failed() && format != kFormat && !fractions_)
+  if (!in_.failed() && format != kPartsFormat && !fractions_)
     in_.fail(fmt::format("expected format 1 or 2, got {}", format));
   const std::size_t count = in_.count(1 + kIncarnationBytes);
   table_.reserve(count);

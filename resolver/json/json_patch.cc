@@ -115,7 +115,7 @@ Status to_status(const Result<T>& result) {
   return {};
 }
 
-std::string shown(const JsonValue& value) {
+std::string shown_json(const JsonValue& value) {
   return excerpt(to_json(value));
 }
 
@@ -142,7 +142,7 @@ class PatchedDocument {
       return {};
     }
     JsonValue::Array* items = (*parent)->array();
-    if (items == nullptr) return unfit("an array or object to add to", shown(**parent));
+    if (items == nullptr) return unfit("an array or object to add to", shown_json(**parent));
     const std::optional<std::size_t> index =
         name == "-" ? std::optional(items->size()) : to_array_index(name);
     if (!index || *index > items->size())
@@ -199,7 +199,7 @@ class PatchedDocument {
   [[nodiscard]] Status test(Names path, const JsonValue& value) {
     Result<JsonValue*> found = find(path);
     if (!found) return std::unexpected(found.error());
-    if (!equal_by_value(**found, value)) return unfit(shown(value), shown(**found));
+    if (!equal_by_value(**found, value)) return unfit(shown_json(value), shown_json(**found));
     return {};
   }
 
@@ -212,7 +212,7 @@ class PatchedDocument {
       if (JsonValue::Object* members = at->object()) {
         const auto member = members->find(name);
         if (member == members->end())
-          return unfit(fmt::format("a member \"{}\"", excerpt(name)), shown(*at));
+          return unfit(fmt::format("a member \"{}\"", excerpt(name)), shown_json(*at));
         at = &member->second;
       } else if (JsonValue::Array* items = at->array()) {
         const std::optional<std::size_t> index = to_array_index(name);
@@ -222,7 +222,7 @@ class PatchedDocument {
         at = &(*items)[*index];
       } else {
         return unfit(fmt::format("an array or object that holds \"{}\"", excerpt(name)),
-                     shown(*at));
+                     shown_json(*at));
       }
     }
     return at;
@@ -255,7 +255,7 @@ class Operation {
   explicit Operation(const JsonValue& written) : written_(written) {}
 
   [[nodiscard]] Status apply(PatchedDocument& document) const {
-    if (written_.object() == nullptr) return unfit("an object", shown(written_));
+    if (written_.object() == nullptr) return unfit("an object", shown_json(written_));
     Result<std::string> kind = text("op");
     if (!kind) return std::unexpected(kind.error());
     Result<std::vector<std::string>> path = pointer("path");
@@ -270,7 +270,7 @@ class Operation {
       return unfit("\"op\" to be add, remove, replace, move, copy or test",
                    fmt::format("\"{}\"", excerpt(*kind)));
     const JsonValue* value = written_.find("value");
-    if (value == nullptr) return unfit("a member \"value\"", shown(written_));
+    if (value == nullptr) return unfit("a member \"value\"", shown_json(written_));
     if (*kind == "add") return document.add(*path, *value);
     return *kind == "replace" ? document.replace(*path, *value) : document.test(*path, *value);
   }
@@ -286,9 +286,9 @@ class Operation {
  private:
   [[nodiscard]] Result<std::string> text(const std::string& name) const {
     const JsonValue* found = written_.find(name);
-    if (found == nullptr) return unfit(fmt::format("a member \"{}\"", name), shown(written_));
+    if (found == nullptr) return unfit(fmt::format("a member \"{}\"", name), shown_json(written_));
     if (found->text() == nullptr)
-      return unfit(fmt::format("\"{}\" to be a string", name), shown(*found));
+      return unfit(fmt::format("\"{}\" to be a string", name), shown_json(*found));
     return *found->text();
   }
   [[nodiscard]] Result<std::vector<std::string>> pointer(const std::string& name) const {
