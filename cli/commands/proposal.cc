@@ -18,6 +18,7 @@
 #include "ops/queries/proposals.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
+#include "protocol/actor.h"
 
 namespace waggle::cli {
 namespace {
@@ -132,7 +133,15 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
   if (const std::string reason = line.arguments.text("reason"); !reason.empty())
     vote.metadata["reason"] = reason;
   const Result<QueryResult> roster = (*client)->query(AgentsQuery{}, config.timeout_millis);
-  const bool running = roster && std::ranges::count(roster->agents, voter, &AgentInfo::agent) > 0;
+  const bool running = roster && std::ranges::any_of(roster->agents, [&](const AgentInfo& one) {
+                         return one.agent == voter && one.attached;
+                       });
+  if (running && !named_client(0, voter) && (config.key.empty() || is_instance(voter)))
+    return fail({Code::kConflict,
+                 fmt::format("agent '{}' is running, and its name is too long for a command to "
+                             "vote for it; send the vote to waggle agent run, or use --on-proposal",
+                             voter.value())},
+                line.json);
   const Result<Outcome> outcome =
       running ? vote_as_client(**client, config, voter, vote, found ? found->text : "")
               : vote_as_member(line, config, voter, vote);
