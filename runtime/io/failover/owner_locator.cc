@@ -28,7 +28,7 @@ constexpr Millis kTermExpiry{10'000};
 
 template <typename... Kinds>
 bool is_one_of(const Message& message) {
-  return (std::holds_alternative<Kinds>(message) || ...);
+  return (holds_alternative<Kinds>(message) || ...);
 }
 
 bool expects_prompt_reply(const Message& message) {
