@@ -25,8 +25,9 @@ struct VariantKind {
 };
 
 template <typename T, typename Family>
-concept AlternativeOf =
-    std::same_as<decltype(std::remove_cvref_t<T>::kKind), const VariantKind<Family>>;
+concept AlternativeOf = requires {
+  { std::remove_cvref_t<T>::kKind } -> std::same_as<const VariantKind<Family>&>;
+};
 
 // Like std::variant, it allocates nothing, and keeps its alternative when it is moved from.
 template <typename Family>

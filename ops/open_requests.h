@@ -21,7 +21,7 @@ class OpenRequests {
     bool unqueued = false;  // the thread that runs it has not acknowledged it yet
   };
 
-  Open& add(RequestId id, Caller caller) {
+  Open& add(RequestId id, Caller&& caller) {
     return open_.try_emplace(open_.end(), id, std::move(caller))->second;
   }
   void mark(Open& request, bool is_write, bool unqueued) {

@@ -230,7 +230,7 @@ std::size_t json_bytes(const Json& json) {
     for (const Json& item : *items) bytes += json_bytes(item);
   if (const Json::Object* members = json.object())
     for (const auto& [name, value] : *members)
-      bytes += kMapNodeBytes + sizeof name + name.size() + json_bytes(value);
+      bytes += kMapNodeBytes + sizeof(std::string) + name.size() + json_bytes(value);
   return bytes;
 }
 
