@@ -91,7 +91,8 @@ inline OutboxRow outbox_row(std::uint64_t incarnation, std::uint64_t seq, std::u
   mutation.incarnation = Incarnation(incarnation);
   mutation.seq = Seq(seq);
   mutation.hlc = Hlc::of(1'700'000'000'000, seq);
-  mutation.entries = {Entry{Key("key"), {}, PutOp{ContentType::kText, std::to_string(seq)}, {}}};
+  mutation.entries = {
+      waggle::Entry{Key("key"), {}, PutOp{ContentType::kText, std::to_string(seq)}, {}}};
   return OutboxRow{Incarnation(incarnation), Seq(seq), order, std::move(mutation)};
 }
 
