@@ -23,8 +23,7 @@ constexpr int kLeaseBeats = 9;
 bool is_broadcast(const Message& message) {
   if (const auto* request = get_if<StateRequest>(&message))
     return static_cast<bool>(request->broadcast);
-  return holds_alternative<StateUpdate>(message) || holds_alternative<EphemeralUpdate>(message) ||
-         holds_alternative<Heartbeat>(message);
+  return is_one_of<StateUpdate, EphemeralUpdate, Heartbeat>(message);
 }
 
 }  // namespace

@@ -69,6 +69,12 @@ template <typename T, typename Family>
   return variant.index() == T::kKind.index;
 }
 
+// Also accepts a std::variant.
+template <typename... Ts, typename Variant>
+[[nodiscard]] bool is_one_of(const Variant& variant) {
+  return (holds_alternative<Ts>(variant) || ...);
+}
+
 template <typename T, typename Family>
 [[nodiscard]] const T* get_if(const OpenVariant<Family>* variant) {
   return variant && holds_alternative<T>(*variant) ? &variant->template unchecked<T>() : nullptr;

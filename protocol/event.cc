@@ -13,7 +13,7 @@ template class OpenVariant<SendFamily>;
 
 bool is_durable_write(const Command& command) {
   if (const auto* call = get_if<TreeCommand>(&command)) return call->is_edit;
-  return holds_alternative<WriteCommand>(command) || holds_alternative<UpdateCommand>(command);
+  return is_one_of<WriteCommand, UpdateCommand>(command);
 }
 
 RequestId request_of(const Command& command) {

@@ -40,8 +40,7 @@ class ReadOnlyJournal final : public Journal {
   [[nodiscard]] Progress start(Batch batch) override {
     for (const Row& row : batch.rows) {
       const auto* outcomes = std::get_if<OutcomeRow>(&row);
-      if (std::holds_alternative<RecordRow>(row) || std::holds_alternative<ReceiptRow>(row) ||
-          std::holds_alternative<ConflictRow>(row) || std::holds_alternative<LogRow>(row) ||
+      if (is_one_of<RecordRow, ReceiptRow, ConflictRow, LogRow>(row) ||
           (outcomes != nullptr && !outcomes->outcomes.empty()))
         return Progress::kUnknown;
     }

@@ -63,9 +63,7 @@ Result<std::optional<Register>> Sealing::seal(const Key& key, std::optional<Regi
 
 Result<Op> Sealing::seal(const Key& key, Op op) const {
   const GroupKey* with = keys_->sealing(key.value());
-  if (with == nullptr || std::holds_alternative<DeleteOp>(op) ||
-      std::holds_alternative<ClearOp>(op))
-    return op;
+  if (with == nullptr || is_one_of<DeleteOp, ClearOp>(op)) return op;
   if (auto* put = std::get_if<PutOp>(&op); put != nullptr && put->type == ValueType::kRegister) {
     Result<Register> sealed = keys_->seal(swarm_, key, {put->content, std::move(put->bytes)});
     if (!sealed) return std::unexpected(std::move(sealed.error()));

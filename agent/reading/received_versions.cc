@@ -22,7 +22,7 @@ constexpr std::size_t kEarlierStatesKept = 4;  // of a key, for reads that overl
 
 bool is_removal(const Op& op) {
   const Op& inner = op_at_path(op);
-  return std::holds_alternative<SetRemoveOp>(inner) || std::holds_alternative<FlagOp>(inner) ||
+  return is_one_of<SetRemoveOp, FlagOp>(inner) ||
          (&inner != &op && std::holds_alternative<DeleteOp>(inner));
 }
 
@@ -43,9 +43,7 @@ bool has_units(const RecordPtr& record) {
 bool depends_on_version(const Entry& entry) {
   const Op& op = op_at_path(entry.op);
   return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
-         std::holds_alternative<PutOp>(op) || std::holds_alternative<DeleteOp>(op) ||
-         std::holds_alternative<EditOp>(op) || std::holds_alternative<SetRemoveOp>(op) ||
-         std::holds_alternative<FlagOp>(op) || std::holds_alternative<ResetOp>(op);
+         is_one_of<PutOp, DeleteOp, EditOp, SetRemoveOp, FlagOp, ResetOp>(op);
 }
 
 // The application's pending puts of an earlier process still hide what has arrived since.

@@ -13,8 +13,7 @@ constexpr std::size_t kIncarnationsListed = limits::kOwnThrough - 2;
 
 bool is_conditional(const Mutation& mutation) {
   return std::any_of(mutation.entries.begin(), mutation.entries.end(), [](const Entry& entry) {
-    return std::holds_alternative<ExpectVersion>(entry.expect) ||
-           std::holds_alternative<ExpectMine>(entry.expect) || !entry.dependencies.empty();
+    return is_one_of<ExpectVersion, ExpectMine>(entry.expect) || !entry.dependencies.empty();
   });
 }
 

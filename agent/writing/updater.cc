@@ -66,8 +66,7 @@ Status Updater::write(Attempt attempt) {
   const bool speculative = !std::ranges::all_of(before, &Pending::in_view);
   for (Entry& entry : *entries) {
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
-                         !std::holds_alternative<ExpectVersion>(entry.expect) &&
-                         !std::holds_alternative<ExpectMine>(entry.expect);
+                         !is_one_of<ExpectVersion, ExpectMine>(entry.expect);
     if (!depends) continue;
     const Mutation& last = before.back()->mutation;
     if (last.incarnation != outbox_.incarnation())

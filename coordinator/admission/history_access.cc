@@ -24,7 +24,7 @@ Violation check_history_key(AccessControl& access, const Session& session, const
 }  // namespace
 
 bool is_history_query(const Ask& ask) {
-  return std::holds_alternative<LogQuery>(ask) || std::holds_alternative<VersionsQuery>(ask);
+  return is_one_of<LogQuery, VersionsQuery>(ask);
 }
 
 Result<std::shared_ptr<const HistoryRead>> authorize_history(AccessControl& access,

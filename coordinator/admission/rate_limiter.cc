@@ -25,8 +25,7 @@ namespace {
 bool is_control(const Message& message) {
   const auto* claim = get_if<ClaimRequest>(&message);
   if (claim != nullptr && claim->verb != ClaimVerb::kTake) return true;
-  return holds_alternative<AgentHeartbeat>(message) || holds_alternative<Bye>(message) ||
-         holds_alternative<StateResponse>(message) || holds_alternative<PresenceAck>(message);
+  return is_one_of<AgentHeartbeat, Bye, StateResponse, PresenceAck>(message);
 }
 
 // Control messages draw on a second allowance. On a shared one, an agent that renews many claims
@@ -39,9 +38,7 @@ Sender control_sender(const Sender& sender) {
 bool is_read(const Message& message) {
   if (const auto* poll = get_if<SubscriptionPoll>(&message))
     return poll->received == 0 || poll->retry;
-  return holds_alternative<DeltaRequest>(message) || holds_alternative<Query>(message) ||
-         holds_alternative<EphemeralRequest>(message) ||
-         holds_alternative<PresenceRequest>(message);
+  return is_one_of<DeltaRequest, Query, EphemeralRequest, PresenceRequest>(message);
 }
 
 std::uint64_t writes_in(const Message& message) {

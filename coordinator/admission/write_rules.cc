@@ -27,8 +27,7 @@ bool depends_on_current_value(const Op& op) {
   if (const auto* field = std::get_if<FieldOp>(&op)) return depends_on_current_value(field->op->op);
   if (const auto* incr = std::get_if<IncrOp>(&op))
     return incr->type == ValueType::kBoundedCounter && incr->amount < 0;
-  return is_edit(op) || std::holds_alternative<SetRemoveOp>(op) ||
-         std::holds_alternative<ResetOp>(op) || std::holds_alternative<EscrowOp>(op);
+  return is_edit(op) || is_one_of<SetRemoveOp, ResetOp, EscrowOp>(op);
 }
 
 bool depends_on_current_value(const Entry& entry) {

@@ -27,9 +27,7 @@ constexpr std::int64_t kTallyMax = std::int64_t{1} << 53;
 
 bool allows_dry_run(const Entry& entry) {
   return std::holds_alternative<ExpectVersion>(entry.expect) && !is_purge(entry.op) &&
-         (std::holds_alternative<PutOp>(entry.op) || std::holds_alternative<ReplaceOp>(entry.op) ||
-          std::holds_alternative<DeleteOp>(entry.op)) &&
-         check_portable(entry.key, "checked");
+         is_one_of<PutOp, ReplaceOp, DeleteOp>(entry.op) && check_portable(entry.key, "checked");
 }
 
 }  // namespace

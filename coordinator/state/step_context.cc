@@ -84,8 +84,7 @@ void StepContext::deliver(Delivery delivery) {
 }
 
 void StepContext::send(const PeerId& peer, MessagePtr message) {
-  const bool is_batch =
-      holds_alternative<DeltaChunk>(*message) || holds_alternative<SubmitResult>(*message);
+  const bool is_batch = is_one_of<DeltaChunk, SubmitResult>(*message);
   const Session* const session = is_batch ? sessions().by_peer(peer) : nullptr;
   actions_->send.emplace_back(
       SendTo{peer, std::move(message), requested_compression(session ? session->features : 0)});

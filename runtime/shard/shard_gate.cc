@@ -26,8 +26,7 @@ constexpr std::int64_t kRefusalRetryMillis = 100;
 
 // No commit proves ownership before these are sent, so only the clock can.
 bool answers_unlogged_update(const Message& message) {
-  return holds_alternative<RealtimePacket>(message) ||
-         holds_alternative<EphemeralResult>(message) || holds_alternative<PresenceReply>(message);
+  return is_one_of<RealtimePacket, EphemeralResult, PresenceReply>(message);
 }
 
 bool only_inspects(const Message& message) {

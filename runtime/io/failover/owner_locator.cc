@@ -26,11 +26,6 @@ constexpr Millis kProxyGrace{500};
 // Terms go back when a database is restored, so a long-silent owner's term stops counting.
 constexpr Millis kTermExpiry{10'000};
 
-template <typename... Kinds>
-bool is_one_of(const Message& message) {
-  return (holds_alternative<Kinds>(message) || ...);
-}
-
 bool expects_prompt_reply(const Message& message) {
   if (const auto* packet = get_if<RealtimePacket>(&message)) return packet->writes > 0;
   return is_one_of<Hello, AgentHeartbeat, Submit, Query, DeltaRequest, ClaimRequest, SyncRequest,
@@ -49,7 +44,7 @@ void OwnerLocator::on_sent(const Message& message, Instant now) {
   }
   if (redirected_ && expects_prompt_reply(message)) {
     start_waiting(now, kOwnerGrace);
-    if (!is_one_of<RealtimePacket>(message)) awaits_commit_ = true;
+    if (!holds_alternative<RealtimePacket>(message)) awaits_commit_ = true;
   }
   if (!redirected_ && joining_) start_waiting(now, kMinProbeInterval);
 }
@@ -73,7 +68,7 @@ bool OwnerLocator::on_received(const Endpoint& from, const Message& message, Ins
   if (unavailable && (clustered_ || from != target())) return false;
   if (from == target()) {
     // Real-time packets keep flowing from an owner that has lost the database.
-    if (awaits_commit_ && is_one_of<RealtimePacket>(message)) return false;
+    if (awaits_commit_ && holds_alternative<RealtimePacket>(message)) return false;
     if (holds_alternative<Welcome>(message)) {
       joining_ = false;
       if (redirected_) path_.on_welcome();

@@ -116,12 +116,8 @@ int ZmqCoordinatorTransport::send_frame(const Address& address, Frame frame) {
 
 ZmqCoordinatorTransport::Urgency ZmqCoordinatorTransport::urgency_of(const Message& message) {
   if (holds_alternative<DeltaChunk>(message)) return Urgency::kChunk;
-  if (holds_alternative<SubmitResult>(message) || holds_alternative<QueryResult>(message) ||
-      holds_alternative<CompactResult>(message))
-    return Urgency::kResult;
-  if (holds_alternative<StateRequest>(message) || holds_alternative<OfferResult>(message) ||
-      holds_alternative<SyncReport>(message))
-    return Urgency::kRound;
+  if (is_one_of<SubmitResult, QueryResult, CompactResult>(message)) return Urgency::kResult;
+  if (is_one_of<StateRequest, OfferResult, SyncReport>(message)) return Urgency::kRound;
   return Urgency::kControl;
 }
 
