@@ -188,7 +188,7 @@ void Agent::Parts::receive(const Message& message) {
   if (const auto* welcome = get_if<Welcome>(&message)) return link.handle(*welcome);
   if (const auto* refused = get_if<Refused>(&message)) return link.handle(*refused);
   if (const auto* request = get_if<StateRequest>(&message)) return rounds.handle(*request);
-  if (!link.welcomed() || session_of(message).value_or(SessionId()) != link.session())
+  if (!link.welcomed() || session_of(message) != link.session())
     return step.count("ignored_foreign_session");
   for (Service* service : services)
     if (service->on_message(message)) return;

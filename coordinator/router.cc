@@ -19,7 +19,7 @@ void Router::on_received(const Received& received) {
     if (hello->role == Role::kMember) swarms_.mark_used(hello->swarm);
     return;
   }
-  const SessionId named = session_of(message).value_or(SessionId());
+  const SessionId named = session_of(message);
   Session* session = step_.sessions().of(received.peer, received.who, named);
   if (session == nullptr) {
     if (limiter_.admit_without_session(received)) step_.send_no_session(received.peer, named);

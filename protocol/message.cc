@@ -126,9 +126,9 @@ std::string_view name_of(const Message& message) {
   return visit_alternative([]<typename T>(const T&) { return T::kKind.name; }, message);
 }
 
-std::optional<SessionId> session_of(const Message& message) {
+SessionId session_of(const Message& message) {
   return visit_alternative(
-      [](const auto& one) -> std::optional<SessionId> {
+      [](const auto& one) -> SessionId {
         if constexpr (requires { one.session; }) return one.session;
         return {};
       },

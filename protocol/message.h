@@ -69,8 +69,9 @@ using MessagePtr = std::shared_ptr<const Message>;
 [[nodiscard]] MessagePtr make_message(Message message);
 [[nodiscard]] std::string_view name_of(const Message& message);
 // Empty if this kind of message has no such field.
-[[nodiscard]] std::optional<SessionId> session_of(const Message& message);
 [[nodiscard]] std::optional<Code> result_code_of(const Message& message);
+// 0 if the message names no session.
+[[nodiscard]] SessionId session_of(const Message& message);
 // 0 if the message belongs to no request.
 [[nodiscard]] RequestId request_of(const Message& message);
 

@@ -93,7 +93,7 @@ const SwarmId* ShardGate::swarm_of(const Received& received) const {
   }
   if (holds_alternative<Bye>(*received.message)) return nullptr;
   const auto& sessions = core_.sessions().all();
-  const auto found = sessions.find(session_of(*received.message).value_or(SessionId()));
+  const auto found = sessions.find(session_of(*received.message));
   // Only the session of a client can exist without its swarm.
   if (found == sessions.end() || found->second.role != Role::kClient) return nullptr;
   return found->second.peer == received.peer ? &found->second.swarm : nullptr;
@@ -136,7 +136,7 @@ void ShardGate::release_held(std::vector<Event>& events, std::size_t max) {
 // After NoSession the client says hello again, and then learns the reason.
 void ShardGate::refuse(const Received& received, const Error& error) {
   const bool final = error.code == Code::kRejected;
-  const SessionId session = session_of(*received.message).value_or(SessionId());
+  const SessionId session = session_of(*received.message);
   Message reply = NoSession{session};
   if (holds_alternative<Hello>(*received.message))
     reply = final ? Refused{error.code, 0, error.text}

@@ -83,8 +83,7 @@ void Redirector::handle(const Received& received) {
   const auto* hello = get_if<Hello>(received.message.get());
   if (hello == nullptr) {
     // The peer's session was forwarded, or is with a coordinator that used to listen here.
-    if (const auto session = session_of(*received.message))
-      reply(received.peer, NoSession{*session});
+    reply(received.peer, NoSession{session_of(*received.message)});
   } else if (received.who != nullptr && !received.who->enters(hello->swarm)) {
     reply(received.peer, Refused{Code::kDenied, 0,
                                  fmt::format("the key {} is not authorized for swarm '{}'",
