@@ -17,21 +17,11 @@ bool is_durable_write(const Command& command) {
 }
 
 RequestId request_of(const Command& command) {
-  return visit_alternative(
-      [](const auto& one) -> RequestId {
-        if constexpr (requires { one.request; }) return one.request;
-        return {};
-      },
-      command);
+  return visit_alternative(RequestOf{}, command);
 }
 
 RequestId request_of(const Delivery& delivery) {
-  return visit_alternative(
-      [](const auto& one) -> RequestId {
-        if constexpr (requires { one.request; }) return one.request;
-        return {};
-      },
-      delivery);
+  return visit_alternative(RequestOf{}, delivery);
 }
 
 void set_request(Command& command, RequestId request) {

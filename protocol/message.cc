@@ -145,12 +145,7 @@ std::optional<Code> result_code_of(const Message& message) {
 }
 
 RequestId request_of(const Message& message) {
-  return visit_alternative(
-      [](const auto& one) -> RequestId {
-        if constexpr (requires { one.request; }) return one.request;
-        return {};
-      },
-      message);
+  return visit_alternative(RequestOf{}, message);
 }
 
 }  // namespace waggle

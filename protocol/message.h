@@ -75,4 +75,12 @@ using MessagePtr = std::shared_ptr<const Message>;
 // 0 if the message belongs to no request.
 [[nodiscard]] RequestId request_of(const Message& message);
 
+// The visitor behind request_of() for messages, commands and deliveries.
+struct RequestOf {
+  RequestId operator()(const auto& one) const {
+    if constexpr (requires { one.request; }) return one.request;
+    return {};
+  }
+};
+
 }  // namespace waggle
