@@ -14,24 +14,24 @@
 namespace waggle {
 namespace {
 
-using Object = JsonValue::Object;
+using Object = Json::Object;
 
 constexpr std::string_view kProposal = "proposal";
 constexpr std::string_view kAbstain = "abstain";
 
-std::optional<std::uint32_t> thousandths(const JsonValue& value, double most) {
+std::optional<std::uint32_t> thousandths(const Json& value, double most) {
   const std::optional<double> number = number_of(value);
   if (!number || *number < 0 || *number > most) return std::nullopt;
   return to_thousandths(*number);
 }
 
 // As the shortest text that reads back as the same thousandths.
-JsonValue json_of_thousandths(std::uint32_t value) {
-  return {JsonValue::Number{fmt::format("{}", value / 1000.0)}};
+Json json_of_thousandths(std::uint32_t value) {
+  return {Json::Number{fmt::format("{}", value / 1000.0)}};
 }
 
 Status read_share(const DocumentFields& fields, const char* name, std::uint32_t& out) {
-  const JsonValue* value = fields.find(name);
+  const Json* value = fields.find(name);
   if (value == nullptr) return {};
   const std::optional<std::uint32_t> share = thousandths(*value, 4e6);
   if (!share || *share > 1000) return fields.wrong(name, "a share from 0 to 1", *value);
@@ -42,7 +42,7 @@ Status read_share(const DocumentFields& fields, const char* name, std::uint32_t&
 Status read_threshold(const DocumentFields& fields, BallotRule& rule) {
   static const std::map<std::string, std::uint32_t, std::less<>> kWords = {
       {"simple", 510}, {"supermajority", 660}, {"strong", 750}, {"unanimous", 1000}};
-  const JsonValue* value = fields.find("threshold");
+  const Json* value = fields.find("threshold");
   if (value == nullptr) return {};
   if (const std::string* word = value->text())
     if (const auto found = kWords.find(*word); found != kWords.end()) {
@@ -76,7 +76,7 @@ Status read_rule(const DocumentFields& fields, BallotRule& rule) {
   if (!rule.algorithm.empty())
     for (const char* other :
          {"threshold", "of", "participation", "cap", "groups", "byzantine", "options"})
-      if (const JsonValue* value = fields.find(other))
+      if (const Json* value = fields.find(other))
         return fields.wrong(other, "no value, because \"algorithm\" decides the result", *value);
   if (fields.find("byzantine") != nullptr) {
     rule.faults = 0;
@@ -87,7 +87,7 @@ Status read_rule(const DocumentFields& fields, BallotRule& rule) {
   return check_rule(rule);
 }
 
-Result<std::uint32_t> weight_of(const DocumentFields& fields, const JsonValue& value) {
+Result<std::uint32_t> weight_of(const DocumentFields& fields, const Json& value) {
   const auto weight = thousandths(value, limits::kVoteWeight);
   if (!weight)
     return fields.wrong("weights", fmt::format("a number from 0 to {}", limits::kVoteWeight),
@@ -109,11 +109,11 @@ Status add_voter(const std::string& name, Voter voter, Electorate& electorate) {
 
 // A list of names, or as to_json() has it: names with weight and label.
 Status read_electorate(const DocumentFields& fields, Proposal& proposal) {
-  const JsonValue* value = fields.find("electorate");
+  const Json* value = fields.find("electorate");
   if (value == nullptr) return {};
   proposal.of_members = false;
-  if (const JsonValue::Array* names = value->array()) {
-    for (const JsonValue& name : *names) {
+  if (const Json::Array* names = value->array()) {
+    for (const Json& name : *names) {
       if (name.text() == nullptr) return fields.wrong("electorate", "names of agents", name);
       if (Status added = add_voter(*name.text(), {1'000, {}}, proposal.electorate); !added)
         return added;
@@ -127,7 +127,7 @@ Status read_electorate(const DocumentFields& fields, Proposal& proposal) {
     if (of == nullptr) return fields.wrong("electorate", "an object for each agent", facts);
     Voter voter{1'000, {}};
     const DocumentFields own("proposal: \"electorate\"", *of);
-    if (const JsonValue* weight = own.find("weight")) {
+    if (const Json* weight = own.find("weight")) {
       const Result<std::uint32_t> read = weight_of(fields, *weight);
       if (!read) return std::unexpected(read.error());
       voter.weight = *read;
@@ -142,7 +142,7 @@ Status read_electorate(const DocumentFields& fields, Proposal& proposal) {
 // in the electorate until then.
 Status read_facts(const DocumentFields& fields, Proposal& proposal) {
   const auto each = [&](const char* name, const auto& take) -> Status {
-    const JsonValue* value = fields.find(name);
+    const Json* value = fields.find(name);
     if (value == nullptr) return {};
     const Object* of = value->object();
     if (of == nullptr) return fields.wrong(name, "an object by agent", *value);
@@ -161,14 +161,14 @@ Status read_facts(const DocumentFields& fields, Proposal& proposal) {
     }
     return {};
   };
-  Status read = each("weights", [&](Voter& voter, const JsonValue& one) -> Status {
+  Status read = each("weights", [&](Voter& voter, const Json& one) -> Status {
     const Result<std::uint32_t> weight = weight_of(fields, one);
     if (!weight) return std::unexpected(weight.error());
     voter.weight = *weight;
     return {};
   });
   if (!read) return read;
-  return each("labels", [&](Voter& voter, const JsonValue& one) -> Status {
+  return each("labels", [&](Voter& voter, const Json& one) -> Status {
     if (one.text() == nullptr || one.text()->empty() || one.text()->size() > limits::kIdBytes)
       return fields.wrong("labels", "a string for each agent, such as its model or host", one);
     voter.group = *one.text();
@@ -196,7 +196,7 @@ Status check_role(std::string_view name) {
 Status read_options(const DocumentFields& fields, Proposal& proposal) {
   std::string method;
   if (Status read = fields.read_text("method", 16, method); !read) return read;
-  const JsonValue* value = fields.find("options");
+  const Json* value = fields.find("options");
   if (value == nullptr)
     return method.empty() ? Status()
                           : fields.wrong("method", "\"options\" too", *fields.find("method"));
@@ -205,12 +205,12 @@ Status read_options(const DocumentFields& fields, Proposal& proposal) {
     if (!known) return fields.wrong("method", "approval or runoff", *fields.find("method"));
     proposal.method = *known;
   }
-  const JsonValue::Array* list = value->array();
+  const Json::Array* list = value->array();
   if (list == nullptr || list->size() < 2 || list->size() > limits::kOptions)
     return fields.wrong("options", fmt::format("a list of 2 to {} options", limits::kOptions),
                         *value);
   std::set<std::string> names;
-  for (const JsonValue& item : *list) {
+  for (const Json& item : *list) {
     ProposalOption option;
     if (item.text() != nullptr) {
       option.name = *item.text();
@@ -242,7 +242,7 @@ Result<Proposal> read_given_proposal(std::string_view id, const DocumentFields& 
   if (Status read = fields.read_text("title", 1024, proposal.title); !read)
     return std::unexpected(read.error());
   if (proposal.title.empty()) return failed(Code::kRejected, "proposal: \"title\" is missing");
-  if (const JsonValue* body = fields.find("body")) proposal.body = *body;
+  if (const Json* body = fields.find("body")) proposal.body = *body;
   for (const auto& read :
        {read_rule(fields, proposal.rule), read_electorate(fields, proposal),
         read_writes(fields, proposal.writes), read_options(fields, proposal),
@@ -284,7 +284,7 @@ Result<Proposal> read_proposal(std::string_view id, std::string_view json) {
   if (!proposal) return proposal;
   if (!proposal->roles.empty())
     for (const char* other : {"electorate", "weights"})
-      if (const JsonValue* value = fields.find(other))
+      if (const Json* value = fields.find(other))
         return fields.wrong(other, "no value, because \"roles\" sets the voters and their weights",
                             *value);
   if (Status facts = read_facts(fields, *proposal); !facts)
@@ -315,12 +315,12 @@ std::vector<Key> keys_written(const Proposal& proposal) {
 
 Result<std::vector<std::uint32_t>> choice_of(const Proposal& proposal, const Register& vote) {
   std::vector<std::string> names;
-  const Result<JsonValue> json = parse_json_document(vote.bytes);
+  const Result<Json> json = parse_json_document(vote.bytes);
   if (json && json->array() != nullptr) {
     if (json->array()->empty())
       return failed(Code::kRejected,
                     "vote: expected names of options, or abstain; got an empty list");
-    for (const JsonValue& name : *json->array()) {
+    for (const Json& name : *json->array()) {
       if (name.text() == nullptr)
         return failed(Code::kRejected, "vote: expected names of options in the list");
       names.push_back(*name.text());
@@ -351,18 +351,18 @@ Result<std::vector<std::uint32_t>> choice_of(const Proposal& proposal, const Reg
 Register vote_in_words(std::string_view words) {
   if (words.starts_with('[')) return {ContentType::kJson, std::string(words)};
   if (words.find(',') == std::string_view::npos) return {ContentType::kText, std::string(words)};
-  JsonValue::Array names;
+  Json::Array names;
   for (std::size_t at = 0; at <= words.size();) {
     const std::size_t end = std::min(words.find(',', at), words.size());
     names.push_back(json_text(std::string(words.substr(at, end - at))));
     at = end + 1;
   }
-  return {ContentType::kJson, to_json(JsonValue{std::move(names)})};
+  return {ContentType::kJson, to_json(Json{std::move(names)})};
 }
 
-JsonValue json_of(const Proposal& proposal, const std::vector<std::uint32_t>& choice) {
+Json json_of(const Proposal& proposal, const std::vector<std::uint32_t>& choice) {
   if (choice.empty()) return json_text(std::string(kAbstain));
-  JsonValue::Array names;
+  Json::Array names;
   for (const std::uint32_t option : choice)
     names.push_back(json_text(proposal.options[option].name));
   return {std::move(names)};
@@ -370,8 +370,8 @@ JsonValue json_of(const Proposal& proposal, const std::vector<std::uint32_t>& ch
 
 namespace {
 
-JsonValue json_of_weight(std::uint64_t weight) {
-  return {JsonValue::Number{fmt::format("{}", static_cast<double>(weight) / 1000.0)}};
+Json json_of_weight(std::uint64_t weight) {
+  return {Json::Number{fmt::format("{}", static_cast<double>(weight) / 1000.0)}};
 }
 
 // Of options: what each came to.
@@ -405,7 +405,7 @@ Object plain_tally_of(const Proposal& proposal) {
   return counted;
 }
 
-JsonValue json_of(const SignedVote& vote) {
+Json json_of(const SignedVote& vote) {
   Object metadata;
   for (const auto& [name, text] : vote.metadata) metadata[name] = json_text(text);
   Object out{{"vote", json_text(vote.vote)},
@@ -417,7 +417,7 @@ JsonValue json_of(const SignedVote& vote) {
   return {std::move(out)};
 }
 
-Result<SignedVote> signed_vote_of(const JsonValue& value) {
+Result<SignedVote> signed_vote_of(const Json& value) {
   const Object* object = value.object();
   if (object == nullptr) return failed(Code::kRejected, "a signed vote: expected an object");
   const DocumentFields fields("a signed vote", *object);
@@ -437,22 +437,22 @@ Result<SignedVote> signed_vote_of(const JsonValue& value) {
   for (const std::uint8_t byte : number) bits = bits << 8 | byte;
   vote.incarnation = Incarnation(bits);
   vote.seq = Seq(seq);
-  if (const JsonValue* metadata = fields.find("metadata"); metadata && metadata->object())
+  if (const Json* metadata = fields.find("metadata"); metadata && metadata->object())
     for (const auto& [name, text] : *metadata->object())
       if (text.text() != nullptr) vote.metadata[name] = *text.text();
   return vote;
 }
 
 Status read_signed_votes(const DocumentFields& fields, Proposal& proposal) {
-  if (const JsonValue* votes = fields.find("signed_votes"); votes && votes->object())
+  if (const Json* votes = fields.find("signed_votes"); votes && votes->object())
     for (const auto& [agent, value] : *votes->object()) {
       Result<SignedVote> vote = signed_vote_of(value);
       if (!vote) return std::unexpected(std::move(vote.error()));
       proposal.signed_votes.emplace(AgentId(agent), *std::move(vote));
     }
-  if (const JsonValue* liars = fields.find("equivocators"); liars && liars->object())
+  if (const Json* liars = fields.find("equivocators"); liars && liars->object())
     for (const auto& [agent, value] : *liars->object()) {
-      const JsonValue::Array* both = value.array();
+      const Json::Array* both = value.array();
       if (both == nullptr || both->size() != 2)
         return fields.wrong("equivocators", "two votes for each agent", value);
       Result<SignedVote> first = signed_vote_of(both->front());
@@ -508,12 +508,11 @@ std::string to_json(const Proposal& proposal) {
   if (!proposal.roles.empty()) out["roles"] = json_texts(proposal.roles);
   if (!proposal.writes.empty()) out["writes"] = json_of(proposal.writes);
   if (!proposal.options.empty()) {
-    JsonValue::Array options;
+    Json::Array options;
     for (const ProposalOption& option : proposal.options)
-      options.push_back(option.writes.empty()
-                            ? json_text(option.name)
-                            : JsonValue{Object{{"name", json_text(option.name)},
-                                               {"writes", json_of(option.writes)}}});
+      options.push_back(option.writes.empty() ? json_text(option.name)
+                                              : Json{Object{{"name", json_text(option.name)},
+                                                            {"writes", json_of(option.writes)}}});
     out["options"] = {std::move(options)};
     out["method"] = json_text(std::string(to_text(proposal.method)));
   }
@@ -525,10 +524,10 @@ std::string to_json(const Proposal& proposal) {
   if (!proposal.equivocators.empty()) {
     Object liars;
     for (const auto& [agent, both] : proposal.equivocators)
-      liars[agent.value()] = {JsonValue::Array{json_of(both.first), json_of(both.second)}};
+      liars[agent.value()] = {Json::Array{json_of(both.first), json_of(both.second)}};
     out["equivocators"] = {std::move(liars)};
   }
-  if (proposal.state == BallotState::kOpen) return to_json(JsonValue{std::move(out)});
+  if (proposal.state == BallotState::kOpen) return to_json(Json{std::move(out)});
 
   out["closed_at"] = json_number(proposal.closed_wall_millis);
   out["tally"] = {proposal.options.empty() ? plain_tally_of(proposal) : tally_of(proposal)};
@@ -557,7 +556,7 @@ std::string to_json(const Proposal& proposal) {
   }
   if (proposal.applied) out["applied"] = {*proposal.applied};
   if (!proposal.not_applied.empty()) out["not_applied"] = json_text(proposal.not_applied);
-  return to_json(JsonValue{std::move(out)});
+  return to_json(Json{std::move(out)});
 }
 
 namespace {
@@ -610,8 +609,8 @@ std::optional<std::string> with_refused_vote(std::string_view json, const AgentI
   others = refused.size();
   if (others >= limits::kRefusedVotes) return std::nullopt;
   if (!refused.emplace(agent.value(), json_text(std::move(why))).second) return std::nullopt;
-  document->insert_or_assign("refused", JsonValue{std::move(refused)});
-  return to_json(JsonValue{*std::move(document)});
+  document->insert_or_assign("refused", Json{std::move(refused)});
+  return to_json(Json{*std::move(document)});
 }
 
 Result<Proposal> recover_proposal(std::string_view id, std::string_view json) {

@@ -63,7 +63,7 @@ struct Proposal {
   std::string id;
   AgentId by;
   std::string title;
-  std::optional<JsonValue> body;
+  std::optional<Json> body;
   BallotRule rule;
   Electorate electorate;           // weights in thousandths
   bool of_members = true;          // no electorate was named: who is attached when it opens
@@ -104,7 +104,7 @@ struct Proposal {
                                                            const Register& vote);
 // "for", or of options one name or several with ',' between them, as a person writes it.
 [[nodiscard]] Register vote_in_words(std::string_view words);
-[[nodiscard]] JsonValue json_of(const Proposal& proposal, const std::vector<std::uint32_t>& choice);
+[[nodiscard]] Json json_of(const Proposal& proposal, const std::vector<std::uint32_t>& choice);
 
 // What an agent or command gives. Errors: kRejected, with the field and what was expected.
 [[nodiscard]] Result<Proposal> read_proposal(std::string_view id, std::string_view json);

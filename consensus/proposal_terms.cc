@@ -17,7 +17,7 @@ constexpr std::array<const char*, 11> kAddedLater = {
 }  // namespace
 
 std::string proposal_terms(std::string_view document) {
-  Result<JsonValue> terms = parse_json_document(document);
+  Result<Json> terms = parse_json_document(document);
   if (!terms || terms->object() == nullptr) return {};
   for (const char* name : kAddedLater) terms->object()->erase(name);
   std::string text;

@@ -11,13 +11,13 @@
 namespace waggle {
 namespace {
 
-Result<ProposedWrite> read_write(const DocumentFields& all, const JsonValue& item) {
+Result<ProposedWrite> read_write(const DocumentFields& all, const Json& item) {
   if (item.object() == nullptr)
     return all.wrong("writes", "objects with \"key\" and \"value\"", item);
   const std::string what = fmt::format("{}: \"writes\"", all.what());
   const DocumentFields fields(what, *item.object());
-  const JsonValue* key = fields.find("key");
-  const JsonValue* written = fields.find("value");
+  const Json* key = fields.find("key");
+  const Json* written = fields.find("value");
   if (key == nullptr || key->text() == nullptr || written == nullptr)
     return all.wrong("writes", "objects with \"key\" and \"value\"", item);
   if (Status known = fields.only({"key", "value", "if_version"}); !known)
@@ -43,14 +43,14 @@ Result<ProposedWrite> read_write(const DocumentFields& all, const JsonValue& ite
 }  // namespace
 
 Status read_writes(const DocumentFields& fields, std::vector<ProposedWrite>& writes) {
-  const JsonValue* value = fields.find("writes");
+  const Json* value = fields.find("writes");
   if (value == nullptr) return {};
-  const JsonValue::Array* list = value->array();
+  const Json::Array* list = value->array();
   if (list == nullptr || list->empty() || list->size() > limits::kProposedWrites)
     return fields.wrong("writes", fmt::format("a list of 1 to {} writes", limits::kProposedWrites),
                         *value);
   std::set<Key> keys;
-  for (const JsonValue& item : *list) {
+  for (const Json& item : *list) {
     Result<ProposedWrite> write = read_write(fields, item);
     if (!write) return std::unexpected(std::move(write.error()));
     if (!keys.insert(write->key).second)
@@ -60,12 +60,12 @@ Status read_writes(const DocumentFields& fields, std::vector<ProposedWrite>& wri
   return {};
 }
 
-JsonValue json_of(const std::vector<ProposedWrite>& writes) {
-  JsonValue::Array list;
+Json json_of(const std::vector<ProposedWrite>& writes) {
+  Json::Array list;
   for (const ProposedWrite& write : writes) {
-    JsonValue::Object one;
+    Json::Object one;
     one["key"] = json_text(write.key.value());
-    Result<JsonValue> value = parse_json_document(write.value.bytes);
+    Result<Json> value = parse_json_document(write.value.bytes);
     one["value"] = write.value.content == ContentType::kJson && value
                        ? *std::move(value)
                        : json_text(write.value.bytes);

@@ -23,6 +23,6 @@ struct ProposedWrite {
 // Of the field "writes": 1..limits::kProposedWrites objects {"key", "value", "if_version"?}, each
 // key once and none of Waggle's own. Errors: kRejected.
 [[nodiscard]] Status read_writes(const DocumentFields& fields, std::vector<ProposedWrite>& writes);
-[[nodiscard]] JsonValue json_of(const std::vector<ProposedWrite>& writes);
+[[nodiscard]] Json json_of(const std::vector<ProposedWrite>& writes);
 
 }  // namespace waggle

@@ -225,9 +225,9 @@ void Reads::on_query(const Session& session, const Query& query) {
   // Tells the holder of a key its agent, which it needs before it can join or create the swarm.
   if (const auto* inspect = std::get_if<InspectQuery>(&query.ask);
       inspect != nullptr && inspect->view == "identity") {
-    JsonValue::Object identity;
+    Json::Object identity;
     if (session.who != nullptr) identity["agent"] = inspection::text(session.who->agent.value());
-    result.document = to_json(JsonValue{std::move(identity)});
+    result.document = to_json(Json{std::move(identity)});
     step_.send(session.peer, make_message(std::move(result)));
     return;
   }

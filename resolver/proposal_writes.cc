@@ -7,20 +7,20 @@
 namespace waggle {
 namespace {
 
-JsonValue* member_of(JsonValue& value, const std::string& name) {
-  JsonValue::Object* const object = value.object();
+Json* member_of(Json& value, const std::string& name) {
+  Json::Object* const object = value.object();
   if (object == nullptr) return nullptr;
   const auto found = object->find(name);
   return found == object->end() ? nullptr : &found->second;
 }
 
 // `holder` is a proposal or one of its options. Returns true if it changed.
-bool erase_written_value(JsonValue& holder, const JsonValue& key) {
-  JsonValue* const writes = member_of(holder, "writes");
+bool erase_written_value(Json& holder, const Json& key) {
+  Json* const writes = member_of(holder, "writes");
   if (writes == nullptr || writes->array() == nullptr) return false;
-  for (JsonValue& write : *writes->array()) {
-    const JsonValue* const name = member_of(write, "key");
-    JsonValue* const value = member_of(write, "value");
+  for (Json& write : *writes->array()) {
+    const Json* const name = member_of(write, "key");
+    Json* const value = member_of(write, "value");
     if (name != nullptr && *name == key && value != nullptr)
       return !std::exchange(*value, {}).is_null();
   }
@@ -30,15 +30,15 @@ bool erase_written_value(JsonValue& holder, const JsonValue& key) {
 }  // namespace
 
 std::optional<std::string> without_written_values(std::string_view document, std::string_view key) {
-  const JsonValue name{std::string(key)};
+  const Json name{std::string(key)};
   // The document is canonical, so most can be skipped without parsing.
   if (!document.contains(to_json(name))) return std::nullopt;
-  Result<JsonValue> proposal = parse_json_document(document);
+  Result<Json> proposal = parse_json_document(document);
   if (!proposal) return std::nullopt;
   bool changed = erase_written_value(*proposal, name);
-  if (JsonValue* const options = member_of(*proposal, "options");
+  if (Json* const options = member_of(*proposal, "options");
       options != nullptr && options->array() != nullptr)
-    for (JsonValue& option : *options->array()) changed |= erase_written_value(option, name);
+    for (Json& option : *options->array()) changed |= erase_written_value(option, name);
   return changed ? std::optional(to_json(*proposal)) : std::nullopt;
 }
 

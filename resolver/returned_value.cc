@@ -13,36 +13,36 @@ namespace waggle {
 namespace {
 
 // Null for an operation that brings no new data, such as a deletion.
-Result<JsonValue> operand_of(const Op& op) {
+Result<Json> operand_of(const Op& op) {
   if (const std::optional<Register> value = register_in(op)) return to_document(*value);
   if (const auto* field = std::get_if<FieldOp>(&op)) return operand_of(field->op->op);
   if (const auto* incr = std::get_if<IncrOp>(&op)) return to_document(Counter{incr->amount});
   if (const auto* add = std::get_if<SetAddOp>(&op)) return to_document(add->elements);
   if (const auto* raise = std::get_if<RaiseOp>(&op)) return to_document(MaxValue{raise->value});
-  if (const auto* flag = std::get_if<FlagOp>(&op)) return JsonValue{flag->on};
+  if (const auto* flag = std::get_if<FlagOp>(&op)) return Json{flag->on};
   const auto* edit = std::get_if<EditOp>(&op);
-  if (edit == nullptr) return JsonValue{};
+  if (edit == nullptr) return Json{};
   std::vector<std::string> inserted;
   for (const SequenceEdit& one : edit->edits)
     inserted.insert(inserted.end(), one.inserted.begin(), one.inserted.end());
   return to_document(inserted);
 }
 
-std::optional<Register> as_json_register(const Result<JsonValue>& document) {
+std::optional<Register> as_json_register(const Result<Json>& document) {
   if (!document || document->is_null()) return std::nullopt;
   std::string text = to_json(*document);
   if (text.size() > limits::kValueBytes) return std::nullopt;
   return Register{ContentType::kJson, std::move(text)};
 }
 
-Result<JsonValue> operands_of(std::span<const Entry> group) {
-  JsonValue::Object operands;
+Result<Json> operands_of(std::span<const Entry> group) {
+  Json::Object operands;
   for (const Entry& entry : group) {
-    Result<JsonValue> operand = operand_of(entry.op);
+    Result<Json> operand = operand_of(entry.op);
     if (!operand) return operand;
     operands.emplace(entry.key.value(), *std::move(operand));
   }
-  return JsonValue{std::move(operands)};
+  return Json{std::move(operands)};
 }
 
 }  // namespace

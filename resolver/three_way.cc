@@ -27,9 +27,9 @@ std::string name_of(const JsonConflict& conflict) {
 
 std::optional<ThreeWay> merge_documents(const Register& base, const Register& ours,
                                         const Register& theirs, const MergeRule& rule) {
-  const Result<JsonValue> began = parse_json_document(base.bytes);
-  const Result<JsonValue> first = parse_json_document(ours.bytes);
-  const Result<JsonValue> second = parse_json_document(theirs.bytes);
+  const Result<Json> began = parse_json_document(base.bytes);
+  const Result<Json> first = parse_json_document(ours.bytes);
+  const Result<Json> second = parse_json_document(theirs.bytes);
   if (!began || !first || !second) return std::nullopt;
   const bool favors_theirs = rule.favor == MergeFavor::kTheirs;
   JsonMergeOptions options{.favor = JsonFavor::kOurs,

@@ -22,7 +22,7 @@ bool is_json_as_text(const Register* value) {
 }
 
 Status check_schema(const JsonSchema& schema, const Value& value, std::uint64_t& work) {
-  const Result<JsonValue> document = to_document(value);
+  const Result<Json> document = to_document(value);
   if (!document)
     return failed(Code::kRejected, document.error().text + ", so the schema cannot check it");
   const SchemaVerdict verdict = schema.validate(*document, size_of(value));

@@ -15,20 +15,20 @@ namespace waggle {
 namespace {
 
 // The first key with a seal that the "writes" of a document name, those of its options too.
-std::optional<std::string> sealed_write(const GroupKeys& keys, const JsonValue& value) {
-  if (const JsonValue::Array* items = value.array()) {
-    for (const JsonValue& item : *items)
+std::optional<std::string> sealed_write(const GroupKeys& keys, const Json& value) {
+  if (const Json::Array* items = value.array()) {
+    for (const Json& item : *items)
       if (auto found = sealed_write(keys, item)) return found;
   }
-  const JsonValue::Object* object = value.object();
+  const Json::Object* object = value.object();
   if (object == nullptr) return std::nullopt;
   for (const auto& [name, member] : *object) {
-    const JsonValue::Array* writes = name == "writes" ? member.array() : nullptr;
+    const Json::Array* writes = name == "writes" ? member.array() : nullptr;
     if (writes == nullptr) {
       if (auto found = sealed_write(keys, member)) return found;
       continue;
     }
-    for (const JsonValue& write : *writes) {
+    for (const Json& write : *writes) {
       const Json* const key = write.find("key");
       if (key == nullptr || key->text() == nullptr) continue;
       if (keys.sealing(*key->text()) != nullptr) return *key->text();
@@ -40,7 +40,7 @@ std::optional<std::string> sealed_write(const GroupKeys& keys, const JsonValue& 
 Status check_document(const GroupKeys& keys, const Key& key, const Op& op) {
   const auto* put = std::get_if<PutOp>(&op);
   if (put == nullptr || !has_trait(key.value(), &Keyspace::holds_documents)) return {};
-  const Result<JsonValue> document = parse_json_document(put->bytes);
+  const Result<Json> document = parse_json_document(put->bytes);
   const auto found = document ? sealed_write(keys, *document) : std::nullopt;
   if (!found) return {};
   return failed(

@@ -21,7 +21,7 @@ constexpr Millis kWorthWaiting{1'000};
 bool opens(const Mutation& mutation) {
   const auto* put = std::get_if<PutOp>(&mutation.entries.front().op);
   if (put == nullptr) return false;
-  const Result<JsonValue> document = parse_json_document(put->bytes);
+  const Result<Json> document = parse_json_document(put->bytes);
   if (!document || document->object() == nullptr) return false;
   const Json* const state = document->find("state");
   return state == nullptr || *state == Json("open");

@@ -27,7 +27,7 @@ bool is_outcome(const Change& change) {
   if (!is_task_key(key) && !key.starts_with(kProposalKeys)) return false;
   const std::optional<Register> document = register_of(change.record.get());
   if (!document) return false;
-  const Result<JsonValue> json = parse_json_document(document->bytes);
+  const Result<Json> json = parse_json_document(document->bytes);
   const Json* const state = json ? json->find("state") : nullptr;
   return state != nullptr && state->text() != nullptr && *state->text() != "open";
 }

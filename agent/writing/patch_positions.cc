@@ -10,17 +10,16 @@ namespace waggle::agent_core {
 namespace {
 
 // JSON null if the value holds no document.
-JsonValue document_in(const Value* value) {
+Json document_in(const Value* value) {
   const auto* held = std::get_if<Register>(value);
-  return held != nullptr ? parse_json_document(held->bytes).value_or(JsonValue()) : JsonValue();
+  return held != nullptr ? parse_json_document(held->bytes).value_or(Json()) : Json();
 }
 
-const JsonValue* member_of(const JsonValue* parent, const std::string& name) {
+const Json* member_of(const Json* parent, const std::string& name) {
   return parent != nullptr ? parent->find(name) : nullptr;
 }
 
-bool enters_different_array(const JsonValue* pointer, const JsonValue* written_for,
-                            const JsonValue* actual) {
+bool enters_different_array(const Json* pointer, const Json* written_for, const Json* actual) {
   if (pointer == nullptr || pointer->text() == nullptr) return false;
   for (const std::string& name :
        parse_json_pointer(*pointer->text()).value_or(std::vector<std::string>())) {
@@ -37,11 +36,11 @@ bool enters_different_array(const JsonValue* pointer, const JsonValue* written_f
 }  // namespace
 
 bool positions_differ(std::string_view patch, const Value* written_for, const Value* actual) {
-  const Result<JsonValue> operations = parse_json_document(patch);
+  const Result<Json> operations = parse_json_document(patch);
   if (!operations || operations->array() == nullptr) return false;
-  const JsonValue before = document_in(written_for);
-  const JsonValue now = document_in(actual);
-  for (const JsonValue& operation : *operations->array())
+  const Json before = document_in(written_for);
+  const Json now = document_in(actual);
+  for (const Json& operation : *operations->array())
     for (const char* name : {"path", "from"})
       if (enters_different_array(member_of(&operation, name), &before, &now)) return true;
   return false;

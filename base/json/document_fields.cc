@@ -11,13 +11,13 @@
 
 namespace waggle {
 
-const JsonValue* DocumentFields::find(std::string_view name) const {
+const Json* DocumentFields::find(std::string_view name) const {
   const auto found = object_.find(std::string(name));
   return found == object_.end() ? nullptr : &found->second;
 }
 
 std::unexpected<Error> DocumentFields::wrong(std::string_view field, std::string_view expected,
-                                             const JsonValue& came) const {
+                                             const Json& came) const {
   std::string text = to_json(came);
   if (text.size() > 64) text = text.substr(0, 61) + "...";
   return failed(Code::kRejected,
@@ -33,7 +33,7 @@ Status DocumentFields::only(const std::set<std::string, std::less<>>& known) con
 }
 
 Status DocumentFields::read_text(const char* name, std::size_t most, std::string& out) const {
-  const JsonValue* value = find(name);
+  const Json* value = find(name);
   if (value == nullptr) return {};
   const std::string* text = value->text();
   if (text == nullptr || text->empty() || text->size() > most)
@@ -43,7 +43,7 @@ Status DocumentFields::read_text(const char* name, std::size_t most, std::string
 }
 
 Status DocumentFields::read_flag(const char* name, bool& out) const {
-  const JsonValue* value = find(name);
+  const Json* value = find(name);
   if (value == nullptr) return {};
   const bool* flag = std::get_if<bool>(&value->content);
   if (flag == nullptr) return wrong(name, "true or false", *value);
@@ -53,15 +53,15 @@ Status DocumentFields::read_flag(const char* name, bool& out) const {
 
 Status DocumentFields::read_names(const char* name, std::size_t least, std::size_t most,
                                   CheckName check, std::vector<std::string>& out) const {
-  const JsonValue* value = find(name);
+  const Json* value = find(name);
   if (value == nullptr) return {};
-  const JsonValue::Array* list = value->array();
+  const Json::Array* list = value->array();
   if (list == nullptr || list->size() < least || list->size() > most)
     return wrong(name,
                  least > 0 ? fmt::format("a list of {} to {} names", least, most)
                            : fmt::format("a list of at most {} names", most),
                  *value);
-  for (const JsonValue& one : *list) {
+  for (const Json& one : *list) {
     if (one.text() == nullptr) return wrong(name, "names", one);
     if (Status shape = check(*one.text()); !shape)
       return failed(Code::kRejected,
@@ -73,7 +73,7 @@ Status DocumentFields::read_names(const char* name, std::size_t least, std::size
 
 Status DocumentFields::whole(const char* name, std::int64_t least, std::int64_t most,
                              std::optional<std::int64_t>& out) const {
-  const JsonValue* value = find(name);
+  const Json* value = find(name);
   if (value == nullptr) return {};
   const std::optional<double> number = number_of(*value);
   if (!number || *number != std::floor(*number) || *number < static_cast<double>(least) ||
@@ -83,8 +83,8 @@ Status DocumentFields::whole(const char* name, std::int64_t least, std::int64_t 
   return {};
 }
 
-Result<JsonValue::Object> document_object(std::string_view what, std::string_view json) {
-  Result<JsonValue> value = parse_json_document(json);
+Result<Json::Object> document_object(std::string_view what, std::string_view json) {
+  Result<Json> value = parse_json_document(json);
   if (!value)
     return failed(Code::kRejected,
                   fmt::format("{}: expected a JSON object, but {}", what, value.error().text));
@@ -108,8 +108,8 @@ Status check_document_id(std::string_view of, std::string_view id) {
                   of, limits::kIdBytes, id.substr(0, 2 * limits::kIdBytes)));
 }
 
-std::optional<double> number_of(const JsonValue& value) {
-  const JsonValue::Number* number = value.number();
+std::optional<double> number_of(const Json& value) {
+  const Json::Number* number = value.number();
   if (number == nullptr) return std::nullopt;
   double result = 0;
   const char* const end = number->text.data() + number->text.size();
@@ -118,12 +118,12 @@ std::optional<double> number_of(const JsonValue& value) {
   return result;
 }
 
-JsonValue json_text(std::string text) {
+Json json_text(std::string text) {
   return {std::move(text)};
 }
 
-JsonValue json_number(std::int64_t number) {
-  return {JsonValue::Number{fmt::to_string(number)}};
+Json json_number(std::int64_t number) {
+  return {Json::Number{fmt::to_string(number)}};
 }
 
 }  // namespace waggle

@@ -19,14 +19,14 @@ namespace waggle {
 class DocumentFields {
  public:
   // `what` names the document in errors. Borrows both.
-  DocumentFields(std::string_view what, const JsonValue::Object& object)
+  DocumentFields(std::string_view what, const Json::Object& object)
       : what_(what), object_(object) {}
 
   [[nodiscard]] std::string_view what() const { return what_; }
   // Null: it was not given.
-  [[nodiscard]] const JsonValue* find(std::string_view name) const;
+  [[nodiscard]] const Json* find(std::string_view name) const;
   [[nodiscard]] std::unexpected<Error> wrong(std::string_view field, std::string_view expected,
-                                             const JsonValue& came) const;
+                                             const Json& came) const;
   // Errors: kRejected for a field that is none of these.
   [[nodiscard]] Status only(const std::set<std::string, std::less<>>& known) const;
 
@@ -51,23 +51,22 @@ class DocumentFields {
                              std::optional<std::int64_t>& out) const;
 
   std::string_view what_;
-  const JsonValue::Object& object_;
+  const Json::Object& object_;
 };
 
 // Errors: kRejected for what is no JSON, or no object.
-[[nodiscard]] Result<JsonValue::Object> document_object(std::string_view what,
-                                                        std::string_view json);
+[[nodiscard]] Result<Json::Object> document_object(std::string_view what, std::string_view json);
 // The id of a document: 1..limits::kIdBytes letters, digits, '.', '_' and '-'. Errors: kRejected.
 [[nodiscard]] Status check_document_id(std::string_view of, std::string_view id);
 // Nothing: it is no number, or none that a double holds.
-[[nodiscard]] std::optional<double> number_of(const JsonValue& value);
+[[nodiscard]] std::optional<double> number_of(const Json& value);
 
-[[nodiscard]] JsonValue json_text(std::string text);
-[[nodiscard]] JsonValue json_number(std::int64_t number);
+[[nodiscard]] Json json_text(std::string text);
+[[nodiscard]] Json json_number(std::int64_t number);
 // A list of texts.
 template <typename Texts>
-[[nodiscard]] JsonValue json_texts(const Texts& texts) {
-  JsonValue::Array list;
+[[nodiscard]] Json json_texts(const Texts& texts) {
+  Json::Array list;
   for (const std::string& text : texts) list.push_back(json_text(text));
   return {std::move(list)};
 }

@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/json/json_document.h"
 #include "cluster/postgres/move_record.h"
 #include "cluster/postgres/shard_log.h"
-#include "ops/json.h"
 
 namespace waggle::cluster {
 namespace {
-
-using cli::Json;
 
 constexpr std::string_view kLocateSwarm =
     "SELECT *, state = 'live' AS live FROM waggle.locate($1, $2)";

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
 #include "memory/replicated/record_sealer.h"
-#include "ops/json.h"
 
 namespace waggle::cluster {
 namespace {
@@ -121,7 +121,7 @@ Status ShardLog::append(Fence fence, std::int64_t seq, std::string_view body) {
 
 Result<std::int64_t> ShardLog::record_swarms(Fence fence, std::int64_t seq,
                                              const std::set<SwarmId>& swarms) {
-  cli::Json names{cli::Json::Array{}};
+  Json names{Json::Array{}};
   for (const SwarmId& swarm : swarms) names.push(swarm.value());
   const Result<SqlRows> rows =
       update("SELECT * FROM waggle.record_swarms($1, $2, $3, $4, $5::jsonb) AS misplaced",

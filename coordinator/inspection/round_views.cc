@@ -20,7 +20,7 @@ std::string round_name(const FinishedRound& round) {
   return fmt::format("{:016x}", round.id.value());
 }
 
-JsonValue sample_json(const AgentSample& sample) {
+Json sample_json(const AgentSample& sample) {
   return {Document{{"count", count(sample.count)}, {"names", json_texts(sample.names)}}};
 }
 
@@ -34,9 +34,9 @@ Document group_item(const AnswerGroup& group) {
 }
 
 Document decided_key_item(const KeyAnswers& key) {
-  JsonValue::Array answers;
+  Json::Array answers;
   for (const AnswerGroup& group : key.groups) append(answers, group_item(group));
-  JsonValue::Array unused;
+  Json::Array unused;
   for (const UnusedOffer& offer : key.report.unused_offers)
     append(unused, {{"agent", text(offer.agent.value())}, {"text", text(offer.text)}});
   return {{"key", text(key.report.key.value())},
@@ -66,7 +66,7 @@ Document round_item(const FinishedRound& round) {
 Result<Document> round_list(Context& context) {
   if (const Status allowed = check_reads_all(context); !allowed)
     return std::unexpected(allowed.error());
-  JsonValue::Array rounds;
+  Json::Array rounds;
   for (const FinishedRound& round : context.swarm.journal.rounds())
     append(rounds, round_item(round));
   Document document;
@@ -79,7 +79,7 @@ Result<Document> round_show(Context& context) {
     return std::unexpected(allowed.error());
   for (const FinishedRound& round : context.swarm.journal.rounds()) {
     if (!context.query.match.empty() && context.query.match != round_name(round)) continue;
-    JsonValue::Array keys;
+    Json::Array keys;
     for (const KeyAnswers& key : round.keys) append(keys, decided_key_item(key));
     Document document = round_item(round);
     document["text"] = text(round.text);

@@ -75,7 +75,7 @@ Result<Document> agent_page(Context& context) {
     return std::forward_as_tuple(right.health, right.lag / kLagStep, left.agent) <
            std::forward_as_tuple(left.health, left.lag / kLagStep, right.agent);
   });
-  JsonValue::Array items;
+  Json::Array items;
   std::uint64_t next = *offset;
   for (; next < agents.size() && items.size() < context.limit(); ++next)
     append(items, agent_item(context, agents[next]));
@@ -94,7 +94,7 @@ Result<Document> agent_show(Context& context) {
 }
 
 Result<Document> presence_spaces(Context& context) {
-  JsonValue::Array spaces;
+  Json::Array spaces;
   for (const auto& [name, system] :
        context.swarm.presence.visible_spaces(context.reader, context.scanned))
     append(spaces, {{"space", text(name)}, {"system", text(system_name(system))}});

@@ -22,7 +22,7 @@ bool is_folded(const tree::Slot& node, std::size_t depth) {
 }
 
 // The start of the first line, cut between characters.
-JsonValue line_preview(std::string_view content) {
+Json line_preview(std::string_view content) {
   std::size_t end = std::min(content.substr(0, kNodePreviewBytes).find('\n'), kNodePreviewBytes);
   if (end >= content.size()) return text(content);
   while (end > 0 && (content[end] & 0xc0) == 0x80) --end;
@@ -40,8 +40,8 @@ Document node_item(const tree::Index& index, const tree::Slot& node, std::size_t
 }
 
 // The node and its nearest ancestors, outermost first.
-JsonValue path_to(const tree::Slot* node) {
-  JsonValue::Array path;
+Json path_to(const tree::Slot* node) {
+  Json::Array path;
   for (; node != nullptr && node->exists() && path.size() < kPathNodes; node = node->parent)
     path.insert(path.begin(), text(node->id));
   return {std::move(path)};
@@ -51,7 +51,7 @@ JsonValue path_to(const tree::Slot* node) {
 
 Result<Document> tree_page(Context& context) {
   const auto& indexes = context.swarm.trees.indexes();
-  JsonValue::Array items;
+  Json::Array items;
   std::string last;
   for (auto found = indexes.upper_bound(context.query.after); found != indexes.end(); ++found) {
     const auto& [name, index] = *found;
@@ -92,7 +92,7 @@ Result<Document> node_page(Context& context) {
                       : std::vector(root->children.begin(), root->children.end());
   context.scanned += tops.size();
 
-  JsonValue::Array items;
+  Json::Array items;
   std::uint64_t position = 0;
   bool more = false;
   const auto visit = [&](const tree::Slot& node, std::size_t depth) {

@@ -44,7 +44,7 @@ Result<std::uint64_t> Context::after_number() const {
 
 std::size_t answer(Context context, QueryResult& result) {
   if (Result<Document> document = render_view(context)) {
-    result.document = to_json(JsonValue{*std::move(document)});
+    result.document = to_json(Json{*std::move(document)});
   } else {
     result.code = document.error().code;
     result.text = document.error().text;
@@ -52,19 +52,19 @@ std::size_t answer(Context context, QueryResult& result) {
   return result.document.size() + context.scanned * kBytesPerItemScanned;
 }
 
-JsonValue count(std::uint64_t number) {
-  return {JsonValue::Number{std::to_string(number)}};
+Json count(std::uint64_t number) {
+  return {Json::Number{std::to_string(number)}};
 }
 
-JsonValue text(std::string_view characters) {
+Json text(std::string_view characters) {
   return json_text(to_utf8(std::string(characters)));
 }
 
-void append(JsonValue::Array& items, Document item) {
+void append(Json::Array& items, Document item) {
   items.emplace_back().content.emplace<Document>(std::move(item));
 }
 
-Document page(JsonValue::Array items, std::string_view next) {
+Document page(Json::Array items, std::string_view next) {
   Document document;
   document["items"] = {std::move(items)};
   if (!next.empty()) document["next"] = text(next);

@@ -30,7 +30,7 @@ struct Context {
 // Fills in the document or an error. Returns the cost in bytes, for the rate limiter.
 std::size_t answer(Context context, QueryResult& result);
 
-using Document = JsonValue::Object;
+using Document = Json::Object;
 
 [[nodiscard]] Result<Document> swarm_summary(Context& context);
 [[nodiscard]] Result<Document> agent_page(Context& context);
@@ -49,10 +49,10 @@ using Document = JsonValue::Object;
 // The first of the agent's claims as "claims", and their number as "claim_count".
 [[nodiscard]] Document claims_of_agent(Context& context, const AgentId& agent);
 
-[[nodiscard]] JsonValue count(std::uint64_t number);
-[[nodiscard]] JsonValue text(std::string_view characters);
-void append(JsonValue::Array& items, Document item);
+[[nodiscard]] Json count(std::uint64_t number);
+[[nodiscard]] Json text(std::string_view characters);
+void append(Json::Array& items, Document item);
 // `next` is empty on the last page.
-[[nodiscard]] Document page(JsonValue::Array items, std::string_view next);
+[[nodiscard]] Document page(Json::Array items, std::string_view next);
 
 }  // namespace waggle::coord::inspection

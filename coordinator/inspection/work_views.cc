@@ -31,7 +31,7 @@ Document record_page(Context& context, std::string_view keyspace, MakeItem make_
       prefix + "*", Key(prefix + query.after), filtered ? kRecordsPerScan : context.limit() + 1,
       limits::kChunkBytes, context.swarm.filter.visible_to(*context.reader.rights));
   context.scanned += listing.looked_at;
-  JsonValue::Array items;
+  Json::Array items;
   std::string last;
   for (const Change& change : listing.changes) {
     std::string name = change.key.value().substr(prefix.size());
@@ -56,7 +56,7 @@ std::optional<Document> stored_fields(const std::string& id, const Change& chang
   return item;
 }
 
-JsonValue holder_name(const Claim& claim) {
+Json holder_name(const Claim& claim) {
   const AgentId& agent = claim.holder.agent;
   return text(claim.label.empty() || is_named_client(agent) ? shown_name(agent) : claim.label);
 }
@@ -131,7 +131,7 @@ Result<Document> conflict_page(Context& context) {
   const Result<std::uint64_t> after = context.after_number();
   if (!after) return std::unexpected(after.error());
   const SwarmState::Shown visible = context.swarm.filter.visible_to(*context.reader.rights);
-  JsonValue::Array items;
+  Json::Array items;
   std::string last;
   for (const ParkedConflict* conflict :
        context.swarm.conflicts.inbox().list({}, ConflictId(*after))) {
@@ -163,10 +163,10 @@ Result<Document> task_links(Context& context) {
   std::optional<Document> own = find_task_item(context, id);
   if (!task || !own)
     return failed(Code::kNotFound, fmt::format("there is no task '{}'", printable(id, 64)));
-  JsonValue::Array after;
+  Json::Array after;
   for (const std::string& other : task->after)
     if (auto item = find_task_item(context, other)) append(after, *std::move(item));
-  JsonValue::Array dependents;
+  Json::Array dependents;
   std::uint64_t dependent_count = 0;
   for (const auto& [other, waiting] : context.swarm.tasks.active()) {
     if (!waiting.after.contains(id) || !is_readable(context, task_key(other))) continue;
@@ -181,7 +181,7 @@ Result<Document> task_links(Context& context) {
 }
 
 Document claims_of_agent(Context& context, const AgentId& agent) {
-  JsonValue::Array items;
+  Json::Array items;
   std::uint64_t total = 0;
   const SwarmState::Listing listing =
       context.swarm.ledger.state().list(std::string(kClaimKeys) + "*", {}, SIZE_MAX, SIZE_MAX,

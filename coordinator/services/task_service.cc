@@ -247,7 +247,7 @@ Change TaskService::task_change(Task task) {
   if (const RecordPtr before = ledger_.find(key)) {
     metadata = before->metadata;
     if (const auto document = task.body_omitted ? register_of(before.get()) : std::nullopt)
-      if (Result<JsonValue::Object> whole = document_object("task", document->bytes))
+      if (Result<Json::Object> whole = document_object("task", document->bytes))
         task.body = std::move((*whole)["body"]);
   }
   return {key,

@@ -47,7 +47,7 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
                            fmt::format("the task or report has {} bytes, at most {} are allowed; "
                                        "store large data under a separate key",
                                        size, limits::kTaskBytes));
-  const Result<JsonValue::Object> document = document_object("task", put->bytes);
+  const Result<Json::Object> document = document_object("task", put->bytes);
   if (document && document->contains("state"))
     return apply_report(session, mutation, id, read_task_report(*document), author);
   return add(session, entry, document ? read_task(id, *document) : read_task(id, put->bytes),

@@ -203,11 +203,11 @@ StoredMessage stored_message(const Key& key, const Record& record) {
 }
 
 Status update_profile(Profile& profile, std::string_view json) {
-  const Result<JsonValue::Object> object = document_object("profile", json);
+  const Result<Json::Object> object = document_object("profile", json);
   if (!object) return std::unexpected(object.error());
   const DocumentFields fields("profile", *object);
   const auto read_or_clear = [&](const char* name, std::size_t most, std::string& out) {
-    const JsonValue* given = fields.find(name);
+    const Json* given = fields.find(name);
     if (given == nullptr || *given != json_text("")) return fields.read_text(name, most, out);
     out.clear();
     return Status();
@@ -232,9 +232,9 @@ std::optional<Profile> profile_of(const Record* record) {
 }
 
 std::string to_json(const Profile& profile) {
-  return to_json(JsonValue{JsonValue::Object{{"role", json_text(profile.role)},
-                                             {"capabilities", json_texts(profile.capabilities)},
-                                             {"status", json_text(profile.status)}}});
+  return to_json(Json{Json::Object{{"role", json_text(profile.role)},
+                                   {"capabilities", json_texts(profile.capabilities)},
+                                   {"status", json_text(profile.status)}}});
 }
 
 }  // namespace waggle

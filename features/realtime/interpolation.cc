@@ -11,16 +11,16 @@ namespace waggle::realtime {
 namespace {
 
 // NaN if the number is out of range.
-double to_double(const JsonValue::Number& number) {
+double to_double(const Json::Number& number) {
   double value = NAN;
   std::from_chars(number.text.data(), number.text.data() + number.text.size(), value);
   return value;
 }
 
-void blend_numbers(JsonValue& from, const JsonValue& to, double fraction) {
+void blend_numbers(Json& from, const Json& to, double fraction) {
   if (from.number() && to.number() && from != to) {
     const double value = std::lerp(to_double(*from.number()), to_double(*to.number()), fraction);
-    if (std::isfinite(value)) from.content = JsonValue::Number{fmt::format("{}", value)};
+    if (std::isfinite(value)) from.content = Json::Number{fmt::format("{}", value)};
   } else if (from.array() && to.array() && from.array()->size() == to.array()->size()) {
     for (std::size_t i = 0; i < to.array()->size(); ++i)
       blend_numbers((*from.array())[i], (*to.array())[i], fraction);
@@ -43,8 +43,8 @@ std::string interpolate(const Simulation& simulation, const std::string& from,
       return from;
     }
   }
-  Result<JsonValue> blended = parse_json_document(from);
-  const Result<JsonValue> target = parse_json_document(to);
+  Result<Json> blended = parse_json_document(from);
+  const Result<Json> target = parse_json_document(to);
   if (!blended || !target) return from;
   blend_numbers(*blended, *target, fraction);
   return to_json(*blended);

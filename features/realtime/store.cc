@@ -36,10 +36,10 @@ std::optional<ConflictKind> detect_conflict(const Update& update, const Entity& 
 }
 
 std::optional<std::string> merge_states(const Conflict& conflict) {
-  const Result<JsonValue> ours = parse_json_document(conflict.old_state.value_or("{}"));
-  const Result<JsonValue> theirs = parse_json_document(conflict.new_state.value_or(""));
+  const Result<Json> ours = parse_json_document(conflict.old_state.value_or("{}"));
+  const Result<Json> theirs = parse_json_document(conflict.new_state.value_or(""));
   if (!ours || !theirs || !ours->object() || !theirs->object()) return std::nullopt;
-  return to_json(merge_json({JsonValue::Object{}}, *ours, *theirs, {JsonFavor::kTheirs}).value);
+  return to_json(merge_json({Json::Object{}}, *ours, *theirs, {JsonFavor::kTheirs}).value);
 }
 
 }  // namespace

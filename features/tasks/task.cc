@@ -14,7 +14,7 @@
 namespace waggle {
 namespace {
 
-using Object = JsonValue::Object;
+using Object = Json::Object;
 
 constexpr std::string_view kTask = "task";
 constexpr std::string_view kReport = "task report";
@@ -53,7 +53,7 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
   if (Status read = fields.read_text("title", 1024, task.title); !read)
     return std::unexpected(std::move(read.error()));
   if (task.title.empty()) return failed(Code::kRejected, "task: \"title\" is missing");
-  if (const JsonValue* body = fields.find("body")) task.body = *body;
+  if (const Json* body = fields.find("body")) task.body = *body;
   for (const auto& read :
        {read_set(fields, "needs", limits::kTaskNeeds, check_capability, task.needs),
         fields.read_whole("priority", -limits::kTaskPriority, limits::kTaskPriority, task.priority),
@@ -68,10 +68,10 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
 }
 
 Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& failures) {
-  const JsonValue* value = fields.find("failures");
+  const Json* value = fields.find("failures");
   if (value == nullptr) return {};
   if (value->array() == nullptr) return fields.wrong("failures", "a list", *value);
-  for (const JsonValue& item : *value->array()) {
+  for (const Json& item : *value->array()) {
     if (item.object() == nullptr) return fields.wrong("failures", "objects", item);
     const DocumentFields of(kTask, *item.object());
     TaskFailure failure;
@@ -162,7 +162,7 @@ Result<TaskReport> read_task_report(const Object& document) {
   Status read;
   if (state == "done") {
     read = fields.only({"state", "result", "writes"});
-    if (const JsonValue* result = fields.find("result")) report.result = *result;
+    if (const Json* result = fields.find("result")) report.result = *result;
     if (read) read = read_writes(fields, report.writes);
   } else if (state == "failed") {
     report.kind = TaskReport::Kind::kFailed;
@@ -205,7 +205,7 @@ std::string to_json(const Task& task) {
   out["state"] = json_text(std::string(to_text(task.state)));
   if (task.attempts > 0) out["attempts"] = json_number(task.attempts);
   if (!task.failures.empty()) {
-    JsonValue::Array failures;
+    Json::Array failures;
     for (const TaskFailure& failure : task.failures)
       failures.push_back({Object{{"by", json_text(failure.by.value())},
                                  {"at", json_number(failure.wall_millis)},
@@ -217,7 +217,7 @@ std::string to_json(const Task& task) {
   if (task.ended_wall_millis > 0) out["ended_at"] = json_number(task.ended_wall_millis);
   if (!task.ended_by.empty()) out["ended_by"] = json_text(task.ended_by.value());
   if (task.result) out["result"] = *task.result;
-  return to_json(JsonValue{std::move(out)});
+  return to_json(Json{std::move(out)});
 }
 
 Result<Task> recover_task(std::string_view id, std::string_view json) {
@@ -247,7 +247,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
   task->ended_by = AgentId(ended_by);
   task->state = *known;
   task->added = Revision(added);
-  if (const JsonValue* result = fields.find("result")) task->result = *result;
+  if (const Json* result = fields.find("result")) task->result = *result;
   return task;
 }
 

@@ -44,7 +44,7 @@ struct Task {
   std::string id;
   AgentId by;
   std::string title;
-  std::optional<JsonValue> body;
+  std::optional<Json> body;
   std::set<std::string> needs;
   std::int32_t priority = 0;
   std::set<std::string> after;
@@ -66,7 +66,7 @@ struct Task {
   std::int64_t retry_after_millis = 0;  // the delay that the last failure asked for
   std::int64_t ended_wall_millis = 0;
   AgentId ended_by;
-  std::optional<JsonValue> result;
+  std::optional<Json> result;
   bool body_omitted = false;  // its record has a body that this copy lacks
 
   friend bool operator==(const Task&, const Task&) = default;
@@ -76,7 +76,7 @@ struct Task {
 struct TaskReport {
   enum class Kind : std::uint8_t { kDone, kFailed, kReopen };
   Kind kind = Kind::kDone;
-  std::optional<JsonValue> result;                 // of kDone
+  std::optional<Json> result;                      // of kDone
   std::vector<ProposedWrite> writes;               // of kDone: committed with it
   std::string why;                                 // of kFailed
   bool retry = true;                               // of kFailed; false: it is dead at once
@@ -94,9 +94,9 @@ struct TaskReport {
 
 // What an agent or command gives. Errors: kRejected, with the field and what was expected.
 [[nodiscard]] Result<Task> read_task(std::string_view id, std::string_view json);
-[[nodiscard]] Result<Task> read_task(std::string_view id, const JsonValue::Object& document);
+[[nodiscard]] Result<Task> read_task(std::string_view id, const Json::Object& document);
 [[nodiscard]] Result<TaskReport> read_task_report(std::string_view json);
-[[nodiscard]] Result<TaskReport> read_task_report(const JsonValue::Object& document);
+[[nodiscard]] Result<TaskReport> read_task_report(const Json::Object& document);
 // What to_json() made. Errors: the same, for what this program can't have written.
 [[nodiscard]] Result<Task> recover_task(std::string_view id, std::string_view json);
 [[nodiscard]] std::string to_json(const Task& task);

@@ -110,7 +110,7 @@ Status check_call(const Call& call) {
 }
 
 Status check_json_object(std::string_view text) {
-  const Result<JsonValue> value = parse_json_document(text);
+  const Result<Json> value = parse_json_document(text);
   if (!value) return failed(Code::kRejected, "the metadata is not JSON: " + value.error().text);
   return require(value->object() != nullptr, "the metadata must be a JSON object");
 }

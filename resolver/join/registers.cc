@@ -13,13 +13,13 @@ namespace {
 
 // One input's value at some path.
 struct JsonSide {
-  const JsonValue* value;
+  const Json* value;
   Hlc stamp;
   const MergeState* state;  // of the current value; null for an offer
 };
 
 // A total order: by kind, numbers by value, the rest by text.
-bool json_less(const JsonValue& a, const JsonValue& b) {
+bool json_less(const Json& a, const Json& b) {
   if (a.content.index() != b.content.index()) return a.content.index() < b.content.index();
   if (a.text() != nullptr) return *a.text() < *b.text();
   if (a.number() != nullptr) {
@@ -29,23 +29,23 @@ bool json_less(const JsonValue& a, const JsonValue& b) {
   return to_json(a) < to_json(b);
 }
 
-JsonValue array_union(const std::vector<JsonSide>& sides) {
-  const JsonValue& first = *sides.front().value;
+Json array_union(const std::vector<JsonSide>& sides) {
+  const Json& first = *sides.front().value;
   if (std::ranges::all_of(sides, [&](const JsonSide& side) { return *side.value == first; }))
     return first;
-  std::map<std::string, const JsonValue*> distinct;
+  std::map<std::string, const Json*> distinct;
   for (const JsonSide& side : sides)
-    for (const JsonValue& item : *side.value->array()) distinct.emplace(to_json(item), &item);
-  JsonValue::Array items;
+    for (const Json& item : *side.value->array()) distinct.emplace(to_json(item), &item);
+  Json::Array items;
   for (const auto& [text, item] : distinct) items.push_back(*item);
   const auto numbers_end = std::stable_partition(
-      items.begin(), items.end(), [](const JsonValue& item) { return item.number() != nullptr; });
+      items.begin(), items.end(), [](const Json& item) { return item.number() != nullptr; });
   std::sort(items.begin(), numbers_end, json_less);
   return {std::move(items)};
 }
 
 // Records in `state` the timestamp of each field that differs from its parent's.
-JsonValue join_json(std::vector<JsonSide> sides, PathHash path, Hlc parent, MergeState& state) {
+Json join_json(std::vector<JsonSide> sides, PathHash path, Hlc parent, MergeState& state) {
   const JsonSide last = std::ranges::max(sides, [](const JsonSide& a, const JsonSide& b) {
     return a.stamp != b.stamp ? a.stamp < b.stamp : json_less(*a.value, *b.value);
   });
@@ -69,7 +69,7 @@ JsonValue join_json(std::vector<JsonSide> sides, PathHash path, Hlc parent, Merg
       fields[name].push_back({&value, stamp, side.state});
     }
   }
-  JsonValue::Object object;
+  Json::Object object;
   for (auto& [name, values] : fields)
     object.emplace(name, join_json(std::move(values), child_path(path, name), last.stamp, state));
   return {std::move(object)};
@@ -77,10 +77,10 @@ JsonValue join_json(std::vector<JsonSide> sides, PathHash path, Hlc parent, Merg
 
 // The register's document, if it is a JSON number, array or object. Text that spells one counts
 // only beside real JSON: `state put` stores text by default, but strings go by last write.
-std::optional<JsonValue> structure_of(const Register& value) {
+std::optional<Json> structure_of(const Register& value) {
   if (value.content != ContentType::kJson && value.content != ContentType::kText)
     return std::nullopt;
-  Result<JsonValue> json = parse_json_document(value.bytes);
+  Result<Json> json = parse_json_document(value.bytes);
   if (!json || (json->number() == nullptr && json->array() == nullptr && json->object() == nullptr))
     return std::nullopt;
   return *std::move(json);
@@ -99,8 +99,8 @@ struct RegisterSide {
 
 bool joins_by_structure(const Register& a, const Register& b) {
   if (a.content != ContentType::kJson && b.content != ContentType::kJson) return false;
-  const std::optional<JsonValue> first = structure_of(a);
-  const std::optional<JsonValue> second = structure_of(b);
+  const std::optional<Json> first = structure_of(a);
+  const std::optional<Json> second = structure_of(b);
   return first && second && first->content.index() == second->content.index();
 }
 
@@ -122,14 +122,14 @@ Join join_registers(const Record* current, const std::vector<RoundInput>& inputs
       sides, [](const RegisterSide& side) { return side.value->content == ContentType::kJson; });
   if (!has_json || last.opaque || !structure_of(*last.value)) return join;
 
-  std::deque<JsonValue> documents;
+  std::deque<Json> documents;
   std::vector<JsonSide> json_sides;
   for (const RegisterSide& side : sides) {
-    std::optional<JsonValue> json = side.opaque ? std::nullopt : structure_of(*side.value);
+    std::optional<Json> json = side.opaque ? std::nullopt : structure_of(*side.value);
     if (json)
       json_sides.push_back({&documents.emplace_back(*std::move(json)), side.stamp, side.state});
   }
-  const JsonValue joined = join_json(std::move(json_sides), kRootPath, last.stamp, join.state);
+  const Json joined = join_json(std::move(json_sides), kRootPath, last.stamp, join.state);
   join.value = Register{ContentType::kJson, to_json(joined)};
   return join;
 }

@@ -39,7 +39,7 @@ ValueType family_of(ValueType type) {
 }
 
 template <typename Number>
-std::optional<Number> number_as(const JsonValue& json) {
+std::optional<Number> number_as(const Json& json) {
   if (json.number() == nullptr) return std::nullopt;
   const std::string& text = json.number()->text;
   Number number{};
@@ -48,7 +48,7 @@ std::optional<Number> number_as(const JsonValue& json) {
   return std::nullopt;
 }
 
-std::optional<std::int64_t> integer_of(const JsonValue& json) {
+std::optional<std::int64_t> integer_of(const Json& json) {
   if (const auto integer = number_as<std::int64_t>(json)) return integer;
   // Canonical JSON writes 100000.0 as 1e+05.
   const std::optional<double> real = number_as<double>(json);
@@ -57,7 +57,7 @@ std::optional<std::int64_t> integer_of(const JsonValue& json) {
   return static_cast<double>(whole) == *real ? std::optional(whole) : std::nullopt;
 }
 
-std::optional<Scalar> scalar_of(const JsonValue& json) {
+std::optional<Scalar> scalar_of(const Json& json) {
   if (json.text() != nullptr) return *json.text();
   if (const auto integer = integer_of(json)) return *integer;
   if (const auto natural = number_as<std::uint64_t>(json)) return *natural;
@@ -65,14 +65,14 @@ std::optional<Scalar> scalar_of(const JsonValue& json) {
   return std::nullopt;
 }
 
-Register register_from(const JsonValue& json) {
+Register register_from(const Json& json) {
   if (json.text() != nullptr) return {ContentType::kText, *json.text()};
   return {ContentType::kJson, to_json(json)};
 }
 
 // As in an `add`, {"base64": TEXT} stands for bytes.
-Result<std::string> set_element(const JsonValue& item) {
-  const JsonValue::Object* const object = item.object();
+Result<std::string> set_element(const Json& item) {
+  const Json::Object* const object = item.object();
   if (object == nullptr) return register_from(item).bytes;
   if (const auto encoded = object->find("base64");
       object->size() == 1 && encoded != object->end() && encoded->second.text() != nullptr)
@@ -134,12 +134,12 @@ class OfferJoiner {
     // Text counts as the JSON that it spells, so that offer(key, "42") works for a counter.
     const Scalar* held = extreme_of(target);
     const bool wants_text = held != nullptr && std::holds_alternative<std::string>(*held);
-    const Result<JsonValue> json = parse_json_document(offered.bytes);
+    const Result<Json> json = parse_json_document(offered.bytes);
     const bool is_json = json && (offered.content == ContentType::kJson || !wants_text);
-    return join_value(target, is_json ? *json : JsonValue{offered.bytes});
+    return join_value(target, is_json ? *json : Json{offered.bytes});
   }
 
-  Outcome join_value(const Target& target, const JsonValue& json) {
+  Outcome join_value(const Target& target, const Json& json) {
     switch (family_of(target.type)) {
       case ValueType::kCounter:
         return join_counter(target, json);
@@ -161,7 +161,7 @@ class OfferJoiner {
     }
   }
 
-  Outcome join_counter(const Target& target, const JsonValue& json) {
+  Outcome join_counter(const Target& target, const Json& json) {
     if (json.number() == nullptr) return mismatch(target, "a number", json);
     const Result<Amount> total = parse_amount(json.number()->text);
     if (!total) return mismatch(target, "a 64-bit number with at most 18 decimal places", json);
@@ -179,10 +179,10 @@ class OfferJoiner {
     return apply(IncrOp{step, target.type});
   }
 
-  Outcome join_set(const Target& target, const JsonValue& json) {
+  Outcome join_set(const Target& target, const Json& json) {
     if (json.array() == nullptr) return mismatch(target, "an array", json);
     std::set<std::string> added;
-    for (const JsonValue& item : *json.array()) {
+    for (const Json& item : *json.array()) {
       const bool as_text = objects_ == SetObjects::kAsText;
       Result<std::string> element = as_text ? register_from(item).bytes : set_element(item);
       if (!element) return refuse(Reason::kInvalid, element.error().text);
@@ -196,7 +196,7 @@ class OfferJoiner {
     return {};
   }
 
-  Outcome join_flag(const Target& target, const JsonValue& json) {
+  Outcome join_flag(const Target& target, const Json& json) {
     const bool* on = std::get_if<bool>(&json.content);
     if (on == nullptr) return mismatch(target, "true or false", json);
     bool changes = target.value == nullptr && (*on || target.type != ValueType::kOnceFlag);
@@ -205,7 +205,7 @@ class OfferJoiner {
     return changes ? apply(FlagOp{*on, target.type}) : Outcome{};
   }
 
-  Outcome join_map(const Target& target, const JsonValue& json) {
+  Outcome join_map(const Target& target, const Json& json) {
     if (json.object() == nullptr) return mismatch(target, "an object", json);
     if (!value_) value_ = Map{};
     for (const auto& [name, item] : *json.object()) {
@@ -218,7 +218,7 @@ class OfferJoiner {
 
   // A field of a mergeable type keeps it. Otherwise an object is a map and the rest a register.
   [[nodiscard]] Target field_of(const Target& parent, const std::string& name,
-                                const JsonValue& json) const {
+                                const Json& json) const {
     const bool nests = json.object() != nullptr && names_.size() < limits::kMapDepth;
     const ValueType plain = nests ? ValueType::kMap : ValueType::kRegister;
     const PathHash path = child_path(parent.path, name);
@@ -257,8 +257,8 @@ class OfferJoiner {
     return outcome;
   }
 
-  Outcome join_sequence(const Target& target, const JsonValue& json) {
-    const auto bytes_of = [](const JsonValue& item) { return register_from(item).bytes; };
+  Outcome join_sequence(const Target& target, const Json& json) {
+    const auto bytes_of = [](const Json& item) { return register_from(item).bytes; };
     const auto untagged = [](const std::string& one) { return object_in(one).value_or(one); };
     const auto* text = std::get_if<Text>(target.value);
     const auto* list = std::get_if<List>(target.value);
@@ -294,7 +294,7 @@ class OfferJoiner {
   }
 
   [[nodiscard]] Outcome mismatch(const Target& target, std::string_view expected,
-                                 const JsonValue& json) const {
+                                 const Json& json) const {
     return refuse(Reason::kTypeMismatch,
                   fmt::format("{} is a {} and needs {}, but the offer has {}",
                               names_.empty() ? "the key" : "field '" + names_.back() + "'",

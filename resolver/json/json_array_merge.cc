@@ -18,9 +18,9 @@ using ItemIds = std::span<const ItemId>;
 // The canonical texts of an array's items, one behind the other.
 class ItemTexts {
  public:
-  explicit ItemTexts(const JsonValue::Array& items) : starts_{0} {
+  explicit ItemTexts(const Json::Array& items) : starts_{0} {
     starts_.reserve(items.size() + 1);
-    for (const JsonValue& item : items) {
+    for (const Json& item : items) {
       text_ += to_json(item);
       starts_.push_back(static_cast<std::uint32_t>(text_.size()));
     }
@@ -33,8 +33,8 @@ class ItemTexts {
 };
 
 struct ArrayIds {
-  ArrayIds(const JsonValue::Array& base_items, const JsonValue::Array& our_items,
-           const JsonValue::Array& their_items) {
+  ArrayIds(const Json::Array& base_items, const Json::Array& our_items,
+           const Json::Array& their_items) {
     const ItemTexts base_texts(base_items);
     const ItemTexts our_texts(our_items);
     const ItemTexts their_texts(their_items);
@@ -100,11 +100,10 @@ struct Position {
 
 class ArrayMerge {
  public:
-  ArrayMerge(const JsonValue::Array& base, const JsonValue::Array& ours,
-             const JsonValue::Array& theirs)
+  ArrayMerge(const Json::Array& base, const Json::Array& ours, const Json::Array& theirs)
       : ours_(ours), theirs_(theirs), ids_(base, ours, theirs) {}
 
-  [[nodiscard]] std::optional<JsonValue::Array> run() {
+  [[nodiscard]] std::optional<Json::Array> run() {
     const std::vector<std::size_t> our_match = matches_of(ids_.base, ids_.ours);
     const std::vector<std::size_t> their_match = matches_of(ids_.base, ids_.theirs);
     Position done;
@@ -135,22 +134,20 @@ class ArrayMerge {
     }
     return true;
   }
-  void append(const JsonValue::Array& items, std::size_t from, std::size_t to) {
+  void append(const Json::Array& items, std::size_t from, std::size_t to) {
     for (std::size_t i = from; i < to; ++i) merged_.push_back(items[i]);
   }
 
-  const JsonValue::Array& ours_;  // of the caller, for the length of the call
-  const JsonValue::Array& theirs_;
+  const Json::Array& ours_;  // of the caller, for the length of the call
+  const Json::Array& theirs_;
   const ArrayIds ids_;
-  JsonValue::Array merged_;
+  Json::Array merged_;
 };
 
 }  // namespace
 
-std::optional<JsonValue::Array> merge_json_arrays(const JsonValue::Array& base,
-                                                  const JsonValue::Array& ours,
-                                                  const JsonValue::Array& theirs,
-                                                  std::size_t& cells) {
+std::optional<Json::Array> merge_json_arrays(const Json::Array& base, const Json::Array& ours,
+                                             const Json::Array& theirs, std::size_t& cells) {
   if (std::max({base.size(), ours.size(), theirs.size()}) > kJsonArrayItemsMax) return std::nullopt;
   const std::size_t needed = base.size() * (ours.size() + theirs.size());
   if (needed > cells) return std::nullopt;
@@ -158,8 +155,8 @@ std::optional<JsonValue::Array> merge_json_arrays(const JsonValue::Array& base,
   return ArrayMerge(base, ours, theirs).run();
 }
 
-JsonValue::Array unite_json_arrays(const JsonValue::Array& base, const JsonValue::Array& ours,
-                                   const JsonValue::Array& theirs) {
+Json::Array unite_json_arrays(const Json::Array& base, const Json::Array& ours,
+                              const Json::Array& theirs) {
   const ArrayIds ids(base, ours, theirs);
   // Numbered without gaps.
   const std::size_t kinds = base.size() + ours.size() + theirs.size();
@@ -169,7 +166,7 @@ JsonValue::Array unite_json_arrays(const JsonValue::Array& base, const JsonValue
   for (const ItemId id : ids.theirs) they_hold[id] = true;
   std::vector<bool> known = began;  // what theirs can't add any more
   for (const ItemId id : ids.ours) known[id] = true;
-  JsonValue::Array united;
+  Json::Array united;
   united.reserve(ours.size());
   for (std::size_t i = 0; i < ours.size(); ++i)
     if (!began[ids.ours[i]] || they_hold[ids.ours[i]]) united.push_back(ours[i]);

@@ -17,15 +17,14 @@ inline constexpr std::size_t kJsonArrayItemsMax = 2000;
 // Nothing: both sides changed a piece, differently; or an array is too long, or `cells`, the
 // steps of work that are left, would not do. Takes from `cells` what it may use: at most the
 // product of the lengths of base and side, for each of the two.
-[[nodiscard]] std::optional<JsonValue::Array> merge_json_arrays(const JsonValue::Array& base,
-                                                                const JsonValue::Array& ours,
-                                                                const JsonValue::Array& theirs,
-                                                                std::size_t& cells);
+[[nodiscard]] std::optional<Json::Array> merge_json_arrays(const Json::Array& base,
+                                                           const Json::Array& ours,
+                                                           const Json::Array& theirs,
+                                                           std::size_t& cells);
 
 // As sets: what either side added, without what either removed; ours in its order, then what only
 // theirs added. Items that occur more often keep the number that ours has. Cost: linear.
-[[nodiscard]] JsonValue::Array unite_json_arrays(const JsonValue::Array& base,
-                                                 const JsonValue::Array& ours,
-                                                 const JsonValue::Array& theirs);
+[[nodiscard]] Json::Array unite_json_arrays(const Json::Array& base, const Json::Array& ours,
+                                            const Json::Array& theirs);
 
 }  // namespace waggle

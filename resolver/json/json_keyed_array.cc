@@ -57,15 +57,14 @@ std::map<std::string, Keys> groups_behind_shared(const JsonKeyedArray& side,
 
 }  // namespace
 
-std::optional<JsonKeyedArray> JsonKeyedArray::of(const JsonValue::Array& items,
-                                                 const std::string& key) {
+std::optional<JsonKeyedArray> JsonKeyedArray::of(const Json::Array& items, const std::string& key) {
   JsonKeyedArray keyed;
-  for (const JsonValue& item : items) {
-    const JsonValue::Object* members = item.object();
+  for (const Json& item : items) {
+    const Json::Object* members = item.object();
     if (members == nullptr) return std::nullopt;
     const auto member = members->find(key);
     if (member == members->end()) return std::nullopt;
-    const JsonValue& value = member->second;
+    const Json& value = member->second;
     if (value.text() == nullptr && value.number() == nullptr) return std::nullopt;
     std::string text = to_json(value);
     if (!keyed.items_.emplace(text, &item).second) return std::nullopt;
@@ -74,7 +73,7 @@ std::optional<JsonKeyedArray> JsonKeyedArray::of(const JsonValue::Array& items,
   return keyed;
 }
 
-const JsonValue* JsonKeyedArray::find(const std::string& key) const {
+const Json* JsonKeyedArray::find(const std::string& key) const {
   const auto at = items_.find(key);
   return at == items_.end() ? nullptr : at->second;
 }

@@ -25,19 +25,19 @@ class JsonKeyedArray {
  public:
   // Nothing: an item is no object, lacks the key, has it as null, boolean, array or object, or two
   // items have the same.
-  [[nodiscard]] static std::optional<JsonKeyedArray> of(const JsonValue::Array& items,
+  [[nodiscard]] static std::optional<JsonKeyedArray> of(const Json::Array& items,
                                                         const std::string& key);
 
   // The keys as canonical text, in the order of the array.
   [[nodiscard]] const std::vector<std::string>& order() const { return order_; }
   // By key. The items are the array's own, which outlives this.
-  [[nodiscard]] const std::map<std::string, const JsonValue*>& items() const { return items_; }
+  [[nodiscard]] const std::map<std::string, const Json*>& items() const { return items_; }
   // Null: no such item.
-  [[nodiscard]] const JsonValue* find(const std::string& key) const;
+  [[nodiscard]] const Json* find(const std::string& key) const;
 
  private:
   std::vector<std::string> order_;
-  std::map<std::string, const JsonValue*> items_;
+  std::map<std::string, const Json*> items_;
 };
 
 struct JsonKeyOrder {

@@ -24,39 +24,39 @@ constexpr std::size_t kPathBytesMax = std::size_t{16} << 20;
 
 // What stands at one path in each of the three; null: absent.
 struct Sides {
-  const JsonValue* base;
-  const JsonValue* ours;
-  const JsonValue* theirs;
+  const Json* base;
+  const Json* ours;
+  const Json* theirs;
 };
 
-bool same(const JsonValue* a, const JsonValue* b) {
+bool same(const Json* a, const Json* b) {
   return a == nullptr || b == nullptr ? a == b : *a == *b;
 }
 
-std::string text_of(const JsonValue* value) {
+std::string text_of(const Json* value) {
   return value == nullptr ? "" : to_json(*value);
 }
 
-std::optional<JsonValue> copy_of(const JsonValue* value) {
+std::optional<Json> copy_of(const Json* value) {
   return value == nullptr ? std::nullopt : std::optional(*value);
 }
 
-const JsonValue::Object* object_of(const JsonValue* value) {
+const Json::Object* object_of(const Json* value) {
   return value == nullptr ? nullptr : value->object();
 }
 
-const JsonValue::Array* array_of(const JsonValue* value) {
+const Json::Array* array_of(const Json* value) {
   return value == nullptr ? nullptr : value->array();
 }
 
-const JsonValue* member_of(const JsonValue::Object* object, const std::string& name) {
+const Json* member_of(const Json::Object* object, const std::string& name) {
   if (object == nullptr) return nullptr;
   const auto at = object->find(name);
   return at == object->end() ? nullptr : &at->second;
 }
 
-const JsonValue::Number* whole_number_of(const JsonValue* value) {
-  const JsonValue::Number* number = value == nullptr ? nullptr : value->number();
+const Json::Number* whole_number_of(const Json* value) {
+  const Json::Number* number = value == nullptr ? nullptr : value->number();
   return number != nullptr && is_whole_json_number(number->text) ? number : nullptr;
 }
 
@@ -99,7 +99,7 @@ class DocumentMerger {
   explicit DocumentMerger(const JsonMergeOptions& options) : options_(options) {}
 
   // Nothing: absent in the result.
-  [[nodiscard]] std::optional<JsonValue> merge(const Sides& sides, const Place& place) {
+  [[nodiscard]] std::optional<Json> merge(const Sides& sides, const Place& place) {
     if (same(sides.base, sides.theirs)) return copy_of(sides.ours);
     if (same(sides.base, sides.ours)) return copy_of(sides.theirs);
     const bool alike = same(sides.ours, sides.theirs);
@@ -107,12 +107,12 @@ class DocumentMerger {
     if (options_.additive_numbers && all_whole_numbers(sides)) {
       if (auto sum = sum_of_changes(sides.base->number()->text, sides.ours->number()->text,
                                     sides.theirs->number()->text))
-        return JsonValue{JsonValue::Number{std::move(*sum)}};
+        return Json{Json::Number{std::move(*sum)}};
     } else if (object_of(sides.ours) != nullptr && object_of(sides.theirs) != nullptr) {
       const std::size_t names = sides.ours->object()->size() + sides.theirs->object()->size();
-      if (reserve_paths(names, place)) return JsonValue{merge_members(sides, place)};
+      if (reserve_paths(names, place)) return Json{merge_members(sides, place)};
     } else if (array_of(sides.ours) != nullptr && array_of(sides.theirs) != nullptr) {
-      if (auto merged = merge_arrays(sides, place)) return JsonValue{std::move(*merged)};
+      if (auto merged = merge_arrays(sides, place)) return Json{std::move(*merged)};
     } else if (alike) {
       return copy_of(sides.ours);
     }
@@ -130,15 +130,15 @@ class DocumentMerger {
   }
 
  private:
-  [[nodiscard]] std::optional<JsonValue> favored(const Sides& sides) const {
+  [[nodiscard]] std::optional<Json> favored(const Sides& sides) const {
     if (options_.favor == JsonFavor::kTheirs) return copy_of(sides.theirs);
     if (options_.favor != JsonFavor::kUnion) return copy_of(sides.ours);
     if (sides.ours == nullptr) return copy_of(sides.theirs);
-    static const JsonValue::Array kNoItems;
-    const JsonValue::Array* base = array_of(sides.base);
+    static const Json::Array kNoItems;
+    const Json::Array* base = array_of(sides.base);
     if (array_of(sides.ours) != nullptr && array_of(sides.theirs) != nullptr)
-      return JsonValue{unite_json_arrays(base == nullptr ? kNoItems : *base, *sides.ours->array(),
-                                         *sides.theirs->array())};
+      return Json{unite_json_arrays(base == nullptr ? kNoItems : *base, *sides.ours->array(),
+                                    *sides.theirs->array())};
     return copy_of(sides.ours);
   }
 
@@ -150,15 +150,15 @@ class DocumentMerger {
   }
 
   // A base that is no object had no member: both sides put an object in its place.
-  [[nodiscard]] JsonValue::Object merge_members(const Sides& sides, const Place& place) {
-    const JsonValue::Object* base = object_of(sides.base);
-    const JsonValue::Object& ours = *sides.ours->object();
-    const JsonValue::Object& theirs = *sides.theirs->object();
+  [[nodiscard]] Json::Object merge_members(const Sides& sides, const Place& place) {
+    const Json::Object* base = object_of(sides.base);
+    const Json::Object& ours = *sides.ours->object();
+    const Json::Object& theirs = *sides.theirs->object();
     // One order for both sides, so that exchanging them spends the bounds alike.
     std::vector<std::string> names;
     std::ranges::set_union(std::views::keys(ours), std::views::keys(theirs),
                            std::back_inserter(names));
-    JsonValue::Object merged;
+    Json::Object merged;
     for (const std::string& name : names) {
       const Sides below{member_of(base, name), member_of(&ours, name), member_of(&theirs, name)};
       if (auto value = merge(below, place.member(name))) merged.emplace(name, std::move(*value));
@@ -167,8 +167,7 @@ class DocumentMerger {
   }
 
   // Nothing: a conflict of the arrays as a whole. REQUIRES: arrays on both sides.
-  [[nodiscard]] std::optional<JsonValue::Array> merge_arrays(const Sides& sides,
-                                                             const Place& place) {
+  [[nodiscard]] std::optional<Json::Array> merge_arrays(const Sides& sides, const Place& place) {
     const auto declared = options_.array_keys.find(place.pattern);
     if (declared != options_.array_keys.end()) {
       if (const auto keyed = keyed_sides(sides, declared->second)) {
@@ -186,8 +185,8 @@ class DocumentMerger {
   // Nothing: one of them can't be told apart by the key.
   [[nodiscard]] static std::optional<KeyedSides> keyed_sides(const Sides& sides,
                                                              const std::string& key) {
-    static const JsonValue::Array kNoItems;
-    const JsonValue::Array* base = array_of(sides.base);
+    static const Json::Array kNoItems;
+    const Json::Array* base = array_of(sides.base);
     auto began = JsonKeyedArray::of(base == nullptr ? kNoItems : *base, key);
     auto ours = JsonKeyedArray::of(*sides.ours->array(), key);
     auto theirs = JsonKeyedArray::of(*sides.theirs->array(), key);
@@ -195,12 +194,12 @@ class DocumentMerger {
     return KeyedSides{std::move(*began), std::move(*ours), std::move(*theirs)};
   }
 
-  [[nodiscard]] JsonValue::Array merge_items(const KeyedSides& keyed, const std::string& member,
-                                             const Place& place) {
+  [[nodiscard]] Json::Array merge_items(const KeyedSides& keyed, const std::string& member,
+                                        const Place& place) {
     std::vector<std::string> keys;
     std::ranges::set_union(std::views::keys(keyed.ours.items()),
                            std::views::keys(keyed.theirs.items()), std::back_inserter(keys));
-    std::map<std::string, JsonValue> items;
+    std::map<std::string, Json> items;
     std::set<std::string> left;
     for (const std::string& key : keys) {
       const Sides below{keyed.base.find(key), keyed.ours.find(key), keyed.theirs.find(key)};
@@ -216,7 +215,7 @@ class DocumentMerger {
       conflicts_.push_back({place.path, keys_text(keyed.base.order()),
                             keys_text(keyed.ours.order()), keys_text(keyed.theirs.order()),
                             JsonConflictKind::kBothMoved});
-    JsonValue::Array merged;
+    Json::Array merged;
     for (const std::string& key : order.keys) merged.push_back(std::move(items.at(key)));
     return merged;
   }
@@ -245,11 +244,11 @@ std::string_view to_text(JsonConflictKind kind) {
   return "unknown";
 }
 
-JsonMerge merge_json(const JsonValue& base, const JsonValue& ours, const JsonValue& theirs,
+JsonMerge merge_json(const Json& base, const Json& ours, const Json& theirs,
                      const JsonMergeOptions& options) {
   DocumentMerger merger(options);
   // All three are there, so the result is.
-  JsonValue value = *merger.merge({&base, &ours, &theirs}, {});
+  Json value = *merger.merge({&base, &ours, &theirs}, {});
   return {std::move(value), merger.take_conflicts()};
 }
 

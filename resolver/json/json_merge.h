@@ -3,9 +3,9 @@
 // Three-way merge of JSON by path: what `ours` and `theirs` each changed since `base`, in one
 // value. A side that changed wins over one that did not; the same change on both sides is taken
 // once; where both sides hold objects, each member is merged on its own; arrays with a declared key
-// (resolver/json/json_keyed_array.h) are merged as if they were objects, other arrays item by item as
-// diff3 merges lines (Khanna, Kunal and Pierce, "A formal investigation of diff3", 2007). What is
-// left is a conflict, see JsonConflictKind. It decides about its own path only: all else merges.
+// (resolver/json/json_keyed_array.h) are merged as if they were objects, other arrays item by item
+// as diff3 merges lines (Khanna, Kunal and Pierce, "A formal investigation of diff3", 2007). What
+// is left is a conflict, see JsonConflictKind. It decides about its own path only: all else merges.
 //
 // Nothing is invented: every member name, every item and, but for sums, every scalar comes from one
 // of the inputs. The result may be larger than either side (at most both together): the caller
@@ -68,7 +68,7 @@ struct JsonConflict {
 };
 
 struct JsonMerge {
-  JsonValue value;
+  Json value;
   // Sorted by path, whatever is favored. None: the value is the same for every favor.
   std::vector<JsonConflict> conflicts;
 
@@ -76,7 +76,7 @@ struct JsonMerge {
 };
 
 // REQUIRES: nesting as parse_json_document() grants it.
-[[nodiscard]] JsonMerge merge_json(const JsonValue& base, const JsonValue& ours,
-                                   const JsonValue& theirs, const JsonMergeOptions& options = {});
+[[nodiscard]] JsonMerge merge_json(const Json& base, const Json& ours, const Json& theirs,
+                                   const JsonMergeOptions& options = {});
 
 }  // namespace waggle

@@ -24,21 +24,21 @@ constexpr std::size_t kCopiedBytesMax = 2 * limits::kValueBytes;
 // Items that move up or down in their array, and values that are looked through before they move.
 constexpr std::size_t kStepsMax = std::size_t{32} << 20;
 
-Result<JsonValue> parse_named(std::string_view what, std::string_view text) {
-  Result<JsonValue> value = parse_json_document(text);
+Result<Json> parse_named(std::string_view what, std::string_view text) {
+  Result<Json> value = parse_json_document(text);
   if (!value) value.error().text = fmt::format("the {}: {}", what, value.error().text);
   return value;
 }
 
 // Nothing: there is none yet.
-Result<std::optional<JsonValue>> parse_document(std::string_view text) {
+Result<std::optional<Json>> parse_document(std::string_view text) {
   if (text.empty()) return std::nullopt;
-  Result<JsonValue> value = parse_named("document", text);
+  Result<Json> value = parse_named("document", text);
   if (!value) return std::unexpected(value.error());
   return std::move(*value);
 }
 
-Result<std::string> within_value_bytes(const JsonValue& value) {
+Result<std::string> within_value_bytes(const Json& value) {
   std::string text = to_json(value);
   if (text.size() > limits::kValueBytes)
     return failed(Code::kRejected,
@@ -53,13 +53,13 @@ std::string excerpt(std::string_view text) {
 }
 
 // RFC 7396, section 2.
-void merge_patch(JsonValue& target, const JsonValue& patch) {
-  const JsonValue::Object* changes = patch.object();
+void merge_patch(Json& target, const Json& patch) {
+  const Json::Object* changes = patch.object();
   if (changes == nullptr) {
     target = patch;
     return;
   }
-  if (target.object() == nullptr) target = JsonValue{JsonValue::Object{}};
+  if (target.object() == nullptr) target = Json{Json::Object{}};
   for (const auto& [name, change] : *changes) {
     if (change.is_null()) {
       target.object()->erase(name);
@@ -70,7 +70,7 @@ void merge_patch(JsonValue& target, const JsonValue& patch) {
 }
 
 // Equality as RFC 6902 section 4.6 defines it: as ==, with numbers compared by value.
-bool equal_by_value(const JsonValue& a, const JsonValue& b) {
+bool equal_by_value(const Json& a, const Json& b) {
   if (a.number() != nullptr && b.number() != nullptr)
     return equal_json_numbers(a.number()->text, b.number()->text);
   if (a.array() != nullptr && b.array() != nullptr)
@@ -87,16 +87,16 @@ struct Extent {
   std::size_t values = 1;
 };
 
-Extent extent_of(const JsonValue& value) {
+Extent extent_of(const Json& value) {
   Extent extent;
-  const auto include = [&extent](const JsonValue& inner) {
+  const auto include = [&extent](const Json& inner) {
     const Extent below = extent_of(inner);
     extent.levels = std::max(extent.levels, below.levels);
     extent.values += below.values;
   };
-  if (const JsonValue::Array* items = value.array()) {
-    for (const JsonValue& item : *items) include(item);
-  } else if (const JsonValue::Object* members = value.object()) {
+  if (const Json::Array* items = value.array()) {
+    for (const Json& item : *items) include(item);
+  } else if (const Json::Object* members = value.object()) {
     for (const auto& [name, member] : *members) include(member);
   } else {
     return extent;
@@ -115,7 +115,7 @@ Status to_status(const Result<T>& result) {
   return {};
 }
 
-std::string shown_json(const JsonValue& value) {
+std::string shown_json(const Json& value) {
   return excerpt(to_json(value));
 }
 
@@ -124,24 +124,24 @@ using Names = std::span<const std::string>;
 // A document under change by the operations of one patch.
 class PatchedDocument {
  public:
-  explicit PatchedDocument(std::optional<JsonValue> root) : root_(std::move(root)) {}
+  explicit PatchedDocument(std::optional<Json> root) : root_(std::move(root)) {}
 
-  [[nodiscard]] const std::optional<JsonValue>& root() const { return root_; }
+  [[nodiscard]] const std::optional<Json>& root() const { return root_; }
 
-  [[nodiscard]] Status add(Names path, JsonValue value) {
+  [[nodiscard]] Status add(Names path, Json value) {
     if (Status fits = check_levels(path, value); !fits) return fits;
     if (path.empty()) {
       root_ = std::move(value);
       return {};
     }
-    Result<JsonValue*> parent = find(path.first(path.size() - 1));
+    Result<Json*> parent = find(path.first(path.size() - 1));
     if (!parent) return std::unexpected(parent.error());
     const std::string& name = path.back();
-    if (JsonValue::Object* members = (*parent)->object()) {
+    if (Json::Object* members = (*parent)->object()) {
       members->insert_or_assign(name, std::move(value));
       return {};
     }
-    JsonValue::Array* items = (*parent)->array();
+    Json::Array* items = (*parent)->array();
     if (items == nullptr) return unfit("an array or object to add to", shown_json(**parent));
     const std::optional<std::size_t> index =
         name == "-" ? std::optional(items->size()) : to_array_index(name);
@@ -153,17 +153,17 @@ class PatchedDocument {
     return {};
   }
 
-  [[nodiscard]] Result<JsonValue> remove(Names path) {
+  [[nodiscard]] Result<Json> remove(Names path) {
     if (path.empty())
       return unfit("a member or item", "the whole document, which a patch can't remove");
-    Result<JsonValue*> found = find(path);
+    Result<Json*> found = find(path);
     if (!found) return std::unexpected(found.error());
-    JsonValue removed = std::move(**found);
-    JsonValue& parent = **find(path.first(path.size() - 1));
-    if (JsonValue::Object* members = parent.object()) {
+    Json removed = std::move(**found);
+    Json& parent = **find(path.first(path.size() - 1));
+    if (Json::Object* members = parent.object()) {
       members->erase(path.back());
     } else {
-      JsonValue::Array& items = *parent.array();
+      Json::Array& items = *parent.array();
       const std::size_t index = *to_array_index(path.back());
       if (Status work = spend(steps_left_, items.size() - index); !work)
         return std::unexpected(work.error());
@@ -172,9 +172,9 @@ class PatchedDocument {
     return removed;
   }
 
-  [[nodiscard]] Status replace(Names path, JsonValue value) {
+  [[nodiscard]] Status replace(Names path, Json value) {
     if (Status fits = check_levels(path, value); !fits) return fits;
-    Result<JsonValue*> found = find(path);
+    Result<Json*> found = find(path);
     if (!found) return std::unexpected(found.error());
     **found = std::move(value);
     return {};
@@ -184,20 +184,20 @@ class PatchedDocument {
     if (from.size() < path.size() && std::ranges::equal(from, path.first(from.size())))
       return unfit("a path outside of \"from\"", "a path below it");
     if (std::ranges::equal(from, path)) return to_status(find(path));
-    Result<JsonValue> moved = remove(from);
+    Result<Json> moved = remove(from);
     if (!moved) return std::unexpected(moved.error());
     return add(path, std::move(*moved));
   }
 
   [[nodiscard]] Status copy(Names from, Names path) {
-    Result<JsonValue*> found = find(from);
+    Result<Json*> found = find(from);
     if (!found) return std::unexpected(found.error());
     if (Status work = spend(copied_bytes_left_, to_json(**found).size()); !work) return work;
     return add(path, **found);
   }
 
-  [[nodiscard]] Status test(Names path, const JsonValue& value) {
-    Result<JsonValue*> found = find(path);
+  [[nodiscard]] Status test(Names path, const Json& value) {
+    Result<Json*> found = find(path);
     if (!found) return std::unexpected(found.error());
     if (!equal_by_value(**found, value)) return unfit(shown_json(value), shown_json(**found));
     return {};
@@ -205,16 +205,16 @@ class PatchedDocument {
 
  private:
   // Valid until the document changes.
-  [[nodiscard]] Result<JsonValue*> find(Names path) {
+  [[nodiscard]] Result<Json*> find(Names path) {
     if (!root_) return unfit("a document", "none; add one at \"\" first");
-    JsonValue* at = &*root_;
+    Json* at = &*root_;
     for (const std::string& name : path) {
-      if (JsonValue::Object* members = at->object()) {
+      if (Json::Object* members = at->object()) {
         const auto member = members->find(name);
         if (member == members->end())
           return unfit(fmt::format("a member \"{}\"", excerpt(name)), shown_json(*at));
         at = &member->second;
-      } else if (JsonValue::Array* items = at->array()) {
+      } else if (Json::Array* items = at->array()) {
         const std::optional<std::size_t> index = to_array_index(name);
         if (!index || *index >= items->size())
           return unfit(fmt::format("an index below {}", items->size()),
@@ -228,7 +228,7 @@ class PatchedDocument {
     return at;
   }
 
-  [[nodiscard]] Status check_levels(Names path, const JsonValue& value) {
+  [[nodiscard]] Status check_levels(Names path, const Json& value) {
     const Extent extent = extent_of(value);
     if (path.size() + extent.levels > kJsonNestingMax)
       return unfit(fmt::format("at most {} levels", kJsonNestingMax),
@@ -244,7 +244,7 @@ class PatchedDocument {
     return {};
   }
 
-  std::optional<JsonValue> root_;
+  std::optional<Json> root_;
   std::size_t steps_left_ = kStepsMax;
   std::size_t copied_bytes_left_ = kCopiedBytesMax;
 };
@@ -252,7 +252,7 @@ class PatchedDocument {
 // One operation, as it is written.
 class Operation {
  public:
-  explicit Operation(const JsonValue& written) : written_(written) {}
+  explicit Operation(const Json& written) : written_(written) {}
 
   [[nodiscard]] Status apply(PatchedDocument& document) const {
     if (written_.object() == nullptr) return unfit("an object", shown_json(written_));
@@ -269,7 +269,7 @@ class Operation {
     if (*kind != "add" && *kind != "replace" && *kind != "test")
       return unfit("\"op\" to be add, remove, replace, move, copy or test",
                    fmt::format("\"{}\"", excerpt(*kind)));
-    const JsonValue* value = written_.find("value");
+    const Json* value = written_.find("value");
     if (value == nullptr) return unfit("a member \"value\"", shown_json(written_));
     if (*kind == "add") return document.add(*path, *value);
     return *kind == "replace" ? document.replace(*path, *value) : document.test(*path, *value);
@@ -285,7 +285,7 @@ class Operation {
 
  private:
   [[nodiscard]] Result<std::string> text(const std::string& name) const {
-    const JsonValue* found = written_.find(name);
+    const Json* found = written_.find(name);
     if (found == nullptr) return unfit(fmt::format("a member \"{}\"", name), shown_json(written_));
     if (found->text() == nullptr)
       return unfit(fmt::format("\"{}\" to be a string", name), shown_json(*found));
@@ -300,32 +300,32 @@ class Operation {
     return names;
   }
 
-  const JsonValue& written_;  // of the patch, which outlives this
+  const Json& written_;  // of the patch, which outlives this
 };
 
 }  // namespace
 
 Result<std::string> apply_merge_patch(std::string_view document, std::string_view patch) {
-  Result<std::optional<JsonValue>> parsed = parse_document(document);
+  Result<std::optional<Json>> parsed = parse_document(document);
   if (!parsed) return std::unexpected(parsed.error());
-  JsonValue target = std::move(*parsed).value_or(JsonValue{});
-  const Result<JsonValue> changes = parse_named("patch", patch);
+  Json target = std::move(*parsed).value_or(Json{});
+  const Result<Json> changes = parse_named("patch", patch);
   if (!changes) return std::unexpected(changes.error());
   merge_patch(target, *changes);
   return within_value_bytes(target);
 }
 
 Result<std::string> apply_json_patch(std::string_view document, std::string_view patch) {
-  Result<std::optional<JsonValue>> root = parse_document(document);
+  Result<std::optional<Json>> root = parse_document(document);
   if (!root) return std::unexpected(root.error());
-  const Result<JsonValue> operations = parse_named("patch", patch);
+  const Result<Json> operations = parse_named("patch", patch);
   if (!operations) return std::unexpected(operations.error());
   if (operations->array() == nullptr)
     return unfit("the patch to be an array of operations", operations->kind());
 
   PatchedDocument patched(std::move(*root));
   std::size_t number = 0;
-  for (const JsonValue& written : *operations->array()) {
+  for (const Json& written : *operations->array()) {
     const Operation operation(written);
     ++number;
     if (Status applied = operation.apply(patched); !applied)

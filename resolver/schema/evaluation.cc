@@ -14,12 +14,12 @@ namespace {
 constexpr std::size_t kPatternInstructionsPerStep = 64;
 
 // Searching afterwards spares valid values the cost of tracking a path.
-std::optional<std::string> path_to(const JsonValue& value, const JsonValue* wanted) {
+std::optional<std::string> path_to(const Json& value, const Json* wanted) {
   if (&value == wanted) return "";
-  if (const JsonValue::Array* items = value.array())
+  if (const Json::Array* items = value.array())
     for (std::size_t i = 0; i < items->size(); ++i)
       if (const auto rest = path_to((*items)[i], wanted)) return fmt::format("/{}{}", i, *rest);
-  if (const JsonValue::Object* members = value.object())
+  if (const Json::Object* members = value.object())
     for (const auto& [name, member] : *members)
       if (const auto rest = path_to(member, wanted)) return json_pointer_below("", name) + *rest;
   return std::nullopt;
@@ -27,7 +27,7 @@ std::optional<std::string> path_to(const JsonValue& value, const JsonValue* want
 
 }  // namespace
 
-SchemaVerdict Evaluation::run(const std::vector<RuleSet>& sets, const JsonValue& value,
+SchemaVerdict Evaluation::run(const std::vector<RuleSet>& sets, const Json& value,
                               std::uint64_t steps_max) {
   Evaluation evaluation(sets, steps_max);
   const bool valid = evaluation.satisfies(0, value);
@@ -48,7 +48,7 @@ SchemaVerdict Evaluation::run(const std::vector<RuleSet>& sets, const JsonValue&
   return verdict;
 }
 
-bool Evaluation::satisfies(std::size_t set, const JsonValue& value) {
+bool Evaluation::satisfies(std::size_t set, const Json& value) {
   too_deep_ = too_deep_ || depth_ == kSchemaDepth;
   if (!spend(1)) return false;
   // Most rules scan a number's digits.
@@ -77,7 +77,7 @@ bool Evaluation::spend(std::uint64_t steps) {
   return steps_ <= steps_max_ && !too_deep_;
 }
 
-void Evaluation::blame_name_of(const JsonValue& member) {
+void Evaluation::blame_name_of(const Json& member) {
   failure_.value = &member;
   failure_.of_name = true;
 }

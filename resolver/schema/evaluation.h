@@ -18,7 +18,7 @@ namespace waggle::schema {
 inline constexpr std::size_t kBytesPerStep = 16;
 
 class Evaluation;
-using Test = std::function<bool(const JsonValue&, Evaluation&)>;
+using Test = std::function<bool(const Json&, Evaluation&)>;
 
 struct Rule {
   std::string_view keyword;  // empty for the schema `false`
@@ -37,20 +37,20 @@ struct RuleSet {
 class Evaluation {
  public:
   // The first of `sets` is the root.
-  [[nodiscard]] static SchemaVerdict run(const std::vector<RuleSet>& sets, const JsonValue& value,
+  [[nodiscard]] static SchemaVerdict run(const std::vector<RuleSet>& sets, const Json& value,
                                          std::uint64_t steps_max);
 
   // These return false once a limit is reached. run() then ignores the result of the rules.
-  [[nodiscard]] bool satisfies(std::size_t set, const JsonValue& value);
+  [[nodiscard]] bool satisfies(std::size_t set, const Json& value);
   [[nodiscard]] bool matches(const Pattern& pattern, std::string_view text);
   [[nodiscard]] bool spend(std::uint64_t steps);
 
   // Reports the last violation for the name of `member`, which is not a value in the document.
-  void blame_name_of(const JsonValue& member);
+  void blame_name_of(const Json& member);
 
  private:
   struct Failure {
-    const JsonValue* value = nullptr;
+    const Json* value = nullptr;
     const RuleSet* set = nullptr;
     const Rule* rule = nullptr;
     bool of_name = false;

@@ -51,7 +51,7 @@ class ApplyRuleSet final : public constraints::PolyConstraint {
 };
 
 Test test_of(std::shared_ptr<const constraints::Constraint> constraint) {
-  return [constraint = std::move(constraint)](const JsonValue& value, Evaluation& evaluation) {
+  return [constraint = std::move(constraint)](const Json& value, Evaluation& evaluation) {
     std::unordered_map<std::string, std::regex> no_patterns;
     valijson::ValidationVisitor<ValueAdapter> visitor({value, &evaluation}, {},
                                                       /*strictTypes=*/true,
@@ -61,14 +61,14 @@ Test test_of(std::shared_ptr<const constraints::Constraint> constraint) {
 }
 
 std::string quoted_name(const std::string& name) {
-  return printable(to_json(JsonValue{name}), 120);
+  return printable(to_json(Json{name}), 120);
 }
 
 std::uint64_t steps_for_name(const std::string& name) {
   return 1 + name.size() / kBytesPerStep;
 }
 
-std::uint64_t steps_for_names(const JsonValue::Object& members) {
+std::uint64_t steps_for_names(const Json::Object& members) {
   std::uint64_t steps = 0;
   for (const auto& [name, member] : members) steps += steps_for_name(name);
   return steps;
@@ -80,7 +80,7 @@ class RuleBuilder {
   // `callbacks` has an entry for each subschema of the document, and then one that accepts
   // anything.
   RuleBuilder(const SchemaDocument& document, const std::deque<valijson::Subschema>& callbacks,
-              const JsonValue::Object& keywords)
+              const Json::Object& keywords)
       : document_(document), callbacks_(callbacks), keywords_(keywords) {}
 
   std::vector<Rule> build() {
@@ -106,13 +106,13 @@ class RuleBuilder {
   }
 
  private:
-  [[nodiscard]] const JsonValue* find(const char* keyword) const {
+  [[nodiscard]] const Json* find(const char* keyword) const {
     const auto found = keywords_.find(keyword);
     return found == keywords_.end() ? nullptr : &found->second;
   }
 
   // An absent subschema accepts anything.
-  [[nodiscard]] const valijson::Subschema* callback(const JsonValue* subschema) const {
+  [[nodiscard]] const valijson::Subschema* callback(const Json* subschema) const {
     return subschema != nullptr ? &callbacks_[document_.index_of.at(subschema)]
                                 : &callbacks_.back();
   }
@@ -125,11 +125,11 @@ class RuleBuilder {
   }
 
   void add_type() {
-    const JsonValue* const operand = find("type");
+    const Json* const operand = find("type");
     if (operand == nullptr) return;
     auto& constraint = add<constraints::TypeConstraint>("type", "");
     std::string& requirement = rules_.back().requirement;
-    for (const JsonValue& type :
+    for (const Json& type :
          operand->array() != nullptr ? std::span(*operand->array()) : std::span(operand, 1)) {
       constraint.addNamedType(constraints::TypeConstraint::jsonTypeFromString(*type.text()));
       requirement += (requirement.empty() ? "must have type " : " or ") + *type.text();
@@ -139,7 +139,7 @@ class RuleBuilder {
   template <typename Constraint>
   void add_count(const char* keyword, std::string_view relation,
                  void (Constraint::*set)(std::uint64_t)) {
-    const JsonValue* const operand = find(keyword);
+    const Json* const operand = find(keyword);
     if (operand == nullptr) return;
     const std::size_t count = count_in(*operand);
     const bool of_array = std::string_view(keyword).ends_with("Items");
@@ -152,9 +152,9 @@ class RuleBuilder {
 
   // One rule for each name, so that the message can say which is missing.
   void add_required() {
-    const JsonValue* const operand = find("required");
+    const Json* const operand = find("required");
     if (operand == nullptr) return;
-    for (const JsonValue& item : *operand->array()) {
+    for (const Json& item : *operand->array()) {
       const std::string& name = *item.text();
       add<constraints::RequiredConstraint>(
           "required", "must have the property " + quoted_name(name), steps_for_name(name))
@@ -163,7 +163,7 @@ class RuleBuilder {
   }
 
   void add_dependencies() {
-    const JsonValue* const operand = find("dependencies");
+    const Json* const operand = find("dependencies");
     if (operand == nullptr) return;
     for (const auto& [name, needs] : *operand->object()) {
       if (needs.array() == nullptr) {
@@ -171,7 +171,7 @@ class RuleBuilder {
             .addSchemaDependency(name, callback(&needs));
         continue;
       }
-      for (const JsonValue& needed : *needs.array())
+      for (const Json& needed : *needs.array())
         add<constraints::DependenciesConstraint>(
             "dependencies",
             fmt::format("must have the property {} because it has {}", quoted_name(*needed.text()),
@@ -183,13 +183,13 @@ class RuleBuilder {
 
   // valijson would pass the names through an adapter of its own, which has no evaluation.
   void add_property_names() {
-    const JsonValue* const operand = find("propertyNames");
+    const Json* const operand = find("propertyNames");
     if (operand == nullptr) return;
-    const auto test = [set = document_.index_of.at(operand)](const JsonValue& value,
+    const auto test = [set = document_.index_of.at(operand)](const Json& value,
                                                              Evaluation& evaluation) {
       if (value.object() == nullptr) return true;
       for (const auto& [name, member] : *value.object()) {
-        if (evaluation.spend(steps_for_name(name)) && evaluation.satisfies(set, JsonValue{name}))
+        if (evaluation.spend(steps_for_name(name)) && evaluation.satisfies(set, Json{name}))
           continue;
         evaluation.blame_name_of(member);
         return false;
@@ -200,8 +200,8 @@ class RuleBuilder {
   }
 
   void add_properties() {
-    const JsonValue* const named = find("properties");
-    const JsonValue* const others =
+    const Json* const named = find("properties");
+    const Json* const others =
         find("patternProperties") == nullptr ? find("additionalProperties") : nullptr;
     if (named == nullptr && others == nullptr) return;
     auto& constraint = add<constraints::PropertiesConstraint>(
@@ -212,7 +212,7 @@ class RuleBuilder {
         constraint.addPropertySubschema(name, callback(&subschema));
     // valijson copies the name of every member several times.
     Test& test = rules_.back().test;
-    test = [inner = std::move(test)](const JsonValue& value, Evaluation& evaluation) {
+    test = [inner = std::move(test)](const Json& value, Evaluation& evaluation) {
       return value.object() == nullptr ||
              (evaluation.spend(3 * steps_for_names(*value.object())) && inner(value, evaluation));
     };
@@ -220,15 +220,15 @@ class RuleBuilder {
 
   // Includes "additionalProperties", which depends on the matches. valijson would use std::regex.
   void add_pattern_properties() {
-    const JsonValue* const operand = find("patternProperties");
+    const Json* const operand = find("patternProperties");
     if (operand == nullptr) return;
     std::vector<std::pair<const Pattern*, std::size_t>> patterns;
     for (const auto& [source, subschema] : *operand->object())
       patterns.emplace_back(&document_.patterns.at(source), document_.index_of.at(&subschema));
     std::optional<std::size_t> others;
-    if (const JsonValue* additional = find("additionalProperties"))
+    if (const Json* additional = find("additionalProperties"))
       others = document_.index_of.at(additional);
-    const auto test = [patterns, others, named = find("properties")](const JsonValue& value,
+    const auto test = [patterns, others, named = find("properties")](const Json& value,
                                                                      Evaluation& evaluation) {
       if (value.object() == nullptr) return true;
       for (const auto& [name, member] : *value.object()) {
@@ -247,20 +247,20 @@ class RuleBuilder {
   }
 
   void add_items() {
-    const JsonValue* const operand = find("items");
+    const Json* const operand = find("items");
     if (operand == nullptr) return;
     if (operand->array() == nullptr) {
       add<constraints::SingularItemsConstraint>("items", "").setItemsSubschema(callback(operand));
       return;
     }
     auto& constraint = add<constraints::LinearItemsConstraint>("items", "");
-    for (const JsonValue& item : *operand->array()) constraint.addItemSubschema(callback(&item));
-    const JsonValue* const others = find("additionalItems");
+    for (const Json& item : *operand->array()) constraint.addItemSubschema(callback(&item));
+    const Json* const others = find("additionalItems");
     constraint.setAdditionalItemsSubschema(callback(others));
     if (others != nullptr) return;
     // valijson visits the remaining items although no subschema counts them.
     Test& test = rules_.back().test;
-    test = [inner = std::move(test)](const JsonValue& value, Evaluation& evaluation) {
+    test = [inner = std::move(test)](const Json& value, Evaluation& evaluation) {
       return value.array() == nullptr ||
              (evaluation.spend(value.array()->size()) && inner(value, evaluation));
     };
@@ -268,16 +268,16 @@ class RuleBuilder {
 
   template <typename Constraint>
   void add_single(const char* keyword, const char* requirement) {
-    if (const JsonValue* operand = find(keyword))
+    if (const Json* operand = find(keyword))
       add<Constraint>(keyword, requirement).setSubschema(callback(operand));
   }
 
   template <typename Constraint>
   void add_list(const char* keyword, const char* requirement) {
-    const JsonValue* const operand = find(keyword);
+    const Json* const operand = find(keyword);
     if (operand == nullptr) return;
     auto& constraint = add<Constraint>(keyword, requirement);
-    for (const JsonValue& item : *operand->array()) constraint.addSubschema(callback(&item));
+    for (const Json& item : *operand->array()) constraint.addSubschema(callback(&item));
   }
 
   void add_conditional() {
@@ -290,20 +290,20 @@ class RuleBuilder {
 
   const SchemaDocument& document_;
   const std::deque<valijson::Subschema>& callbacks_;
-  const JsonValue::Object& keywords_;
+  const Json::Object& keywords_;
   std::vector<Rule> rules_;
 };
 
 std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& document,
                            const std::deque<valijson::Subschema>& callbacks) {
   if (subschema.target)
-    return {{"$ref", "", [set = *subschema.target](const JsonValue& value, Evaluation& evaluation) {
+    return {{"$ref", "", [set = *subschema.target](const Json& value, Evaluation& evaluation) {
                return evaluation.satisfies(set, value);
              }}};
-  if (const JsonValue::Object* keywords = subschema.source->object())
+  if (const Json::Object* keywords = subschema.source->object())
     return RuleBuilder(document, callbacks, *keywords).build();
   if (std::get<bool>(subschema.source->content)) return {};
-  return {{"", "is not allowed", [](const JsonValue&, Evaluation&) { return false; }}};
+  return {{"", "is not allowed", [](const Json&, Evaluation&) { return false; }}};
 }
 
 }  // namespace
@@ -339,7 +339,7 @@ Result<JsonSchema> JsonSchema::compile(std::string_view text) {
   return JsonSchema(compiled);
 }
 
-SchemaVerdict JsonSchema::validate(const JsonValue& value, std::size_t bytes) const {
+SchemaVerdict JsonSchema::validate(const Json& value, std::size_t bytes) const {
   return schema::Evaluation::run(
       compiled_->sets, value,
       std::min(schema::kStepsMax, schema::kStepsMin + schema::kStepsPerByte * bytes));

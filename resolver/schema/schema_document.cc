@@ -101,29 +101,28 @@ std::unexpected<Error> invalid_at(std::string_view location, std::string_view ca
   return failed(Code::kRejected, fmt::format("{}: {}", printable(location, 200), cause));
 }
 
-Status expect(bool holds, std::string_view wanted, const JsonValue& found,
-              std::string_view location) {
+Status expect(bool holds, std::string_view wanted, const Json& found, std::string_view location) {
   if (holds) return {};
   return invalid_at(location,
                     fmt::format("expected {}, got {}", wanted, printable(to_json(found), 60)));
 }
 
-bool is_type_name(const JsonValue& value) {
+bool is_type_name(const Json& value) {
   constexpr std::array<std::string_view, 7> kTypes = {"array",  "boolean", "integer", "null",
                                                       "number", "object",  "string"};
   return value.text() != nullptr && std::ranges::find(kTypes, *value.text()) != kTypes.end();
 }
 
 // valijson would cut a name at a NUL.
-bool is_property_name(const JsonValue& value) {
+bool is_property_name(const Json& value) {
   return value.text() != nullptr && !value.text()->contains('\0');
 }
 
-bool is_list_of(const JsonValue& value, bool (*is_item)(const JsonValue&)) {
+bool is_list_of(const Json& value, bool (*is_item)(const Json&)) {
   return value.array() != nullptr && std::ranges::all_of(*value.array(), is_item);
 }
 
-bool is_supported_dialect(const JsonValue& value) {
+bool is_supported_dialect(const Json& value) {
   return value.text() != nullptr && (value.text()->contains("json-schema.org/draft-07/schema") ||
                                      value.text()->contains("json-schema.org/draft-06/schema"));
 }
@@ -144,8 +143,8 @@ std::string percent_decoded(std::string_view text) {
 
 class SchemaReader {
  public:
-  explicit SchemaReader(JsonValue root) {
-    document_.root = std::make_unique<const JsonValue>(std::move(root));
+  explicit SchemaReader(Json root) {
+    document_.root = std::make_unique<const Json>(std::move(root));
   }
 
   Result<SchemaDocument> run() {
@@ -163,7 +162,7 @@ class SchemaReader {
   // The subschema that applies another to the same value, if any.
   using Applier = std::optional<std::size_t>;
 
-  Status read_schema(const JsonValue& source, const std::string& location, Applier applier) {
+  Status read_schema(const Json& source, const std::string& location, Applier applier) {
     const std::size_t index = document_.subschemas.size();
     if (index == kSubschemas)
       return invalid_at(location, fmt::format("there are more than {} subschemas", kSubschemas));
@@ -193,12 +192,12 @@ class SchemaReader {
     return {};
   }
 
-  Status read_operand(Operand form, const JsonValue& operand, const std::string& location,
+  Status read_operand(Operand form, const Json& operand, const std::string& location,
                       Applier applier) {
     const auto require = [&](bool holds, std::string_view wanted) {
       return expect(holds, wanted, operand, location);
     };
-    const JsonValue::Number* const number = operand.number();
+    const Json::Number* const number = operand.number();
     switch (form) {
       case Operand::kAny:
         break;
@@ -249,14 +248,14 @@ class SchemaReader {
     return {};
   }
 
-  Status read_list(const JsonValue::Array& list, const std::string& location, Applier applier) {
+  Status read_list(const Json::Array& list, const std::string& location, Applier applier) {
     Status valid;
     for (std::size_t i = 0; valid && i < list.size(); ++i)
       valid = read_schema(list[i], fmt::format("{}/{}", location, i), applier);
     return valid;
   }
 
-  Status read_map(Operand form, const JsonValue::Object& members, const std::string& location,
+  Status read_map(Operand form, const Json::Object& members, const std::string& location,
                   Applier applier) {
     for (const auto& [name, member] : members) {
       const std::string below = json_pointer_below(location, name);
@@ -296,7 +295,7 @@ class SchemaReader {
 
   Status resolve_reference(std::size_t index) {
     Subschema& subschema = document_.subschemas[index];
-    const JsonValue::Object* const keywords = subschema.source->object();
+    const Json::Object* const keywords = subschema.source->object();
     if (keywords == nullptr || !keywords->contains("$ref")) return {};
     const std::string& reference = *keywords->at("$ref").text();
     const std::string location = subschema.location + "/$ref";
@@ -343,7 +342,7 @@ class SchemaReader {
 Result<SchemaDocument> parse_schema_document(std::string_view text) {
   if (text.size() > kSchemaBytes)
     return failed(Code::kRejected, fmt::format("it exceeds the limit of {} bytes", kSchemaBytes));
-  Result<JsonValue> root = parse_json_document(text);
+  Result<Json> root = parse_json_document(text);
   if (!root) return failed(Code::kRejected, "not JSON: " + root.error().text);
   return SchemaReader(*std::move(root)).run();
 }

@@ -22,16 +22,16 @@ inline constexpr std::size_t kSchemaBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kSchemaDepth = 400;
 
 struct Subschema {
-  const JsonValue* source = nullptr;  // an object or a boolean
-  std::string location;               // "#/properties/age"
+  const Json* source = nullptr;  // an object or a boolean
+  std::string location;          // "#/properties/age"
   // The index of the subschema that "$ref" names. Draft 7 ignores the keywords beside it.
   std::optional<std::size_t> target = {};
 };
 
 struct SchemaDocument {
-  std::unique_ptr<const JsonValue> root;
+  std::unique_ptr<const Json> root;
   std::vector<Subschema> subschemas;  // the root is first
-  std::map<const JsonValue*, std::size_t> index_of;
+  std::map<const Json*, std::size_t> index_of;
   std::map<std::string, Pattern> patterns;  // by their source
 };
 

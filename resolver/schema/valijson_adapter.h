@@ -1,6 +1,6 @@
 #pragma once
 
-// Lets valijson read a JsonValue in place. Only json_schema.cc includes this. valijson dictates the
+// Lets valijson read a Json in place. Only json_schema.cc includes this. valijson dictates the
 // names of the methods.
 
 #include <cstddef>
@@ -81,13 +81,13 @@ class ContainerAdapter {
   Evaluation* evaluation_ = nullptr;
 };
 
-using ArrayAdapter = ContainerAdapter<JsonValue::Array, ValueAdapter>;
-using ObjectAdapter = ContainerAdapter<JsonValue::Object, MemberAdapter>;
+using ArrayAdapter = ContainerAdapter<Json::Array, ValueAdapter>;
+using ObjectAdapter = ContainerAdapter<Json::Object, MemberAdapter>;
 
 // valijson sees only the type of a scalar. It would round numbers and cut strings at a NUL, so
 // json_schema.cc gives it no keyword that reads or copies one.
 struct ValueAccess {
-  const JsonValue* value;
+  const Json* value;
   Evaluation* evaluation;
 
   static bool hasStrictTypes() { return true; }
@@ -129,10 +129,10 @@ class ValueAdapter final
     : public valijson::adapters::BasicAdapter<ValueAdapter, ArrayAdapter, MemberAdapter,
                                               ObjectAdapter, ValueAccess> {
  public:
-  ValueAdapter(const JsonValue& value, Evaluation* evaluation)
+  ValueAdapter(const Json& value, Evaluation* evaluation)
       : BasicAdapter({&value, evaluation}), access_{&value, evaluation} {}
 
-  [[nodiscard]] const JsonValue& value() const { return *access_.value; }
+  [[nodiscard]] const Json& value() const { return *access_.value; }
   [[nodiscard]] Evaluation& evaluation() const { return *access_.evaluation; }
 
  private:

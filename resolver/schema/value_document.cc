@@ -15,7 +15,7 @@
 namespace waggle {
 namespace {
 
-using Document = Result<JsonValue>;
+using Document = Result<Json>;
 
 // Converts one value. A failure names the part that JSON cannot hold.
 class DocumentWriter {
@@ -36,9 +36,9 @@ class DocumentWriter {
   Document operator()(const BoundedCounter& value) const { return amount(value.total()); }
   Document operator()(const MaxValue& value) const { return scalar(value.value); }
   Document operator()(const MinValue& value) const { return scalar(value.value); }
-  Document operator()(const OnceFlag& /*raised*/) const { return JsonValue{true}; }
-  Document operator()(const EnableFlag& value) const { return JsonValue{value.on()}; }
-  Document operator()(const DisableFlag& value) const { return JsonValue{value.on()}; }
+  Document operator()(const OnceFlag& /*raised*/) const { return Json{true}; }
+  Document operator()(const EnableFlag& value) const { return Json{value.on()}; }
+  Document operator()(const DisableFlag& value) const { return Json{value.on()}; }
   Document operator()(const OrSet& value) const { return members(value.elements); }
   Document operator()(const GrowSet& value) const { return members(value.elements); }
   Document operator()(const RemoveWinsSet& value) const {
@@ -48,20 +48,20 @@ class DocumentWriter {
     return elements(present);
   }
   Document operator()(const List& value) const { return elements(value.sequence.elements()); }
-  Document operator()(const Text& value) const { return JsonValue{value.sequence.text()}; }
+  Document operator()(const Text& value) const { return Json{value.sequence.text()}; }
 
   Document operator()(const MultiRegister& value) const {
-    JsonValue::Array items;
+    Json::Array items;
     for (const Sibling& sibling : value.siblings) {
       Document item = below(std::to_string(items.size()))(sibling.value);
       if (!item) return item;
       items.push_back(*std::move(item));
     }
-    return JsonValue{std::move(items)};
+    return Json{std::move(items)};
   }
 
   Document operator()(const Map& value) const {
-    JsonValue::Object fields;
+    Json::Object fields;
     for (const auto& [id, field] : value.fields) {
       const DocumentWriter writer = below(id.name);
       Document member = std::visit(writer, field.value->value);
@@ -69,11 +69,11 @@ class DocumentWriter {
       if (!fields.emplace(id.name, *std::move(member)).second)
         return writer.unfit("has two fields of different types");
     }
-    return JsonValue{std::move(fields)};
+    return Json{std::move(fields)};
   }
 
   [[nodiscard]] Document elements(const std::vector<std::string>& list) const {
-    JsonValue::Array items;
+    Json::Array items;
     items.reserve(list.size());
     for (const std::string& element : list) {
       const std::optional<std::string_view> object = object_in(element);
@@ -81,11 +81,11 @@ class DocumentWriter {
       if (!item) return below(std::to_string(items.size())).unfit("is binary");
       items.push_back(*std::move(item));
     }
-    return JsonValue{std::move(items)};
+    return Json{std::move(items)};
   }
 
  private:
-  static Document amount(Amount value) { return JsonValue{JsonValue::Number{to_text(value)}}; }
+  static Document amount(Amount value) { return Json{Json::Number{to_text(value)}}; }
 
   [[nodiscard]] Document scalar(const Scalar& value) const {
     return std::visit(Overload{[&](const std::string& bytes) { return text(bytes); },
@@ -107,7 +107,7 @@ class DocumentWriter {
 
   [[nodiscard]] Document text(const std::string& bytes) const {
     if (!is_utf8(bytes)) return unfit("is binary");
-    return JsonValue{bytes};
+    return Json{bytes};
   }
 
   template <typename Set>
@@ -122,15 +122,15 @@ class DocumentWriter {
 
 }  // namespace
 
-Result<JsonValue> to_document(const Register& value) {
+Result<Json> to_document(const Register& value) {
   return DocumentWriter()(value);
 }
 
-Result<JsonValue> to_document(const Value& value) {
+Result<Json> to_document(const Value& value) {
   return std::visit(DocumentWriter(), value);
 }
 
-Result<JsonValue> to_document(const std::vector<std::string>& elements) {
+Result<Json> to_document(const std::vector<std::string>& elements) {
   return DocumentWriter().elements(elements);
 }
 

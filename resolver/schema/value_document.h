@@ -13,9 +13,9 @@
 namespace waggle {
 
 // Fails with kRejected for what JSON cannot hold, such as binary data, and names its path.
-[[nodiscard]] Result<JsonValue> to_document(const Register& value);
-[[nodiscard]] Result<JsonValue> to_document(const Value& value);
+[[nodiscard]] Result<Json> to_document(const Register& value);
+[[nodiscard]] Result<Json> to_document(const Value& value);
 // The elements of a set or list, as an array.
-[[nodiscard]] Result<JsonValue> to_document(const std::vector<std::string>& elements);
+[[nodiscard]] Result<Json> to_document(const std::vector<std::string>& elements);
 
 }  // namespace waggle

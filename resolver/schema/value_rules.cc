@@ -36,14 +36,14 @@ constexpr NumberKeyword kNumberKeywords[] = {
 };
 
 // Two values have the same identity if JSON Schema calls them equal, as it does 1e2 and 100.
-void append_identity(const JsonValue& value, std::string& out) {
-  if (const JsonValue::Number* number = value.number()) {
+void append_identity(const Json& value, std::string& out) {
+  if (const Json::Number* number = value.number()) {
     out += normalized_json_number(number->text);
-  } else if (const JsonValue::Array* items = value.array()) {
+  } else if (const Json::Array* items = value.array()) {
     out += '[';
-    for (const JsonValue& item : *items) append_identity(item, out);
+    for (const Json& item : *items) append_identity(item, out);
     out += ']';
-  } else if (const JsonValue::Object* members = value.object()) {
+  } else if (const Json::Object* members = value.object()) {
     out += '{';
     for (const auto& [name, member] : *members) {
       out.append(std::to_string(name.size())).append(":").append(name);
@@ -58,7 +58,7 @@ void append_identity(const JsonValue& value, std::string& out) {
   out += ',';
 }
 
-std::string identity_of(const JsonValue& value) {
+std::string identity_of(const Json& value) {
   std::string identity;
   append_identity(value, identity);
   return identity;
@@ -69,26 +69,26 @@ std::uint64_t steps_for(const std::string& identity) {
   return 1 + identity.size() / 4;
 }
 
-Test equals_any(std::span<const JsonValue> allowed) {
+Test equals_any(std::span<const Json> allowed) {
   std::set<std::string> identities;
-  for (const JsonValue& value : allowed) identities.insert(identity_of(value));
-  return [identities = std::move(identities)](const JsonValue& value, Evaluation& evaluation) {
+  for (const Json& value : allowed) identities.insert(identity_of(value));
+  return [identities = std::move(identities)](const Json& value, Evaluation& evaluation) {
     const std::string identity = identity_of(value);
     return evaluation.spend(steps_for(identity)) && identities.contains(identity);
   };
 }
 
-bool has_unique_items(const JsonValue& value, Evaluation& evaluation) {
+bool has_unique_items(const Json& value, Evaluation& evaluation) {
   if (value.array() == nullptr) return true;
   std::set<std::string> seen;
-  return std::ranges::all_of(*value.array(), [&](const JsonValue& item) {
+  return std::ranges::all_of(*value.array(), [&](const Json& item) {
     std::string identity = identity_of(item);
     return evaluation.spend(2 + steps_for(identity)) && seen.insert(std::move(identity)).second;
   });
 }
 
 Test has_length(std::size_t low, std::size_t high) {
-  return [=](const JsonValue& value, Evaluation& evaluation) {
+  return [=](const Json& value, Evaluation& evaluation) {
     const std::string* const text = value.text();
     if (text == nullptr) return true;
     const std::size_t length = count_characters(*text);
@@ -96,19 +96,19 @@ Test has_length(std::size_t low, std::size_t high) {
   };
 }
 
-std::string_view length_unit(const JsonValue& operand) {
+std::string_view length_unit(const Json& operand) {
   return count_in(operand) == 1 ? " character" : " characters";
 }
 
 }  // namespace
 
-std::size_t count_in(const JsonValue& operand) {
+std::size_t count_in(const Json& operand) {
   const std::string& text = operand.number()->text;
   if (less_json_number("1e15", text)) return SIZE_MAX;
   return static_cast<std::size_t>(std::strtod(text.c_str(), nullptr));
 }
 
-void add_value_rules(const SchemaDocument& document, const JsonValue::Object& keywords,
+void add_value_rules(const SchemaDocument& document, const Json::Object& keywords,
                      std::vector<Rule>& rules) {
   for (const auto& [name, operand] : keywords) {
     const auto add = [&](std::string_view verb, Test test, std::string_view unit = "") {
@@ -118,7 +118,7 @@ void add_value_rules(const SchemaDocument& document, const JsonValue::Object& ke
     if (const auto* keyword = std::ranges::find(kNumberKeywords, name, &NumberKeyword::name);
         keyword != std::end(kNumberKeywords)) {
       const std::string_view bound = operand.number()->text;
-      add(fmt::format("be {}", keyword->relation), [=](const JsonValue& value, Evaluation&) {
+      add(fmt::format("be {}", keyword->relation), [=](const Json& value, Evaluation&) {
         return value.number() == nullptr || keyword->holds(value.number()->text, bound);
       });
       rules.back().steps += bound.size() / kBytesPerStep;
@@ -132,7 +132,7 @@ void add_value_rules(const SchemaDocument& document, const JsonValue::Object& ke
       add("have at most", has_length(0, count_in(operand)), length_unit(operand));
     } else if (name == "pattern") {
       const Pattern& pattern = document.patterns.at(*operand.text());
-      add("match", [&pattern](const JsonValue& value, Evaluation& evaluation) {
+      add("match", [&pattern](const Json& value, Evaluation& evaluation) {
         return value.text() == nullptr || evaluation.matches(pattern, *value.text());
       });
     } else if (name == "uniqueItems" && std::get<bool>(operand.content)) {

@@ -13,10 +13,10 @@
 namespace waggle::schema {
 
 // `keywords` is a subschema of `document`.
-void add_value_rules(const SchemaDocument& document, const JsonValue::Object& keywords,
+void add_value_rules(const SchemaDocument& document, const Json::Object& keywords,
                      std::vector<Rule>& rules);
 
 // The operand of a keyword such as "maxItems". One above the range stands for no limit.
-[[nodiscard]] std::size_t count_in(const JsonValue& operand);
+[[nodiscard]] std::size_t count_in(const Json& operand);
 
 }  // namespace waggle::schema
