@@ -3,10 +3,10 @@
 // A write can give its key a time to live. The duration travels and is stored as reserved metadata,
 // so it survives restarts and snapshots and is replaced by the next write.
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 
+#include "base/parse_number.h"
 #include "protocol/record.h"
 
 namespace waggle {
@@ -19,9 +19,7 @@ inline constexpr std::int64_t kMaxTtlMillis = std::int64_t{100} * 365 * 24 * 360
   if (metadata.empty()) return std::nullopt;
   const auto found = metadata.find(kTtlMetadata);
   if (found == metadata.end()) return std::nullopt;
-  const char* const end = found->second.data() + found->second.size();
-  std::int64_t millis = 0;
-  if (std::from_chars(found->second.data(), end, millis).ptr != end) return std::nullopt;
+  const std::int64_t millis = parse_number<std::int64_t>(found->second).value_or(0);
   if (millis < 1 || millis > kMaxTtlMillis) return std::nullopt;
   return millis;
 }

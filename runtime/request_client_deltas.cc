@@ -1,13 +1,13 @@
 // RequestClient: deltas and cursors.
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "protocol/messages/updates.h"
 #include "protocol/shape.h"
 #include "runtime/request_client_parts.h"
@@ -108,13 +108,10 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   };
   Cursor cursor;
   cursor.epoch = welcome.epoch;
-  std::uint64_t number = 0;
-  const auto [end, error] =
-      std::from_chars(revision.data(), revision.data() + revision.size(), number);
-  if (error != std::errc() || end != revision.data() + revision.size())
-    return refuse("the revision is not a number");
-  if (number > limits::kNumberMax) return refuse("the revision is too large");
-  cursor.revision = Revision(number);
+  const auto number = parse_number<std::uint64_t>(revision);
+  if (!number) return refuse("the revision is not a number");
+  if (*number > limits::kNumberMax) return refuse("the revision is too large");
+  cursor.revision = Revision(*number);
   if (epoch.empty()) return cursor;
   if (epoch.size() > 16 || !is_hex(epoch))
     return refuse("an epoch has at most 16 digits of 0-9 and a-f");
@@ -130,9 +127,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
     cursor.epoch = found.front();
   } else if (epoch.size() == 16) {
     // Of another coordinator or a lost history: the answer to it will be a reset.
-    std::uint64_t foreign = 0;
-    std::from_chars(epoch.data(), epoch.data() + epoch.size(), foreign, 16);
-    cursor.epoch = Epoch(foreign);
+    cursor.epoch = Epoch(parse_number<std::uint64_t>(epoch, 16).value_or(0));
   } else {
     return refuse("no epoch of this coordinator has that prefix");
   }

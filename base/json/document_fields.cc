@@ -1,13 +1,13 @@
 #include "base/json/document_fields.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 
 namespace waggle {
 
@@ -111,11 +111,8 @@ Status check_document_id(std::string_view of, std::string_view id) {
 std::optional<double> number_of(const Json& value) {
   const Json::Number* number = value.number();
   if (number == nullptr) return std::nullopt;
-  double result = 0;
-  const char* const end = number->text.data() + number->text.size();
-  const auto [rest, error] = std::from_chars(number->text.data(), end, result);
-  if (error != std::errc() || rest != end || !std::isfinite(result)) return std::nullopt;
-  return result;
+  const auto result = parse_number<double>(number->text);
+  return result && std::isfinite(*result) ? result : std::nullopt;
 }
 
 Json json_text(std::string text) {

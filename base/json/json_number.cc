@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "base/check.h"
+#include "base/parse_number.h"
 
 namespace waggle {
 namespace {
@@ -55,18 +56,9 @@ std::optional<Decimal> to_decimal(std::string_view text) {
   return decimal.digits.empty() ? Decimal{} : decimal;
 }
 
-template <typename Integer>
-std::optional<Int128> to_integer(std::string_view text) {
-  Integer value{};
-  const char* end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, value);
-  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-  return Int128{value};
-}
-
 std::optional<Int128> to_whole(std::string_view text) {
-  const auto whole = to_integer<std::int64_t>(text);
-  return whole ? whole : to_integer<std::uint64_t>(text);
+  if (const auto whole = parse_number<std::int64_t>(text)) return *whole;
+  return parse_number<std::uint64_t>(text);
 }
 
 }  // namespace

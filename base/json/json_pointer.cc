@@ -1,7 +1,8 @@
 #include "base/json/json_pointer.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/parse_number.h"
 
 namespace waggle {
 
@@ -42,13 +43,8 @@ Result<std::vector<std::string>> parse_json_pointer(std::string_view pointer) {
 }
 
 std::optional<std::size_t> to_array_index(std::string_view name) {
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  if (name.empty() || !std::ranges::all_of(name, is_digit)) return std::nullopt;
   if (name.size() > 1 && name.front() == '0') return std::nullopt;
-  std::size_t index = 0;
-  if (std::from_chars(name.data(), name.data() + name.size(), index).ec != std::errc())
-    return std::nullopt;
-  return index;
+  return parse_number<std::size_t>(name);
 }
 
 }  // namespace waggle

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/json/json_document.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 
 namespace waggle {
@@ -105,12 +106,9 @@ Json::Number shortest_number(T value) {
 template <typename T>
 bool read_json_integer(const Json::Number* number, T& out) {
   if (number == nullptr || number->is_real) return false;
-  T value = 0;
-  const char* const end = number->text.data() + number->text.size();
-  const auto [rest, error] = std::from_chars(number->text.data(), end, value);
-  if (error != std::errc() || rest != end) return false;
-  out = value;
-  return true;
+  const std::optional<T> value = parse_number<T>(number->text);
+  if (value) out = *value;
+  return value.has_value();
 }
 
 }  // namespace

@@ -1,10 +1,10 @@
 #include "coordinator/inspection/views.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
 
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "coordinator/admission/rate_limiter.h"
 
@@ -35,10 +35,8 @@ std::size_t Context::limit() const {
 }
 
 Result<std::uint64_t> Context::after_number() const {
-  std::uint64_t number = 0;
-  const char* end = query.after.data() + query.after.size();
-  const auto [stop, error] = std::from_chars(query.after.data(), end, number);
-  if (query.after.empty() || (error == std::errc() && stop == end)) return number;
+  if (query.after.empty()) return 0;
+  if (const auto number = parse_number<std::uint64_t>(query.after)) return *number;
   return failed(Code::kRejected, R"("after" must be the "next" of the previous page)");
 }
 

@@ -1,8 +1,8 @@
 #include "features/claims/claim_record.h"
 
-#include <charconv>
-
 #include <fmt/format.h>
+
+#include "base/parse_number.h"
 
 namespace waggle {
 namespace {
@@ -11,11 +11,7 @@ template <typename Number>
 std::optional<Number> number_in(const Metadata& metadata, const char* name, int base) {
   const auto found = metadata.find(name);
   if (found == metadata.end()) return std::nullopt;
-  Number number{};
-  const char* const end = found->second.data() + found->second.size();
-  const auto [rest, error] = std::from_chars(found->second.data(), end, number, base);
-  if (error != std::errc() || rest != end) return std::nullopt;
-  return number;
+  return parse_number<Number>(found->second, base);
 }
 
 }  // namespace

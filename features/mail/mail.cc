@@ -8,6 +8,7 @@
 
 #include "base/json/document_fields.h"
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "features/mail/limits.h"
 #include "features/tasks/task.h"
@@ -26,9 +27,7 @@ Entry guarded_entry(Key key, Op op, Metadata metadata = {}) {
 // 0 if it is absent, and -1 if it is malformed.
 std::int64_t metadata_number(const Metadata& metadata, const char* name) {
   const std::string text = metadata_text(metadata, name);
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  return text.empty() || (error == std::errc() && end == text.data() + text.size()) ? number : -1;
+  return text.empty() ? 0 : parse_number<std::int64_t>(text).value_or(-1);
 }
 
 Result<AgentId> writer_or(const AgentId& agent) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
 
@@ -10,6 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/hash.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 
 namespace waggle::tree {
@@ -54,13 +54,9 @@ std::string encode_model(const Model& model) {
 std::optional<Model> decode_model(std::string_view text) {
   const std::size_t colon = text.rfind(':');
   if (colon == 0 || colon == std::string_view::npos) return std::nullopt;
-  Model model{std::string(text.substr(0, colon))};
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data() + colon + 1, end, model.dimension);
-  if (error != std::errc() || stop != end || model.dimension == 0 ||
-      model.dimension > kMaxDimension)
-    return std::nullopt;
-  return model;
+  const std::size_t dimension = parse_number<std::size_t>(text.substr(colon + 1)).value_or(0);
+  if (dimension == 0 || dimension > kMaxDimension) return std::nullopt;
+  return Model{std::string(text.substr(0, colon)), dimension};
 }
 
 Status check_same_model(const Model& expected, const Model& given) {

@@ -1,7 +1,6 @@
 #include "memory/rows/rocksdb_rows.h"
 
 #include <algorithm>
-#include <charconv>
 #include <functional>
 #include <set>
 #include <string>
@@ -12,6 +11,7 @@
 #include <variant>
 
 #include "base/check.h"
+#include "base/parse_number.h"
 #include "capnp/records.h"
 #include "memory/database/rocksdb_recovery.h"
 #include "memory/rows/compact_receipt.h"
@@ -204,12 +204,8 @@ Result<std::uint64_t> load_batch_count(RocksdbDatabase& database) {
   const Result<std::string> text = database.meta(keys::kBatches);
   if (!text) return std::unexpected(text.error());
   if (text->empty()) return 0;
-  std::uint64_t batches = 0;
-  const char* const end = text->data() + text->size();
-  const auto [stop, error] = std::from_chars(text->data(), end, batches);
-  if (error != std::errc() || stop != end)
-    return std::unexpected(database.damaged("meta", "the batch count is not a number"));
-  return batches;
+  if (const auto batches = parse_number<std::uint64_t>(*text)) return *batches;
+  return std::unexpected(database.damaged("meta", "the batch count is not a number"));
 }
 
 Result<StoreRow> load_store(RocksdbDatabase& database) {

@@ -1,10 +1,10 @@
 // Joins the running totals of a plain counter in one pass. This is the bulk of periodic rounds.
 
-#include <charconv>
 #include <iterator>
 #include <type_traits>
 #include <utility>
 
+#include "base/parse_number.h"
 #include "crdt/rules/merge_small.h"
 #include "resolver/join/join.h"
 
@@ -25,11 +25,8 @@ std::optional<std::int64_t> small_total(const Register& value) {
   if (value.content == ContentType::kSealed || text.starts_with("-0") ||
       (text.size() > 1 && text.front() == '0'))
     return std::nullopt;
-  std::int64_t total = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), total);
-  if (error != std::errc() || end != text.data() + text.size() || !is_small(total))
-    return std::nullopt;
-  return total;
+  const auto total = parse_number<std::int64_t>(text);
+  return total && is_small(*total) ? total : std::nullopt;
 }
 
 template <typename CounterType>

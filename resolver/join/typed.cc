@@ -2,7 +2,6 @@
 // up to it, so the types' own rules apply.
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 #include <tuple>
 
@@ -12,6 +11,7 @@
 #include "base/element.h"
 #include "base/json/json_document.h"
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "crdt/rules/merge_type.h"
 #include "protocol/shape.h"
 #include "resolver/join/join.h"
@@ -41,11 +41,7 @@ ValueType family_of(ValueType type) {
 template <typename Number>
 std::optional<Number> number_as(const Json& json) {
   if (json.number() == nullptr) return std::nullopt;
-  const std::string& text = json.number()->text;
-  Number number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error == std::errc() && end == text.data() + text.size()) return number;
-  return std::nullopt;
+  return parse_number<Number>(json.number()->text);
 }
 
 std::optional<std::int64_t> integer_of(const Json& json) {

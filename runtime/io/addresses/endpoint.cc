@@ -1,7 +1,6 @@
 #include "runtime/io/addresses/endpoint.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 
 #include <netdb.h>
@@ -9,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/parse_number.h"
 
 namespace waggle {
 
@@ -38,13 +38,6 @@ bool is_host(std::string_view host) {
   return all_of(host, ".-_");
 }
 
-std::optional<std::uint16_t> parse_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return port;
-}
-
 Result<Endpoint> parse_tcp(std::string_view rest, std::string_view text, bool listening) {
   const std::size_t colon = rest.rfind(':');
   if (colon == std::string_view::npos) {
@@ -60,7 +53,7 @@ Result<Endpoint> parse_tcp(std::string_view rest, std::string_view text, bool li
                                        "an IPv6 address in brackets");
   }
   if (listening && port == "*") return endpoint;
-  const std::optional<std::uint16_t> number = parse_port(port);
+  const std::optional<std::uint16_t> number = parse_number<std::uint16_t>(port);
   if (!number || (*number == 0 && !listening)) {
     return failed(Code::kRejected,
                   in_quotes(port) + " in " + in_quotes(text) +
@@ -219,7 +212,7 @@ std::string channel_text(const Endpoint& channel) {
 std::uint16_t channel_port(std::string_view channel) {
   constexpr std::string_view kPrefix = "tcp:";
   if (!channel.starts_with(kPrefix)) return 0;
-  return parse_port(channel.substr(kPrefix.size())).value_or(0);
+  return parse_number<std::uint16_t>(channel.substr(kPrefix.size())).value_or(0);
 }
 
 Result<Endpoint> broadcast_endpoint(const Endpoint& dialled, std::string_view channel) {

@@ -1,12 +1,12 @@
 // Runs the broadcast socket of each swarm: binding, subscriptions and broadcasts.
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include <unistd.h>
 
+#include "base/parse_number.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
@@ -24,11 +24,8 @@ std::optional<Nonce> nonce_of(std::string_view topic) {
   if (!topic.starts_with(kNonceTopic)) return std::nullopt;
   const std::string_view digits = topic.substr(kNonceTopic.size());
   if (digits.size() != kNonceDigits) return std::nullopt;
-  std::uint64_t value = 0;
-  const auto [end, error] =
-      std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return Nonce(value);
+  const auto value = parse_number<std::uint64_t>(digits, 16);
+  return value ? std::optional(Nonce(*value)) : std::nullopt;
 }
 
 }  // namespace
