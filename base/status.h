@@ -49,6 +49,13 @@ using Status = std::expected<void, Error>;
 // texts expects it.
 [[nodiscard]] std::unexpected<Error> failed(Code code, std::string text);
 
+// Drops the value and keeps the error.
+template <typename T>
+[[nodiscard]] Status to_status(const Result<T>& result) {
+  if (!result) return std::unexpected(result.error());
+  return {};
+}
+
 // How safe a committed write is. DO NOT CHANGE the numbers.
 enum class Level : std::uint8_t {
   kNone = 0,     // nothing was stored

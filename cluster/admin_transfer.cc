@@ -84,10 +84,8 @@ Status download_snapshot(const ClusterOptions& options, const DatabaseAddress& a
     if (current.error().code != Code::kNotFound || attempt == kDownloadAttempts) return current;
     if (Status cleared = (*copy)->clear(); !cleared) return cleared;
   }
-  const auto written =
-      (*copy)->snapshot(request.stamp, [&](std::string_view bytes) { return file.write(bytes); });
-  if (!written) return std::unexpected(written.error());
-  return {};
+  return to_status(
+      (*copy)->snapshot(request.stamp, [&](std::string_view bytes) { return file.write(bytes); }));
 }
 
 }  // namespace

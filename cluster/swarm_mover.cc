@@ -114,9 +114,7 @@ Status SwarmMover::copy_in_advance(Connection& database) {
 Status SwarmMover::copy_rest(Connection& database) {
   ShardLog log(database, shard_);
   source_seq_ = move_.seq;
-  const auto copied = transfer_->copy_rows(sink_for(log));
-  if (!copied) return std::unexpected(copied.error());
-  return {};
+  return to_status(transfer_->copy_rows(sink_for(log)));
 }
 
 Result<RowPage> SwarmMover::read_source(std::string_view family, const RowRange& range) {
@@ -197,8 +195,7 @@ Status SwarmMover::commit(Connection& database) {
     Result<std::string> problem;
     Status answered = lease_.confirm([&](Fence fence) -> Status {
       problem = MoveRecord(database).finish(move_, fence, entries);
-      if (!problem) return std::unexpected(problem.error());
-      return {};
+      return to_status(problem);
     });
     if (!answered || problem->empty()) return answered;
     return failed(Code::kUnavailable, *problem);

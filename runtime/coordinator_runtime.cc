@@ -281,8 +281,7 @@ std::string CoordinatorRuntime::Parts::offer_snapshots() {
     const auto made = store->snapshot({WAGGLE_VERSION, clock.now().wall_millis}, sink);
     log_local_action(options.on_access, "snapshot", options.data,
                      made ? "snapshot completed" : made.error().text);
-    if (!made) return std::unexpected(made.error());
-    return {};
+    return to_status(made);
   };
   auto opened = SnapshotSocket::open(options.data, StoreDirectory::kSocket, make);
   if (!opened) return "online snapshots are unavailable: " + opened.error().text;

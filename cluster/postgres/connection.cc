@@ -228,9 +228,7 @@ Result<SqlRows> Connection::commit(std::string_view sql, std::initializer_list<S
 
 Status Connection::confirm_reads() {
   if (connection_ == nullptr) return disconnect("the connection closed");
-  const Result<SqlRows> rows = commit_connected(kConfirmingWrite, {});
-  if (!rows) return std::unexpected(rows.error());
-  return {};
+  return to_status(commit_connected(kConfirmingWrite, {}));
 }
 
 Result<SqlRows> Connection::commit_connected(std::string_view sql,
@@ -248,9 +246,7 @@ Result<SqlRows> Connection::commit_connected(std::string_view sql,
 }
 
 Status Connection::execute(std::string_view sql, std::initializer_list<SqlValue> values) {
-  const Result<SqlRows> rows = commit(sql, values);
-  if (!rows) return std::unexpected(rows.error());
-  return {};
+  return to_status(commit(sql, values));
 }
 
 // Reads to the end of one transaction: the rows arrive before the commit, which may still fail.

@@ -48,9 +48,7 @@ Result<SqlRows> ShardLog::update(std::string_view sql, std::initializer_list<Sql
 }
 
 Status ShardLog::write(std::string_view sql, std::initializer_list<SqlValue> values) {
-  const Result<SqlRows> rows = update(sql, values);
-  if (!rows) return std::unexpected(rows.error());
-  return {};
+  return to_status(update(sql, values));
 }
 
 Result<ShardRow> ShardLog::read_row() {

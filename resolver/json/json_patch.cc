@@ -109,12 +109,6 @@ std::unexpected<Error> unfit(std::string_view expected, std::string_view found) 
   return failed(Code::kRejected, fmt::format("expected {}, found {}", expected, found));
 }
 
-template <typename T>
-Status to_status(const Result<T>& result) {
-  if (!result) return std::unexpected(result.error());
-  return {};
-}
-
 std::string shown_json(const Json& value) {
   return excerpt(to_json(value));
 }

@@ -262,8 +262,7 @@ Status fetch_snapshot(const std::string& directory, std::string_view name, const
   if (Status dialled = connection.dial(address); !dialled) return dialled;
   Result<bool> more = true;
   while (more && *more) more = connection.take(sink);
-  if (!more) return std::unexpected(more.error());
-  return {};
+  return to_status(more);
 }
 
 }  // namespace waggle

@@ -47,9 +47,7 @@ Status check_coordinator_address(std::string_view address) {
   if (discovery_port(address)) return {};
   if (address.starts_with(kAutoWithPort))
     return failed(Code::kRejected, "expected auto:PORT with a UDP port between 1 and 65535");
-  if (const auto endpoint = parse_dial_list(address); !endpoint)
-    return std::unexpected(endpoint.error());
-  return {};
+  return to_status(parse_dial_list(address));
 }
 
 Result<std::string> resolve_coordinator(const std::string& address, const LinkKeysPtr& keys) {
