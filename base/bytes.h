@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/append_buffer.h"
 #include "base/status.h"
@@ -52,6 +53,13 @@ class ByteReader {
   void fail(std::string_view text);
   // kRejected with the first failure's text, or for bytes that are left over.
   [[nodiscard]] Status finish();
+  // Returns `value` if finish() succeeds, and otherwise its error with the given code.
+  template <typename T>
+  [[nodiscard]] Result<T> finish(T value, Code code = Code::kRejected) {
+    if (Status whole = finish(); !whole)
+      return std::unexpected(Error{code, std::move(whole.error().text)});
+    return value;
+  }
 
   // What comes next, without taking it; empty where there is less.
   [[nodiscard]] std::string_view ahead(std::size_t size) const {

@@ -138,8 +138,7 @@ Result<std::vector<Change>> decode_compact(std::string_view bytes) {
     read_compact_value(in, key, *record);
     changes.push_back({std::move(key), std::move(record)});
   }
-  if (Status whole = in.finish(); !whole) return std::unexpected(std::move(whole.error()));
-  return changes;
+  return in.finish(std::move(changes));
 }
 
 }  // namespace waggle

@@ -68,9 +68,7 @@ Result<std::vector<Outcome>> decode_compact_outcomes(std::string_view bytes) {
     next.revision = Revision(last + in.number(limits::kNumberMax - last));
     outcomes.push_back(next);
   } while (!in.at_end() && outcomes.size() < limits::kWindow);
-  if (Status whole = in.finish(); !whole)
-    return failed(Code::kCorrupt, std::move(whole.error().text));
-  return outcomes;
+  return in.finish(std::move(outcomes), Code::kCorrupt);
 }
 
 }  // namespace waggle

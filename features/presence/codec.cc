@@ -270,23 +270,18 @@ class Decoder {
       begin_item();
       get(items.emplace_back());
     }
-    return finish(std::move(items));
+    return in_.finish(std::move(items));
   }
   template <typename T>
   Result<T> single() {
     begin_item();
-    return finish(next<T>());
+    return in_.finish(next<T>());
   }
 
  private:
   void begin_item() {
     extended_ = in_.ahead(kExtendedMark.size()) == kExtendedMark;
     if (extended_) std::ignore = in_.take(kExtendedMark.size());
-  }
-  template <typename T>
-  Result<T> finish(T value) {
-    if (const Status whole = in_.finish(); !whole) return std::unexpected(whole.error());
-    return value;
   }
   template <typename T>
   T next() {

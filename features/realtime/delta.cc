@@ -135,8 +135,7 @@ Result<Table> apply_edits(const std::vector<EntityPtr>& old, std::string_view ed
     }
   }
   while (next < old.size()) append(old[next++]);
-  if (const Status read = in.finish(); !read) return std::unexpected(read.error());
-  return table;
+  return in.finish(std::move(table));
 }
 
 }  // namespace

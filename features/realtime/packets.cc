@@ -190,8 +190,7 @@ Result<Packet> decode_packet(std::string_view payload) {
   Packet packet;
   read_value(in, packet);
   if (!in.failed() && !in.at_end()) read_tail(in, packet);
-  if (const Status read = in.finish(); !read) return std::unexpected(read.error());
-  return packet;
+  return in.finish(std::move(packet));
 }
 
 Status check_packet(const UpPacket& packet) {

@@ -91,8 +91,7 @@ Result<std::vector<Entry>> unpack_write(std::string_view packed, const BaseLooku
     if (!value) return failed(Code::kStale, value.error().text);
     entry.op = PutOp{content_type_of(parts->field), *std::move(value)};
   }
-  if (Status whole = in.finish(); !whole) return std::unexpected(std::move(whole.error()));
-  return entries;
+  return in.finish(std::move(entries));
 }
 
 }  // namespace waggle::tree

@@ -21,13 +21,6 @@ struct Difference {
   std::string bytes{};
 };
 
-template <typename T>
-Result<T> finished(ByteReader& in, T value) {
-  if (Status whole = in.finish(); !whole)
-    return failed(Code::kCorrupt, std::move(whole.error().text));
-  return value;
-}
-
 std::optional<Difference> difference_of(const Record& record, const Record* previous,
                                         DeltaVerifier& verifier) {
   if (!record.live() || previous == nullptr || !previous->live()) return std::nullopt;
@@ -138,13 +131,13 @@ Result<ImageHeader> read_image_header(std::string_view image) {
   ByteReader in("record image", image);
   const ImageHeader header = take_header(in);
   (void)in.take(in.remaining());
-  return finished(in, header);
+  return in.finish(header, Code::kCorrupt);
 }
 
 Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous) {
   ByteReader in("record image", image);
   const ImageHeader header = take_header(in);
-  if (in.failed()) return finished(in, RecordPtr());
+  if (in.failed()) return in.finish(RecordPtr(), Code::kCorrupt);
   if (needs_previous(image) && !previous)
     return failed(Code::kCorrupt, "the record that a change applies to is missing");
   const Record* base = needs_previous(image) ? previous.get() : nullptr;
@@ -163,7 +156,7 @@ Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous)
     if (!value) return failed(Code::kCorrupt, std::move(value.error().text));
     record->value = *std::move(value);
   }
-  return finished(in, RecordPtr(std::move(record)));
+  return in.finish(RecordPtr(std::move(record)), Code::kCorrupt);
 }
 
 std::string encode_entry(const OpWriter& ops, std::uint64_t offset, std::int64_t wall_millis) {
@@ -186,7 +179,7 @@ std::string encode_entry(const LogEntry& entry) {
 Result<std::vector<LoggedOp>> decode_ops(std::string_view bytes, std::size_t count) {
   ByteReader in("operations", bytes);
   std::vector<LoggedOp> ops = take_ops(in, count);
-  return finished(in, std::move(ops));
+  return in.finish(std::move(ops), Code::kCorrupt);
 }
 
 Result<LogEntry> decode_entry(std::string_view bytes) {
@@ -198,7 +191,7 @@ Result<LogEntry> decode_entry(std::string_view bytes) {
   if (in.u8() != kEntryFormat) in.fail("unknown format");
   LogEntry entry{in.number(limits::kNumberMax), in.signed_number(), {}};
   entry.ops = take_ops(in, in.count(4));
-  return finished(in, std::move(entry));
+  return in.finish(std::move(entry), Code::kCorrupt);
 }
 
 std::string encode_bounds(const LogBounds& bounds) {
@@ -215,7 +208,7 @@ Result<LogBounds> decode_bounds(std::string_view bytes) {
   LogBounds bounds;
   for (LogPosition* position : {&bounds.start, &bounds.expired})
     *position = {Revision(in.number(limits::kNumberMax)), in.number(limits::kNumberMax)};
-  return finished(in, bounds);
+  return in.finish(bounds, Code::kCorrupt);
 }
 
 }  // namespace waggle::oplog

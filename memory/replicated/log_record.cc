@@ -53,8 +53,7 @@ Result<LogRecord> decode_log_record(std::string_view bytes) {
   at.hash = in.string(in.remaining());
   for (std::size_t left = in.count(kMinChangeBytes); left > 0 && !in.failed(); --left)
     record.changes.push_back(read_change(in));
-  if (const Status whole = in.finish(); !whole) return failed(Code::kCorrupt, whole.error().text);
-  return record;
+  return in.finish(std::move(record), Code::kCorrupt);
 }
 
 }  // namespace waggle::cluster

@@ -145,9 +145,7 @@ Result<Receipt> decode_compact_receipt(Key key, std::string_view bytes) {
   for (std::uint64_t left = in.number(2 * limits::kSessions + 1); left > 0 && !in.failed(); --left)
     receipt.inputs.push_back(
         read_receipt_input(in, receipt.inputs.empty() ? none : receipt.inputs.back()));
-  if (Status whole = in.finish(); !whole)
-    return failed(Code::kCorrupt, std::move(whole.error().text));
-  return receipt;
+  return in.finish(std::move(receipt), Code::kCorrupt);
 }
 
 }  // namespace waggle

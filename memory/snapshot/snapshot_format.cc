@@ -93,8 +93,7 @@ Result<SnapshotHead> read_head(std::string_view bytes) {
     }
     head.swarms.push_back(std::move(swarm));
   }
-  if (Status whole = in.finish(); !whole) return std::unexpected(whole.error());
-  return head;
+  return in.finish(std::move(head));
 }
 
 }  // namespace

@@ -67,8 +67,7 @@ Result<LinkHeader> decode_link_header(std::string_view bytes) {
     default:
       in.fail("unknown kind");
   }
-  if (const Status whole = in.finish(); !whole) return std::unexpected(whole.error());
-  return header;
+  return in.finish(std::move(header));
 }
 
 std::string encode_reply_header(std::uint64_t client) {
