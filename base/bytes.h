@@ -18,6 +18,14 @@
 
 namespace waggle {
 
+// The bytes of a string, as C libraries such as libsodium take them.
+[[nodiscard]] inline const unsigned char* octets(std::string_view bytes) {
+  return reinterpret_cast<const unsigned char*>(bytes.data());
+}
+[[nodiscard]] inline unsigned char* writable_octets(std::string& bytes) {
+  return reinterpret_cast<unsigned char*>(bytes.data());
+}
+
 class ByteWriter {
  public:
   explicit ByteWriter(std::size_t expected = 64) : bytes_(expected) {}

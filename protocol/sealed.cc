@@ -22,10 +22,6 @@ constexpr std::size_t kNonceAt = kFingerprintAt + 8;
 static_assert(kSealedHeadBytes == kNonceAt + crypto_aead_xchacha20poly1305_ietf_NPUBBYTES);
 static_assert(kSealedTagBytes == crypto_aead_xchacha20poly1305_ietf_ABYTES);
 
-const unsigned char* octets(std::string_view bytes) {
-  return reinterpret_cast<const unsigned char*>(bytes.data());
-}
-
 // What a value is bound to.
 std::string place_of(const SwarmId& swarm, const Key& key) {
   CanonicalBytes out(64 + key.value().size());
@@ -42,8 +38,7 @@ std::string nonce_of(std::span<const std::uint8_t, 32> key, std::string_view pla
   int failure = crypto_generichash_init(&state, key.data(), key.size(), nonce.size());
   failure |= crypto_generichash_update(&state, octets(place), place.size());
   failure |= crypto_generichash_update(&state, octets(plain), plain.size());
-  failure |= crypto_generichash_final(&state, reinterpret_cast<unsigned char*>(nonce.data()),
-                                      nonce.size());
+  failure |= crypto_generichash_final(&state, writable_octets(nonce), nonce.size());
   WAGGLE_CHECK(failure == 0, "crypto_generichash");
   return nonce;
 }
@@ -109,9 +104,8 @@ Result<Register> SealingKey::seal(const SwarmId& swarm, const Key& key,
   sealed.bytes.resize(kSealedHeadBytes + plain.size() + kSealedTagBytes);
   unsigned long long written = 0;
   const int failure = crypto_aead_xchacha20poly1305_ietf_encrypt(
-      reinterpret_cast<unsigned char*>(sealed.bytes.data()) + kSealedHeadBytes, &written,
-      octets(plain), plain.size(), octets(place), place.size(), nullptr, octets(nonce),
-      cipher_.data());
+      writable_octets(sealed.bytes) + kSealedHeadBytes, &written, octets(plain), plain.size(),
+      octets(place), place.size(), nullptr, octets(nonce), cipher_.data());
   WAGGLE_CHECK(failure == 0 && written == plain.size() + kSealedTagBytes, "can't be encrypted");
   return sealed;
 }
@@ -126,9 +120,9 @@ std::optional<Register> SealingKey::open(const SwarmId& swarm, const Key& key,
   const std::string_view body = bytes.substr(kSealedHeadBytes);
   const std::string place = place_of(swarm, key);
   std::string plain(body.size() - kSealedTagBytes, '\0');
-  if (crypto_aead_xchacha20poly1305_ietf_decrypt(
-          reinterpret_cast<unsigned char*>(plain.data()), nullptr, nullptr, octets(body),
-          body.size(), octets(place), place.size(), octets(nonce), cipher_.data()) != 0)
+  if (crypto_aead_xchacha20poly1305_ietf_decrypt(writable_octets(plain), nullptr, nullptr,
+                                                 octets(body), body.size(), octets(place),
+                                                 place.size(), octets(nonce), cipher_.data()) != 0)
     return std::nullopt;
   // Safety: the cipher alone can be made to open under two keys, into two values; the hash can't.
   if (nonce_of(nonces_, place, plain) != nonce) return std::nullopt;

@@ -4,6 +4,7 @@
 
 #include <sodium.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "memory/encryption/file_cipher.h"
 
@@ -12,14 +13,6 @@ namespace {
 
 constexpr std::size_t kNonceBytes = crypto_aead_xchacha20poly1305_ietf_NPUBBYTES;
 constexpr std::size_t kTagBytes = crypto_aead_xchacha20poly1305_ietf_ABYTES;
-
-const unsigned char* input(std::string_view bytes) {
-  return reinterpret_cast<const unsigned char*>(bytes.data());
-}
-
-unsigned char* output(std::string& bytes) {
-  return reinterpret_cast<unsigned char*>(bytes.data());
-}
 
 std::string record_checksum(std::string_view context, std::string_view record) {
   Hash128 sum = hash128(record);
@@ -52,10 +45,10 @@ std::string RecordSealer::seal(const std::string& place, std::string record) con
   }
   const CipherNonce nonce = new_nonce();
   std::string body(kNonceBytes + record.size() + kTagBytes, '\0');
-  std::ranges::copy(nonce, output(body));
-  crypto_aead_xchacha20poly1305_ietf_encrypt(output(body) + kNonceBytes, nullptr, input(record),
-                                             record.size(), input(context), context.size(), nullptr,
-                                             nonce.data(), key_->bytes().data());
+  std::ranges::copy(nonce, writable_octets(body));
+  crypto_aead_xchacha20poly1305_ietf_encrypt(
+      writable_octets(body) + kNonceBytes, nullptr, octets(record), record.size(), octets(context),
+      context.size(), nullptr, nonce.data(), key_->bytes().data());
   return body;
 }
 
@@ -67,8 +60,9 @@ Result<std::string> RecordSealer::open(const std::string& place, std::string_vie
   } else if (key_ && body.size() >= kNonceBytes + kTagBytes) {
     std::string record(body.size() - kNonceBytes - kTagBytes, '\0');
     if (crypto_aead_xchacha20poly1305_ietf_decrypt(
-            output(record), nullptr, nullptr, input(body) + kNonceBytes, body.size() - kNonceBytes,
-            input(context), context.size(), input(body), key_->bytes().data()) == 0)
+            writable_octets(record), nullptr, nullptr, octets(body) + kNonceBytes,
+            body.size() - kNonceBytes, octets(context), context.size(), octets(body),
+            key_->bytes().data()) == 0)
       return record;
   }
   return failed(Code::kCorrupt, context + " is damaged");
@@ -82,7 +76,7 @@ std::string key_fingerprint(const StoreKeyPtr& key) {
   if (!key) return {};
   const StoreKeyPtr derived = derived_key(*key, CipherUse::kClusterLog);
   std::string fingerprint(crypto_generichash_BYTES, '\0');
-  crypto_generichash(output(fingerprint), fingerprint.size(), derived->bytes().data(),
+  crypto_generichash(writable_octets(fingerprint), fingerprint.size(), derived->bytes().data(),
                      derived->bytes().size(), nullptr, 0);
   return fingerprint;
 }

@@ -7,6 +7,7 @@
 
 #include <sodium.h>
 
+#include "base/bytes.h"
 #include "memory/encryption/file_cipher.h"
 
 namespace waggle {
@@ -16,10 +17,6 @@ constexpr std::size_t kFrameBytes = std::size_t{64} << 10;  // of text
 constexpr std::size_t kFrameExtra = crypto_secretstream_xchacha20poly1305_ABYTES;
 constexpr unsigned char kLast = crypto_secretstream_xchacha20poly1305_TAG_FINAL;
 static_assert(std::tuple_size_v<CipherNonce> == crypto_secretstream_xchacha20poly1305_HEADERBYTES);
-
-unsigned char* bytes_of(std::string& text) {
-  return reinterpret_cast<unsigned char*>(text.data());
-}
 
 }  // namespace
 
@@ -68,8 +65,8 @@ Status SnapshotEncryption::write_frame(bool last) {
   for (int shift = 0; shift < 32; shift += 8) frame.push_back(static_cast<char>(length >> shift));
   const std::size_t at = frame.size();
   frame.resize(at + length);
-  crypto_secretstream_xchacha20poly1305_push(&stream_->state, bytes_of(frame) + at, nullptr,
-                                             bytes_of(waiting_), waiting_.size(), nullptr, 0,
+  crypto_secretstream_xchacha20poly1305_push(&stream_->state, writable_octets(frame) + at, nullptr,
+                                             octets(waiting_), waiting_.size(), nullptr, 0,
                                              last ? kLast : 0);
   waiting_.clear();
   return sink_(frame);
@@ -144,8 +141,8 @@ Status SnapshotDecryption::next_frame() {
   ready_.resize(length - kFrameExtra);
   given_ = 0;
   unsigned char tag = 0;
-  if (crypto_secretstream_xchacha20poly1305_pull(&stream_->state, bytes_of(ready_), nullptr, &tag,
-                                                 bytes_of(*frame), frame->size(), nullptr,
+  if (crypto_secretstream_xchacha20poly1305_pull(&stream_->state, writable_octets(ready_), nullptr,
+                                                 &tag, octets(*frame), frame->size(), nullptr,
                                                  0) != 0) {
     ready_.clear();
     return damaged("a frame was modified or reordered");
