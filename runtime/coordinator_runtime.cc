@@ -34,9 +34,9 @@ namespace {
 // Of a store that could be opened for reading only. What a coordinator wants to keep while it
 // refuses writes (addresses, confirmations) can be lost without harm, so its batches go nowhere.
 // Safety: no commit and no round is in them, since the core was told that the disk is full.
-class ReadOnlyJournal final : public Journal {
+class ReadOnlyJournal final : public StoreJournal {
  public:
-  explicit ReadOnlyJournal(CommitStore& store) : store_(store) {}
+  using StoreJournal::StoreJournal;
   [[nodiscard]] Progress start(Batch batch) override {
     for (const Row& row : batch.rows) {
       const auto* outcomes = std::get_if<OutcomeRow>(&row);
@@ -50,15 +50,6 @@ class ReadOnlyJournal final : public Journal {
   [[nodiscard]] std::string failure() const override {
     return "the store is read-only because the disk was full";
   }
-  [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
-    return store_.receipts(scan);
-  }
-  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
-    return store_.read_history(read, result);
-  }
-
- private:
-  CommitStore& store_;
 };
 
 // Between two attempts to write a store that could only be opened for reading.

@@ -39,7 +39,7 @@ Journal::Progress InlineJournal::start(Batch batch) {
 }
 
 ThreadJournal::ThreadJournal(CommitStore& store, const Options& options)
-    : options_(options), store_(store), thread_([this] { run(); }) {}
+    : StoreJournal(store), options_(options), thread_([this] { run(); }) {}
 
 ThreadJournal::~ThreadJournal() {
   attach(nullptr);

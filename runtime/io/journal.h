@@ -28,15 +28,12 @@
 
 namespace waggle {
 
-// Commits on the calling thread. For tests, for stores in memory and for hosts that wait anyway.
-class InlineJournal final : public Journal {
+// Reads a store on the calling thread, which is safe because no batch is in flight during a read.
+class StoreJournal : public Journal {
  public:
   // Borrows the store.
-  explicit InlineJournal(CommitStore& store) : store_(store) {}
+  explicit StoreJournal(CommitStore& store) : store_(store) {}
 
-  [[nodiscard]] Progress start(Batch batch) override;
-  [[nodiscard]] Progress poll() override { return Progress::kIdle; }
-  [[nodiscard]] std::string failure() const override { return failure_; }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);
   }
@@ -44,12 +41,24 @@ class InlineJournal final : public Journal {
     return store_.read_history(read, result);
   }
 
- private:
+ protected:
   CommitStore& store_;
+};
+
+// Commits on the calling thread. For tests, for stores in memory and for hosts that wait anyway.
+class InlineJournal final : public StoreJournal {
+ public:
+  using StoreJournal::StoreJournal;
+
+  [[nodiscard]] Progress start(Batch batch) override;
+  [[nodiscard]] Progress poll() override { return Progress::kIdle; }
+  [[nodiscard]] std::string failure() const override { return failure_; }
+
+ private:
   std::string failure_;
 };
 
-class ThreadJournal final : public Journal, public PollSource {
+class ThreadJournal final : public StoreJournal, public PollSource {
  public:
   struct Options {
     std::size_t inline_rows = 8;  // at most so many rows: committed without a hand-off
@@ -69,13 +78,6 @@ class ThreadJournal final : public Journal, public PollSource {
   [[nodiscard]] Progress poll() override;
   [[nodiscard]] bool replicated() const override { return options_.replicated; }
   [[nodiscard]] std::string failure() const override { return failure_; }
-  // The commit thread sleeps while nothing is in flight.
-  [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
-    return store_.receipts(scan);
-  }
-  [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
-    return store_.read_history(read, result);
-  }
 
   // ---- PollSource
   void attach(FdWatch* watch) override;
@@ -94,7 +96,6 @@ class ThreadJournal final : public Journal, public PollSource {
   void run();
 
   const Options options_;
-  CommitStore& store_;
   WakeFd wake_;
   FdWatch* watch_ = nullptr;
   std::string failure_;  // of the owner
