@@ -2,7 +2,6 @@
 
 #include "base/json/json_document.h"
 
-#include <cstdint>
 #include <utility>
 
 #include <fmt/format.h>

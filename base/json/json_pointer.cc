@@ -1,7 +1,5 @@
 #include "base/json/json_pointer.h"
 
-#include <algorithm>
-
 #include "base/parse_number.h"
 
 namespace waggle {

@@ -2,7 +2,6 @@
 
 #include <variant>
 
-#include "consensus/proposal.h"
 #include "features/mail/mail.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"

@@ -1,7 +1,6 @@
 #include "coordinator/services/ephemeral_keys.h"
 
 #include <algorithm>
-#include <iterator>
 
 #include "base/check.h"
 #include "base/glob.h"

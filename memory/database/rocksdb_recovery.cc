@@ -1,6 +1,5 @@
 #include "memory/database/rocksdb_recovery.h"
 
-#include <algorithm>
 #include <map>
 #include <memory>
 #include <utility>

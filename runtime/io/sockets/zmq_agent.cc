@@ -1,7 +1,6 @@
 #include "runtime/io/sockets/zmq_agent.h"
 
 #include <algorithm>
-#include <cerrno>
 #include <optional>
 #include <utility>
 
