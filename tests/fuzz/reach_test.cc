@@ -4,9 +4,7 @@
 
 #include <cstdint>
 #include <cstdlib>
-#include <filesystem>
 #include <fstream>
-#include <iterator>
 #include <string>
 #include <vector>
 
@@ -16,25 +14,13 @@
 #include "tests/fuzz/replay.h"
 
 namespace waggle::testing::reach_test {
-namespace {
-
-std::vector<std::string> corpus() {
-  std::vector<std::string> all;
-  for (const auto& file : std::filesystem::directory_iterator(corpus_folder())) {
-    std::ifstream in(file.path(), std::ios::binary);
-    all.emplace_back(std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>());
-  }
-  return all;
-}
-
-}  // namespace
 
 BOOST_AUTO_TEST_CASE(corpus_and_chance_reach_every_part_of_the_core) {
   const char* const wanted = std::getenv("WAGGLE_RUNS");
   const std::uint64_t runs = wanted == nullptr ? 200 : std::strtoull(wanted, nullptr, 10);
   const char* const kept = std::getenv("WAGGLE_KEEP");  // a file: the input that is run
-  const std::vector<std::string> all = corpus();
-  for (const std::string& bytes : all) replay_input(bytes);
+  std::vector<std::string> all;
+  for (const auto& [name, bytes] : read_corpus()) replay_input(all.emplace_back(bytes));
   Prng prng(wanted == nullptr ? 9 : runs);
   for (std::uint64_t i = 0; i < runs; ++i) {
     // Half of the time it goes on from somewhere in the corpus.

@@ -6,6 +6,10 @@
 #include <cstdint>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
 #include <string_view>
 
 #include "base/check.h"
@@ -23,6 +27,16 @@ inline const FuzzTarget& replayed_target() {
 
 inline std::filesystem::path corpus_folder() {
   return std::filesystem::path(WAGGLE_TEST_DIR) / "corpus" / replayed_target().name;
+}
+
+// By name, so that no test depends on the order in which the file system lists them.
+inline std::map<std::string, std::string> read_corpus() {
+  std::map<std::string, std::string> files;
+  for (const auto& file : std::filesystem::directory_iterator(corpus_folder())) {
+    std::ifstream in(file.path(), std::ios::binary);
+    files[file.path().filename().string()] = {std::istreambuf_iterator<char>(in), {}};
+  }
+  return files;
 }
 
 inline void replay_input(std::string_view bytes) {

@@ -9,8 +9,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
-#include <map>
 #include <string>
 #include <string_view>
 
@@ -20,15 +18,6 @@
 
 namespace waggle::testing::replay_test {
 namespace {
-
-std::map<std::string, std::string> read_corpus() {
-  std::map<std::string, std::string> files;
-  for (const auto& file : std::filesystem::directory_iterator(corpus_folder())) {
-    std::ifstream in(file.path(), std::ios::binary);
-    files[file.path().filename().string()] = {std::istreambuf_iterator<char>(in), {}};
-  }
-  return files;
-}
 
 std::string damaged(std::string bytes, Prng& prng) {
   for (std::uint64_t times = 1 + prng.below(4); times > 0; --times) {
