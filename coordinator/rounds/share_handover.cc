@@ -15,15 +15,14 @@ namespace waggle {
 namespace {
 
 using ShareId = std::pair<PathHash, AgentId>;
+using Newcomers = std::map<ShareId, std::vector<const Session*>>;  // by counter and owning agent
 
-// Returns the new name of each share that changes hands.
-std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& round, const Key& key,
-                                           const MergeState::Shares& before,
-                                           const MergeState::Shares& after) {
-  const std::uint64_t key_hash = hash128(key.value()).low;
+// Records each share that an assigned name begins, and returns the sessions that began them.
+Newcomers note_new_shares(Sessions& sessions, const Round& round, std::uint64_t key_hash,
+                          const MergeState::Shares& before, const MergeState::Shares& after) {
   std::set<PathHash> fractions;
   for (const auto& [id, total] : after) fractions.insert(fraction_path(id.first));
-  std::map<ShareId, std::vector<const Session*>> newcomers;  // by counter and agent
+  Newcomers newcomers;
   for (const auto& [id, total] : after) {
     if (fractions.contains(id.first) || before.find(id) != before.end()) continue;
     AssignedName* const name = sessions.assigned(round.swarm, id.second);
@@ -32,6 +31,13 @@ std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& roun
     if (const Session* session = sessions.holder(round.swarm, id.second))
       newcomers[{id.first, owner_of_instance(id.second)}].push_back(session);
   }
+  return newcomers;
+}
+
+// Returns the new name of each share that changes hands.
+std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& round,
+                                           std::uint64_t key_hash, const MergeState::Shares& before,
+                                           Newcomers newcomers) {
   std::multimap<Instant, ShareId, std::greater<>> departed;  // the latest first
   for (const auto& [id, total] : before) {
     if (!newcomers.contains({id.first, owner_of_instance(id.second)})) continue;
@@ -62,7 +68,9 @@ RecordPtr hand_over_shares(Sessions& sessions, const Round& round, const Key& ke
   const bool has_state = current != nullptr && current->live() && current->merge_state;
   const MergeState::Shares& before = has_state ? current->merge_state->shares : none;
   if (joined.shares.size() <= before.size()) return nullptr;
-  const auto successors = find_successors(sessions, round, key, before, joined.shares);
+  const std::uint64_t key_hash = hash128(key.value()).low;
+  Newcomers newcomers = note_new_shares(sessions, round, key_hash, before, joined.shares);
+  const auto successors = find_successors(sessions, round, key_hash, before, std::move(newcomers));
   if (!has_state || successors.empty()) return nullptr;
   std::vector<MergeState::Shares::value_type> shares(before.begin(), before.end());
   for (auto& [id, total] : shares)
