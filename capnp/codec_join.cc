@@ -17,6 +17,7 @@ void write(wire::Hello::Builder to, const Hello& from) {
   write_incarnations(from.incarnations, [&](unsigned size) { return to.initIncarnations(size); });
   if (!from.user.empty()) to.setUser(text_of(from.user));
   if (!from.device.empty()) to.setDevice(text_of(from.device));
+  if (!from.acts_for.empty()) to.setActsFor(text_of(from.acts_for));
 }
 
 Hello read(wire::Hello::Reader from) {
@@ -29,7 +30,8 @@ Hello read(wire::Hello::Reader from) {
           .token = read_array<sizeof(Token)>(from.getToken(), "token"),
           .incarnations = read_incarnations(from.getIncarnations()),
           .user = read_text(from.getUser(), "user", kMaxOriginBytes),
-          .device = read_text(from.getDevice(), "device", kMaxOriginBytes)};
+          .device = read_text(from.getDevice(), "device", kMaxOriginBytes),
+          .acts_for = read_optional_agent(from.getActsFor())};
 }
 
 void write(wire::Welcome::Builder to, const Welcome& from) {

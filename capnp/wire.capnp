@@ -262,6 +262,7 @@ struct Hello {
   incarnations @8 :List(UInt64);
   user @9 :Text;
   device @10 :Text;
+  actsFor @11 :Text;  # null unless a client's name is too long for its id
 }
 
 struct Welcome {

@@ -38,8 +38,18 @@ AgentId anonymous_client(const IdentityPtr& who, const AgentId& claimed_id) {
   return AgentId(name);
 }
 
-// A client with a key or token acts for that agent, or for the instance that it names.
-AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, Swarm* swarm) {
+// The agent that a client acts for. With a key or token, that is its owner or one of the owner's
+// instances. Empty if there is none.
+AgentId client_name(const IdentityPtr& who, const Hello& hello) {
+  AgentId claimed = is_named_client(hello.agent) ? actor_name(hello.agent) : hello.acts_for;
+  if (who == nullptr) return is_reserved_agent(claimed) ? AgentId() : claimed;
+  // A token that was issued for "ada~2" before instances existed must not pass for ada.
+  if (is_instance(who->agent)) return {};
+  return owner_of_instance(claimed) == who->agent ? claimed : who->agent;
+}
+
+AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, const AgentId& name,
+                  Swarm* swarm) {
   // A write may be retried across an upgrade, so an id that an earlier version derived stays in use
   // while it has stored outcomes. The HTTP gateway, whose ids changed too, sends FORMER+CURRENT.
   const std::string& text = claimed_id.value();
@@ -49,9 +59,7 @@ AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, Swarm* swar
   const AgentId run = plus == std::string::npos
                           ? claimed_id
                           : AgentId(fmt::format("{}-{}", kClientPrefix, text.substr(plus + 1)));
-  // A token that was issued for "ada~2" before instances existed must not pass for ada.
-  if (who == nullptr || is_instance(who->agent)) return anonymous_client(who, run);
-  const AgentId name = owner_name(run) == who->agent ? actor_name(run) : who->agent;
+  if (who == nullptr) return run;
   return named_client(hash128(run.value()).low, name).value_or(anonymous_client(who, run));
 }
 
@@ -91,7 +99,7 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
     welcome(received, hello, swarms_.find(hello.swarm));
     return;
   }
-  const RightsPtr rights = access_.rights_of(received, hello);
+  const RightsPtr rights = access_.rights_of(received, hello.agent, hello.swarm);
   if ((hello.features & kFeatureViews) == 0 &&
       (rights->view() != 0 || !access_.public_rights(hello.swarm)->everything(Act::kRead))) {
     step_.refuse_hello(peer, Code::kUnsupported,
@@ -243,15 +251,17 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.id = step_.random().id<SessionId>();
   fresh.peer = received.peer;
   fresh.who = received.who;
-  fresh.rights = access_.rights_of(received, hello);
   fresh.swarm = hello.swarm;
-  fresh.agent =
-      hello.role == Role::kClient ? client_id(received.who, hello.agent, swarm) : hello.agent;
-  if (is_anonymous(fresh.agent) && fresh.who != nullptr && !is_instance(fresh.who->agent))
-    fresh.acts_for = fresh.who->agent;
+  fresh.agent = hello.agent;
+  if (hello.role == Role::kClient) {
+    AgentId name = client_name(received.who, hello);
+    fresh.agent = client_id(received.who, hello.agent, name, swarm);
+    if (is_anonymous(fresh.agent)) fresh.acts_for = std::move(name);
+  }
+  fresh.rights = access_.rights_of(received, fresh.writer(), hello.swarm);
   fresh.role = hello.role;
   fresh.origin = std::make_shared<const WriteOrigin>(
-      WriteOrigin{principal_of(received.who, hello.agent), hello.user, hello.device});
+      WriteOrigin{principal_of(fresh), hello.user, hello.device});
   fresh.inner = received.inner;
   fresh.token = hello.token;
   fresh.features = hello.features;
@@ -460,7 +470,7 @@ void Membership::on_access_changed(const AccessChanged& changed) {
   for (const auto& [id, session] : step_.sessions().all())
     if (!session.inner &&
         (affected.contains(session.swarm) ||
-         *access_.rights_of(session.who, session.agent, session.swarm) != *session.rights))
+         *access_.rights_of(session.who, session.writer(), session.swarm) != *session.rights))
       ended.push_back(id);
   for (const SessionId id : ended) {
     step_.send(step_.sessions().all().at(id).peer, make_message(NoSession{id}));

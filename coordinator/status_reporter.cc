@@ -33,7 +33,7 @@ void StatusReporter::answer_schedules(const Session& session, QueryResult& resul
   std::erase_if(result.schedules, [&](const ScheduleInfo& info) {
     const SwarmId& swarm = info.schedule.swarm;
     return (session.who != nullptr && !session.who->enters(swarm)) ||
-           !access_.rights_of(session.who, session.agent, swarm)->everything(Act::kRead);
+           !access_.rights_of(session.who, session.writer(), swarm)->everything(Act::kRead);
   });
 }
 
@@ -52,7 +52,7 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
       continue;
     }
     const RightsPtr rights =
-        inside ? session.rights : access_.rights_of(session.who, session.agent, id);
+        inside ? session.rights : access_.rights_of(session.who, session.writer(), id);
     reads_all &= rights->everything(Act::kRead);
     oversees_all &= rights->everything(Act::kRead) || rights->everything(Act::kAdminister);
     if (!inside && access_.has_rules() && !rights->everything(Act::kAdminister)) continue;

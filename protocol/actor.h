@@ -9,7 +9,8 @@
 //   ~client-0123456789abcdef:ada   ada       ada
 //   ~client-0123456789abcdef...    ~client   ~client
 //
-// If the name does not fit into the id, the session keeps it, and records carry the plain name.
+// Released peers refuse longer ids. If the name does not fit, the session keeps it, and records
+// carry the plain name with a tagged incarnation, which tells them from the agent's own.
 
 #include <cstddef>
 #include <cstdint>
@@ -46,6 +47,17 @@ inline constexpr std::size_t kClientNameOffset = kClientPrefix.size() + 18;
 
 [[nodiscard]] inline bool is_anonymous(const AgentId& id) {
   return is_client_agent(id) && !is_named_client(id);
+}
+
+// The upper half of a tagged incarnation. A member's is random, and has it once in 2^32 starts.
+inline constexpr std::uint64_t kClientTag = 0x7e636c69;
+
+[[nodiscard]] inline Incarnation tag_as_client(Incarnation incarnation) {
+  return Incarnation(kClientTag << 32 | (incarnation.value() & UINT32_MAX));
+}
+
+[[nodiscard]] inline bool has_client_tag(Incarnation incarnation) {
+  return incarnation.value() >> 32 == kClientTag;
 }
 
 // For JSON and the C++ API, where an anonymous client keeps its whole id.

@@ -17,7 +17,10 @@ Hello RequestClient::Parts::hello(const AgentId& acts_for) {
   hello.swarm = swarm;
   hello.agent =
       AgentId(fmt::format("{}-{}{}", kClientPrefix, to_hex(random.next()), to_hex(random.next())));
-  if (auto named = named_client(random.next(), acts_for)) hello.agent = *std::move(named);
+  if (auto named = named_client(random.next(), acts_for))
+    hello.agent = *std::move(named);
+  else if (!is_reserved_agent(acts_for))
+    hello.acts_for = acts_for;
   hello.role = Role::kClient;
   hello.user = local_user();
   hello.device = local_device();

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "agent/limits.h"
+#include "protocol/actor.h"
 
 namespace waggle::agent_core {
 
@@ -77,7 +78,8 @@ void Follower::advance(const Cursor& cursor) {
 
 void Follower::note_overruled(const Change& change, std::vector<WriteOverruled>& overruled) const {
   const Choice* const choice = change.record->choice.get();
-  if (choice == nullptr || choice->writer.agent != step_.options().agent || !replica_.holds_state())
+  if (choice == nullptr || choice->writer.agent != step_.options().agent ||
+      has_client_tag(choice->writer.incarnation) || !replica_.holds_state())
     return;
   const RecordPtr held = replica_.find(change.key);
   if (held && held->version == change.record->version) return;

@@ -14,7 +14,7 @@
 #include "consensus/proposal.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/instance.h"
+#include "protocol/actor.h"
 #include "protocol/signature.h"
 #include "runtime/io/keys/keys.h"
 
@@ -44,7 +44,8 @@ Judgement judge(const std::vector<AuthorizedKey>& keys, const SwarmId& swarm,
     if (record.signature != nullptr && verifies(one.key.signing, swarm, change.key, record))
       return {Verdict::kSigned, one.key.fingerprint()};
   }
-  if (record.signature == nullptr) return {.doubtful = known && register_of(&record)};
+  const bool signs = known && !has_client_tag(record.writer.incarnation);
+  if (record.signature == nullptr) return {.doubtful = signs && register_of(&record)};
   return {known ? Verdict::kForged : Verdict::kNoKey, {}};
 }
 

@@ -18,7 +18,6 @@
 #include "ops/queries/proposals.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
-#include "protocol/actor.h"
 
 namespace waggle::cli {
 namespace {
@@ -126,7 +125,8 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
   const auto client = connect_client(options);
   if (!client) return fail(client.error(), line.json);
   const auto found = find_document(**client, "proposal", kProposalKeys, id, options);
-  if (!found && found.error().code == Code::kNotFound) return fail(found.error(), line.json);
+  // An agent may be allowed to vote without reading the proposal. Only a signed vote needs it.
+  if (!found && found.error().code != Code::kDenied) return fail(found.error(), line.json);
 
   const Register choice = vote_in_words(line.arguments.text("vote"));
   Entry vote{vote_key(id, voter), {}, PutOp{choice.content, choice.bytes}, {}};
@@ -136,12 +136,6 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
   const bool running = roster && std::ranges::any_of(roster->agents, [&](const AgentInfo& one) {
                          return one.agent == voter && one.attached;
                        });
-  if (running && !named_client(0, voter) && (config.key.empty() || is_instance(voter)))
-    return fail({Code::kConflict,
-                 fmt::format("agent '{}' is running, and its name is too long for a command to "
-                             "vote for it; send the vote to waggle agent run, or use --on-proposal",
-                             voter.value())},
-                line.json);
   const Result<Outcome> outcome =
       running ? vote_as_client(**client, config, voter, vote, found ? found->text : "")
               : vote_as_member(line, config, voter, vote);

@@ -28,12 +28,18 @@ AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id) {
   return is_reserved_agent(owner) ? AgentId(kClientPrefix) : owner;
 }
 
+AgentId principal_of(const Session& session) {
+  return principal_of(session.who, session.writer());
+}
+
 AgentId actor_of(const Session& session) {
   return actor_name(session.writer());
 }
 
-AgentId writer_for(const Session& session, const Key& key) {
-  return key.value().starts_with(kVoteKeys) ? actor_of(session) : session.writer();
+Writer writer_for(const Session& session, const Key& key, Incarnation incarnation, Seq seq) {
+  if (key.value().starts_with(kVoteKeys)) return {actor_of(session), incarnation, seq};
+  if (session.acts_for.empty()) return {session.agent, incarnation, seq};
+  return {session.acts_for, tag_as_client(incarnation), seq};
 }
 
 bool acts_as_owner(const Session& session, const AgentId& owner) {
@@ -41,7 +47,7 @@ bool acts_as_owner(const Session& session, const AgentId& owner) {
 }
 
 bool overrides_owner(const Session& session, std::string_view pattern) {
-  if (session.who == nullptr && is_anonymous(session.agent)) return true;
+  if (session.who == nullptr && is_anonymous(session.writer())) return true;
   return session.rights != Rights::all() && session.rights->covers(Act::kAdminister, pattern);
 }
 
@@ -66,8 +72,9 @@ RightsPtr AccessControl::rights_of(const IdentityPtr& who, const AgentId& claime
   return rules_ == nullptr ? Rights::all() : rules_->of(principal_of(who, claimed_id), swarm);
 }
 
-RightsPtr AccessControl::rights_of(const Received& received, const Hello& hello) const {
-  return received.inner ? Rights::all() : rights_of(received.who, hello.agent, hello.swarm);
+RightsPtr AccessControl::rights_of(const Received& received, const AgentId& claimed_id,
+                                   const SwarmId& swarm) const {
+  return received.inner ? Rights::all() : rights_of(received.who, claimed_id, swarm);
 }
 
 RightsPtr AccessControl::public_rights(const SwarmId& swarm) const {
@@ -76,16 +83,15 @@ RightsPtr AccessControl::public_rights(const SwarmId& swarm) const {
 
 Violation AccessControl::check(const Session& session, Act act, std::string_view key) {
   if (session.rights->allows(act, key)) return std::nullopt;
-  std::string text =
-      refusal_text(principal_of(session.who, session.agent), act, fmt::format("'{}'", key));
+  std::string text = refusal_text(principal_of(session), act, fmt::format("'{}'", key));
   audit_denial(session, act, key, text);
   return text;
 }
 
 Violation AccessControl::check_pattern(const Session& session, Act act, std::string_view pattern) {
   if (session.rights->covers(act, pattern)) return std::nullopt;
-  std::string text = refusal_text(principal_of(session.who, session.agent), act,
-                                  fmt::format("all keys that match '{}'", pattern));
+  std::string text =
+      refusal_text(principal_of(session), act, fmt::format("all keys that match '{}'", pattern));
   audit_denial(session, act, pattern, text);
   return text;
 }
@@ -107,8 +113,8 @@ void AccessControl::audit_denial(const Session& session, Act act, std::string_vi
                                  const std::string& why) {
   step_.count("access_denied");
   ++denials_;
-  audit_denial(session.swarm, principal_of(session.who, session.agent), session.who,
-               to_text(act).data(), std::string(on), why);
+  audit_denial(session.swarm, principal_of(session), session.who, to_text(act).data(),
+               std::string(on), why);
 }
 
 // Logs policy violations only. check() has already logged denials by rule, and a temporary obstacle
@@ -130,7 +136,7 @@ void AccessControl::audit_admin(const Session& session, const char* on, std::str
   AccessNote note;
   note.wall_millis = step_.wall_millis();
   note.refused = false;
-  note.agent = principal_of(session.who, session.agent).value();
+  note.agent = principal_of(session).value();
   if (session.who != nullptr) note.key = session.who->key;
   note.swarm = session.swarm.value();
   note.what = to_text(Act::kAdminister);

@@ -20,11 +20,13 @@ using Violation = std::optional<std::string>;
 [[nodiscard]] Act act_of_write(std::string_view key);
 // The name that the rules see: the owner of the key, or else the id that the peer gave.
 [[nodiscard]] AgentId principal_of(const IdentityPtr& who, const AgentId& claimed_id);
+[[nodiscard]] AgentId principal_of(const Session& session);
 // The name under which the session's tasks and proposals appear.
 [[nodiscard]] AgentId actor_of(const Session& session);
-// The id under which a write to this key is signed and stored. A client's vote is its agent's own,
-// because anyone must be able to verify it from the voter's name.
-[[nodiscard]] AgentId writer_for(const Session& session, const Key& key);
+// The writer that a write to this key is signed and stored with. A client's vote is its agent's
+// own, because anyone must be able to verify it from the voter's name.
+[[nodiscard]] Writer writer_for(const Session& session, const Key& key, Incarnation incarnation,
+                                Seq seq);
 // True for the owner's sessions of any kind. What an anonymous client made belongs to all clients.
 [[nodiscard]] bool acts_as_owner(const Session& session, const AgentId& owner);
 // Whether the session may end another agent's task or claim. An anonymous client may, since it
@@ -46,7 +48,8 @@ class AccessControl {
   [[nodiscard]] bool has_rules() const { return rules_ != nullptr; }
   [[nodiscard]] RightsPtr rights_of(const IdentityPtr& who, const AgentId& claimed_id,
                                     const SwarmId& swarm) const;
-  [[nodiscard]] RightsPtr rights_of(const Received& received, const Hello& hello) const;
+  [[nodiscard]] RightsPtr rights_of(const Received& received, const AgentId& claimed_id,
+                                    const SwarmId& swarm) const;
   // The rights that every agent has.
   [[nodiscard]] RightsPtr public_rights(const SwarmId& swarm) const;
 

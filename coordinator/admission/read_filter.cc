@@ -75,7 +75,7 @@ Violation ReadFilter::check_read(const Session& session, const Key& key) const {
   // The message must not name the private key.
   std::string text =
       fmt::format("'{}' may not read '{}' without read permission on the keys that it writes",
-                  principal_of(session.who, session.agent).value(), key.value());
+                  principal_of(session).value(), key.value());
   access_.audit_denial(session, Act::kRead, key.value(), text);
   return text;
 }
@@ -114,7 +114,7 @@ void ReadFilter::redact(const Session& session, Outcome& outcome) const {
   }
   outcome.text = fmt::format(
       "the write cannot be applied to the current value of '{}', and '{}' may not read it",
-      outcome.key.value(), principal_of(session.who, session.agent).value());
+      outcome.key.value(), principal_of(session).value());
 }
 
 Outcome ReadFilter::prepare_resend(const Session& session, Outcome outcome) const {

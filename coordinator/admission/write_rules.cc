@@ -286,7 +286,7 @@ std::optional<Outcome> WriteRules::check_permissions(const Session& session,
     if (!current || !current->live()) continue;
     text =
         fmt::format("this operation depends on the current value of '{}', which '{}' may not read",
-                    entry.key.value(), principal_of(session.who, session.agent).value());
+                    entry.key.value(), principal_of(session).value());
     access_.audit_denial(session, Act::kRead, entry.key.value(), *text);
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
   }
@@ -301,12 +301,11 @@ std::optional<Outcome> WriteRules::check_signatures(const Session& session,
     const bool plain = put != nullptr && put->type == ValueType::kRegister;
     if (entry.signature &&
         (!plain || session.who == nullptr ||
-         !verifies(
-             session.who->signing,
-             bytes_to_sign(ledger_.id(), entry.key,
-                           {writer_for(session, entry.key), mutation.incarnation, mutation.seq},
-                           Register{put->content, put->bytes}, entry.metadata),
-             *entry.signature)))
+         !verifies(session.who->signing,
+                   bytes_to_sign(ledger_.id(), entry.key,
+                                 writer_for(session, entry.key, mutation.incarnation, mutation.seq),
+                                 Register{put->content, put->bytes}, entry.metadata),
+                   *entry.signature)))
       return ledger_.refusal(
           entry.key, Code::kDenied, Reason::kNotSigned,
           fmt::format("cannot verify the signature on '{}' with the key of '{}'; signatures "

@@ -62,8 +62,8 @@ presence::Viewer viewer_of(const Session& session) {
   const bool sees_predictions = presence::form_for(session.features) == presence::Form::kAny;
   if (session.role == Role::kClient)
     return {owner_name(actor_of(session)), session.rights, sees_predictions};
-  return {session.role == Role::kMember ? session.agent : principal_of(session.who, session.agent),
-          session.rights, sees_predictions};
+  return {session.role == Role::kMember ? session.agent : principal_of(session), session.rights,
+          sees_predictions};
 }
 
 EntityTable::EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,

@@ -13,6 +13,7 @@
 #include "base/excerpt.h"
 #include "base/limits.h"
 #include "coordinator/admission/dependencies.h"
+#include "protocol/actor.h"
 #include "protocol/dry_run.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
@@ -368,13 +369,16 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
     return ledger_.committed();
   }
   Author& author = author_;
-  author.agent = writer_for(session, first.key);
+  Writer writer = writer_for(session, first.key, mutation.incarnation, mutation.seq);
+  author.agent = std::move(writer.agent);
   author.client = author.agent == session.agent ? AgentId() : session.agent;
-  author.incarnation = mutation.incarnation;
+  author.incarnation = writer.incarnation;
   author.seq = mutation.seq;
   author.hlc = mutation.hlc;
   author.seen = seen;
   author.own_through = mutation.context.own_through;
+  if (author.incarnation != mutation.incarnation)
+    for (OwnThrough& own : author.own_through) own.incarnation = tag_as_client(own.incarnation);
   author.appends = mutation.kind == MutationKind::kAppend;
   if (first.key.value().starts_with('~'))
     for (KeyspaceHandler* handler : handlers_)

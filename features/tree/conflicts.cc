@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "features/tree/rules.h"
+#include "protocol/actor.h"
 #include "resolver/concurrent.h"
 #include "resolver/overwrite.h"
 
@@ -146,7 +147,9 @@ std::optional<Verdict> WriteJudge::check_structure() const {
   const bool retypes = field_ == Field::kType;
   const Record* const rival = node_->record(retypes ? Field::kText : Field::kType);
   // An edit's context may omit what an earlier process of the same agent wrote.
-  if (!unseen(rival) || rival->writer.agent == write_.author.sender()) return std::nullopt;
+  if (!unseen(rival) ||
+      (rival->writer.agent == write_.author.sender() && !has_client_tag(rival->writer.incarnation)))
+    return std::nullopt;
   return setback(contest(index_.key(Field::kType, node_->id), *rival, write_.author, policies_),
                  kStructureConflict,
                  fmt::format("the {} of '{}' was changed concurrently",

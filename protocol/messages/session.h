@@ -27,6 +27,7 @@ struct Hello {
   // Self-reported, for the operation log.
   std::string user = {};
   std::string device = {};
+  AgentId acts_for = {};  // a client's agent, if its name is too long to be part of `agent`
 };
 struct Welcome {
   static constexpr MessageKind kKind{1, "welcome"};

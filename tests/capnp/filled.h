@@ -23,7 +23,7 @@ namespace waggle::testing {
 template <typename T>
 inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
-inline constexpr int kFields<Hello> = 10;
+inline constexpr int kFields<Hello> = 11;
 template <>
 inline constexpr int kFields<Welcome> = 16;
 template <>
