@@ -9,8 +9,8 @@
 namespace waggle::cli {
 namespace {
 
-Result<std::string> validated_report(JsonValue::Object fields) {
-  std::string document = to_json(JsonValue{std::move(fields)});
+Result<std::string> validated_report(Json::Object fields) {
+  std::string document = to_json(std::move(fields));
   if (const auto report = read_task_report(document); !report)
     return std::unexpected(report.error());
   return document;
@@ -38,12 +38,12 @@ EditOp erasure(std::uint64_t at, std::uint64_t count, ValueType type) {
 }
 
 Result<std::string> task_done_report(std::string_view result_json, std::string_view writes_json) {
-  JsonValue::Object fields;
-  fields["state"] = json_text("done");
+  Json::Object fields;
+  fields["state"] = "done";
   for (const auto& [name, json] :
        {std::pair{"result", result_json}, std::pair{"writes", writes_json}}) {
     if (json.empty()) continue;
-    Result<JsonValue> value = parse_json_document(json);
+    Result<Json> value = parse_json_document(json);
     if (!value) return std::unexpected(value.error());
     fields[name] = *std::move(value);
   }
@@ -52,11 +52,11 @@ Result<std::string> task_done_report(std::string_view result_json, std::string_v
 
 Result<std::string> task_failed_report(std::string_view why, bool retry,
                                        std::optional<std::int64_t> retry_after_millis) {
-  JsonValue::Object fields;
-  fields["state"] = json_text("failed");
-  if (!why.empty()) fields["why"] = json_text(std::string(why));
-  fields["retry"] = {retry};
-  if (retry_after_millis) fields["retry_after_ms"] = json_number(*retry_after_millis);
+  Json::Object fields;
+  fields["state"] = "failed";
+  if (!why.empty()) fields["why"] = why;
+  fields["retry"] = retry;
+  if (retry_after_millis) fields["retry_after_ms"] = *retry_after_millis;
   return validated_report(std::move(fields));
 }
 

@@ -36,20 +36,20 @@ const std::map<std::string, VotingRule, std::less<>>& built_in() {
   return kRules;
 }
 
-Result<JsonValue> share(std::string_view name, double value, double most = 1) {
+Result<Json> share(std::string_view name, double value, double most = 1) {
   if (!std::isfinite(value) || value < 0 || value > most)
     return failed(Code::kRejected,
                   fmt::format("{}: expected a number from 0 to {}, got {}", name, most, value));
-  return JsonValue{JsonValue::Number{fmt::format("{}", value)}};
+  return Json(Json::Number{fmt::format("{}", value)});
 }
 
 // The document of a draft. Errors: kRejected.
 Result<std::string> document_of(const ProposalDraft& draft, const VotingRule& rule,
                                 milliseconds open_for) {
-  JsonValue::Object out;
-  out["title"] = {draft.title};
+  Json::Object out;
+  out["title"] = draft.title;
   if (!draft.body_json.empty()) {
-    Result<JsonValue> body = parse_json_document(draft.body_json);
+    Result<Json> body = parse_json_document(draft.body_json);
     if (!body) return std::unexpected(std::move(body.error()));
     out["body"] = *std::move(body);
   }
@@ -57,53 +57,48 @@ Result<std::string> document_of(const ProposalDraft& draft, const VotingRule& ru
     for (const auto& [name, value] :
          {std::pair{"threshold", rule.threshold}, std::pair{"participation", rule.participation},
           std::pair{"cap", rule.group_cap}}) {
-      Result<JsonValue> number = share(name, value);
+      Result<Json> number = share(name, value);
       if (!number) return std::unexpected(std::move(number.error()));
       out[name] = *std::move(number);
     }
-    out["of"] = {std::string(rule.of_cast ? "cast" : "electorate")};
-    out["groups"] = {JsonValue::Number{fmt::to_string(rule.groups)}};
+    out["of"] = rule.of_cast ? "cast" : "electorate";
+    out["groups"] = rule.groups;
   } else {
-    out["algorithm"] = json_text(rule.algorithm);
+    out["algorithm"] = rule.algorithm;
   }
-  out["changes"] = {!rule.final_votes};
-  if (rule.byzantine_faults)
-    out["byzantine"] = {JsonValue::Number{fmt::to_string(*rule.byzantine_faults)}};
-  out["timeout_ms"] = {JsonValue::Number{fmt::to_string(open_for.count())}};
-  JsonValue::Array options;
+  out["changes"] = !rule.final_votes;
+  if (rule.byzantine_faults) out["byzantine"] = *rule.byzantine_faults;
+  out["timeout_ms"] = open_for.count();
+  Json::Array options;
   for (const ProposedOption& option : draft.options) {
-    JsonValue::Object one{{"name", json_text(option.name)}};
+    Json::Object one{{"name", option.name}};
     if (!option.writes.empty()) {
-      Result<JsonValue> writes = writes_of(option.writes);
+      Result<Json> writes = writes_of(option.writes);
       if (!writes) return std::unexpected(std::move(writes.error()));
       one["writes"] = *std::move(writes);
     }
-    options.push_back({std::move(one)});
+    options.emplace_back(std::move(one));
   }
   if (!options.empty()) {
-    out["options"] = {std::move(options)};
-    out["method"] = json_text(std::string(to_text(static_cast<ChoiceMethod>(draft.choose_by))));
+    out["options"] = std::move(options);
+    out["method"] = to_text(static_cast<ChoiceMethod>(draft.choose_by));
   }
-  if (!draft.supersedes.empty()) out["supersedes"] = {draft.supersedes};
-  if (!draft.area.empty()) out["area"] = {draft.area};
+  if (!draft.supersedes.empty()) out["supersedes"] = draft.supersedes;
+  if (!draft.area.empty()) out["area"] = draft.area;
   if (!draft.electorate.empty()) out["electorate"] = json_texts(draft.electorate);
   if (!draft.roles.empty()) out["roles"] = json_texts(draft.roles);
-  JsonValue::Object weights;
   for (const auto& [agent, weight] : draft.weights) {
-    Result<JsonValue> number = share("weights", weight, limits::kVoteWeight);
+    Result<Json> number = share("weights", weight, limits::kVoteWeight);
     if (!number) return std::unexpected(std::move(number.error()));
-    weights[agent] = *std::move(number);
+    out["weights"].set(agent, *std::move(number));
   }
-  if (!weights.empty()) out["weights"] = {std::move(weights)};
-  JsonValue::Object labels;
-  for (const auto& [agent, label] : draft.labels) labels[agent] = {label};
-  if (!labels.empty()) out["labels"] = {std::move(labels)};
+  for (const auto& [agent, label] : draft.labels) out["labels"].set(agent, label);
   if (!draft.writes.empty()) {
-    Result<JsonValue> writes = writes_of(draft.writes);
+    Result<Json> writes = writes_of(draft.writes);
     if (!writes) return std::unexpected(std::move(writes.error()));
     out["writes"] = *std::move(writes);
   }
-  return to_json(JsonValue{std::move(out)});
+  return to_json(std::move(out));
 }
 
 }  // namespace
@@ -120,7 +115,7 @@ std::optional<ProposalView> view_of(const StateItem& item) {
   if (!item.exists || !item.key.starts_with(kProposalKeys)) return std::nullopt;
   const std::string id = item.key.substr(kProposalKeys.size());
   const Result<Proposal> proposal = recover_proposal(id, item.bytes);
-  const Result<JsonValue> document = parse_json_document(item.bytes);
+  const Result<Json> document = parse_json_document(item.bytes);
   if (!proposal || !document) return std::nullopt;
   ProposalView view{.id = id,
                     .title = proposal->title,
@@ -139,7 +134,7 @@ std::optional<ProposalView> view_of(const StateItem& item) {
       if (view.options.empty()) continue;
       std::vector<std::string>& names = view.choices[agent];
       if (choice.array() == nullptr) continue;  // it abstained
-      for (const JsonValue& name : *choice.array())
+      for (const Json& name : *choice.array())
         if (name.text() != nullptr) names.push_back(*name.text());
     }
   if (const Json* applied = document->find("applied"); applied && applied->boolean())

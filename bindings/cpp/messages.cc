@@ -80,11 +80,11 @@ Expected<WriteTicket> Mailbox::acknowledge(std::vector<std::string> ids) {
 }
 
 Expected<WriteTicket> Mailbox::describe(const ProfileChange& change) {
-  JsonValue::Object fields;
-  if (change.role) fields["role"] = json_text(*change.role);
+  Json::Object fields;
+  if (change.role) fields["role"] = *change.role;
   if (change.capabilities) fields["capabilities"] = json_texts(*change.capabilities);
-  if (change.status) fields["status"] = json_text(*change.status);
-  return write_mail(agent_, describe_entry({}, to_json(JsonValue{std::move(fields)})));
+  if (change.status) fields["status"] = *change.status;
+  return write_mail(agent_, describe_entry({}, to_json(std::move(fields))));
 }
 
 Expected<std::vector<std::string>> StateSynchronizer::Parts::chosen_swarms(

@@ -18,26 +18,26 @@ namespace {
 constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
 
 Result<std::string> document_of(const TaskDraft& draft) {
-  JsonValue::Object out;
-  out["title"] = json_text(draft.title);
+  Json::Object out;
+  out["title"] = draft.title;
   if (!draft.body_json.empty()) {
-    Result<JsonValue> body = parse_json_document(draft.body_json);
+    Result<Json> body = parse_json_document(draft.body_json);
     if (!body) return std::unexpected(std::move(body.error()));
     out["body"] = *std::move(body);
   }
   out["needs"] = json_texts(draft.needs);
   out["after"] = json_texts(draft.after);
-  out["priority"] = json_number(draft.priority);
-  out["retries"] = json_number(draft.retries);
-  out["backoff_ms"] = json_number(draft.backoff.count());
-  if (draft.deadline.count() != 0) out["deadline_ms"] = json_number(draft.deadline.count());
+  out["priority"] = draft.priority;
+  out["retries"] = draft.retries;
+  out["backoff_ms"] = draft.backoff.count();
+  if (draft.deadline.count() != 0) out["deadline_ms"] = draft.deadline.count();
   if (draft.not_before)
-    out["not_before"] = json_number(
-        std::chrono::ceil<std::chrono::milliseconds>(draft.not_before->time_since_epoch()).count());
-  if (!draft.group.empty()) out["group"] = json_text(draft.group);
-  if (draft.concurrency != 0) out["concurrency"] = json_number(draft.concurrency);
-  if (!draft.traceparent.empty()) out["traceparent"] = json_text(draft.traceparent);
-  return to_json(JsonValue{std::move(out)});
+    out["not_before"] =
+        std::chrono::ceil<std::chrono::milliseconds>(draft.not_before->time_since_epoch()).count();
+  if (!draft.group.empty()) out["group"] = draft.group;
+  if (draft.concurrency != 0) out["concurrency"] = draft.concurrency;
+  if (!draft.traceparent.empty()) out["traceparent"] = draft.traceparent;
+  return to_json(std::move(out));
 }
 
 std::string key_of(std::string_view id) {
@@ -89,7 +89,7 @@ Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
 }
 
 Expected<void> TaskBoard::done(std::string_view id, const TaskEnd& end) {
-  Result<JsonValue> writes = writes_of(end.writes);
+  Result<Json> writes = writes_of(end.writes);
   if (!writes) return failure_of(writes);
   Result<std::string> report =
       cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
