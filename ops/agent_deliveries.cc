@@ -6,9 +6,16 @@
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
 #include "ops/op_words.h"
+#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {
+
+Json changes_json(const std::vector<Change>& changes) {
+  Json::Array all;
+  for (const Change& change : changes) all.push_back(change_json(change));
+  return all;
+}
 
 ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
   auto observed = std::make_shared<Observed>();
@@ -19,6 +26,57 @@ ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
                          done.more ? std::optional(done.changes.back().key) : std::nullopt,
                          done.at};
   return observed;
+}
+
+// Null while no state was ever held.
+Json cursor_json(const Cursor& cursor) {
+  return cursor.epoch ? Json(to_text(cursor)) : Json();
+}
+
+Json changed_json(const StateChanged& changed) {
+  Json out = event_json("change", {});
+  out.set("from", cursor_json(changed.from)).set("to", to_text(changed.to));
+  out.set("source", source_word(changed.source));
+  if (changed.round) out.set("round", to_hex(changed.round.value()));
+  if (changed.cleared) out.set("cleared", true);
+  return out.set("changes", changes_json(changed.changes));
+}
+
+Json settled_json(const Json& id, const WriteSettled& settled) {
+  Json out = event_json("settled", id);
+  if (!settled.request) out.set("earlier", true);  // written by an earlier process
+  out.set("incarnation", to_hex(settled.incarnation.value())).set("seq", settled.seq.value());
+  add_outcome(out, settled.outcome);
+  if (settled.outcome.returned && !settled.returned_key.empty())
+    out.set("returned_key", settled.returned_key.value());
+  return out;
+}
+
+Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done) {
+  const bool single = arguments.has("key");
+  Json out = event_json(single ? "value" : "values", id);
+  out.set("at", cursor_json(done.at)).set("pending", done.pending);
+  if (single && !done.changes.empty())
+    return out.add_all(record_json(done.changes.front(), arguments.texts("field")));
+  Json records{Json::Array{}};
+  for (const Change& change : done.changes) records.push(record_json(change));
+  if (!arguments.has("keys")) out.set("more", done.more);
+  return out.set("records", std::move(records));
+}
+
+Json claim_json(const Json& id, const ClaimDone& done) {
+  static constexpr std::string_view kNames[] = {"claimed", "claim_renewed", "claim_released",
+                                                "claim_handed_over"};
+  Json out = event_json(kNames[static_cast<std::size_t>(done.verb)], id);
+  add_claim_result(out, done.result);
+  if (done.verb != ClaimVerb::kTake || done.result.code != Code::kCommitted) return out;
+  out.set("granted", !done.repeated);
+  if (done.repeated)
+    out.set("text",
+            "an earlier call through this agent already holds this claim; if that call was not "
+            "yours, do not proceed. Callers that share an agent should each pass their own "
+            "\"caller\".");
+  return out;
 }
 
 }  // namespace
@@ -69,12 +127,16 @@ void AgentExecutor::on(const WriteSettled& settled) {
 }
 
 void AgentExecutor::on(const EphemeralSettled& settled) {
-  reply(settled.request,
-        {ephemeral_settled_json(id_of(settled.request), settled), settled.code, settled.text});
+  Json out = event_json("settled", id_of(settled.request));
+  out.set("ephemeral", true).set("key", settled.key.value());
+  out.set("ok", exit_code(settled.code) == 0).set("code", to_text(settled.code));
+  if (settled.reason != Reason::kNone) out.set("reason", to_text(settled.reason));
+  if (!settled.text.empty()) out.set("text", settled.text);
+  reply(settled.request, {std::move(out), settled.code, settled.text});
 }
 
 void AgentExecutor::on(const EphemeralChanged& changed) {
-  if (watching_) emit(ephemeral_json(changed));
+  if (watching_) emit(event_json("ephemeral", {}).set("changes", changes_json(changed.changes)));
 }
 
 void AgentExecutor::on(const ReadDone& done) {
@@ -99,7 +161,11 @@ void AgentExecutor::on(const CaughtUp& caught_up) {
     return finish_call(caught_up.request, std::move(call.mapped()));
   // The call has been answered without waiting for this.
   if (caught_up.request && !open_.contains(caught_up.request)) return;
-  reply(caught_up.request, {caught_up_json(id_of(caught_up.request), caught_up)});
+  Json out = event_json("caught_up", id_of(caught_up.request));
+  out.set("from", cursor_json(caught_up.from)).set("to", cursor_json(caught_up.to));
+  out.set("snapshot", caught_up.snapshot).set("changes", caught_up.changes);
+  reply(caught_up.request,
+        {out.set("bytes", caught_up.bytes).set("state_bytes", caught_up.state_bytes)});
 }
 
 void AgentExecutor::on(const LinkChanged& link) {
@@ -116,11 +182,20 @@ void AgentExecutor::on(const LinkChanged& link) {
     if (closing_) return;
     failure_ = Error{link.code, link.text};
   }
-  emit(link_json(link));
+  Json out = event_json("link", {});
+  out.set("state", to_text(link.link));
+  if (link.code != Code::kCommitted) out.set("code", to_text(link.code));
+  if (!link.text.empty()) out.set("text", link.text);
+  emit(out.set("cursor", cursor_json(link.cursor)).set("head", link.head.value()));
 }
 
 void AgentExecutor::on(const OfferSettled& settled) {
-  emit(offer_settled_json(take_offer_id(settled.key), settled));
+  Json out = event_json("offer_settled", take_offer_id(settled.key));
+  out.set("key", settled.key.value()).set("took", settled.took);
+  out.set("version", settled.version.value()).set("round", to_hex(settled.round.value()));
+  if (settled.reason != Reason::kNone || !settled.text.empty())
+    out.set("reason", UnusedOffer{{}, settled.reason, {}}.reason_name()).set("text", settled.text);
+  emit(out);
 }
 
 // A remote client sends a key's calls one by one, so its handler's calls may wait behind held ones.
@@ -148,24 +223,40 @@ void AgentExecutor::on(const ClaimDone& done) {
 
 void AgentExecutor::on(const ClaimWaits& waits) {
   scheduler_.finish(waits.request);
-  reply(waits.request, {.body = claim_waits_json(id_of(waits.request), waits), .last = false});
+  Json out = event_json("claim_waits", id_of(waits.request));
+  out.set("pattern", waits.pattern).set("place", static_cast<std::uint64_t>(waits.place));
+  reply(waits.request, {.body = out.set("text", waits.text), .last = false});
 }
 
 void AgentExecutor::on(const ClaimGained& gained) {
-  emit(claim_gained_json(gained));
+  Json out = event_json("claim_gained", {});
+  out.set("pattern", gained.pattern).set("token", gained.token.value());
+  out.set("from", gained.from.value());
+  if (gained.checkpoint) out.set("checkpoint", value_json(*gained.checkpoint));
+  emit(out);
 }
 
 void AgentExecutor::on(const ClaimLost& lost) {
-  emit(claim_lost_json(lost));
+  Json out = event_json("claim_lost", {});
+  out.set("pattern", lost.pattern).set("token", lost.token.value());
+  emit(out.set("text", lost.text));
 }
 
 void AgentExecutor::on(const WriteOverruled& overruled) {
-  emit(overruled_json(overruled));
+  Json out = event_json("overruled", {});
+  out.set("key", overruled.key.value());
+  out.set("incarnation", to_hex(overruled.incarnation.value())).set("seq", overruled.seq.value());
+  out.set("version", overruled.version.value()).set("rule", overruled.now->choice->rule);
+  emit(out.set("now", record_json({overruled.key, overruled.now})));
 }
 
 void AgentExecutor::on(const WritesLost& lost) {
   notice(lost.text);
-  emit(lost_json(lost));
+  Json::Array writes;
+  for (const OwnThrough& one : lost.writes)
+    writes.push_back(
+        Json::object({{"incarnation", to_hex(one.incarnation.value())}, {"seq", one.seq.value()}}));
+  emit(event_json("writes_lost", {}).set("text", lost.text).set("writes", std::move(writes)));
 }
 
 void AgentExecutor::on(const DigestMismatch& mismatch) {
@@ -192,8 +283,12 @@ void AgentExecutor::on(const SubscriptionExpired& expired) {
 }
 
 void AgentExecutor::on(const StatusDone& status) {
-  if (open_.contains(status.request))
-    reply(status.request, {status_json(id_of(status.request), status)});
+  if (!open_.contains(status.request)) return;
+  Json out = event_json("status", id_of(status.request));
+  out.set("link", to_text(status.link)).set("cursor", cursor_json(status.cursor));
+  out.set("digest", to_hex(status.digest)).set("keys", status.keys);
+  out.set("state_bytes", status.state_bytes).set("outbox", status.outbox);
+  reply(status.request, {out.set("counters", counters_json(status.counters))});
 }
 
 }  // namespace waggle::cli

@@ -93,11 +93,7 @@ void add_outcome(Json& out, const Outcome& outcome) {
     if (exit_code(outcome.code) != 0 || outcome.committed)
       out.set("committed", record_json({outcome.key, outcome.committed}));
   }
-  if (outcome.returned) {
-    Json returned;
-    add_value(returned, Value(*outcome.returned));
-    out.set("returned", std::move(returned));
-  }
+  if (outcome.returned) out.set("returned", value_json(*outcome.returned));
   if (outcome.parked) out.set("parked", text_of(outcome.parked));
   if (!outcome.text.empty()) out.set("text", outcome.text);
 }
@@ -121,11 +117,7 @@ void add_claim_result(Json& out, const ClaimResult& result) {
   if (result.reason != Reason::kNone) out.set("reason", to_text(result.reason));
   if (result.token) out.set("token", result.token.value());
   if (result.ttl_millis != 0) out.set("ttl_ms", result.ttl_millis);
-  if (result.checkpoint) {
-    Json checkpoint;
-    add_value(checkpoint, Value(*result.checkpoint));
-    out.set("checkpoint", std::move(checkpoint));
-  }
+  if (result.checkpoint) out.set("checkpoint", value_json(*result.checkpoint));
   if (!result.text.empty()) out.set("text", result.text);
 }
 

@@ -276,4 +276,10 @@ std::string plain_text(const Value& value, bool for_terminal) {
   return lines;
 }
 
+Json value_json(const Value& value) {
+  Json out;
+  add_value(out, value);
+  return out;
+}
+
 }  // namespace waggle::cli

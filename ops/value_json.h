@@ -34,6 +34,8 @@ namespace waggle::cli {
 [[nodiscard]] Json field_json(const FieldId& id, const Field& field);
 // Adds "type" and what belongs to it.
 void add_value(Json& out, const Value& value);
+// The same as an object of its own.
+[[nodiscard]] Json value_json(const Value& value);
 
 // One line, for people: a set as {a, b}, a map as {name: value}, bytes as a size.
 [[nodiscard]] std::string preview(const Value& value, std::size_t bytes_max);

@@ -19,6 +19,7 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "ops/agent_events.h"
 #include "ops/delivery_queue.h"
 #include "ops/record_json.h"
 #include "protocol/calls/link.h"
@@ -155,8 +156,7 @@ class Tail {
     if (same_epoch)
       std::erase_if(news,
                     [&](const Change& change) { return change.record->version <= told_.revision; });
-    static constexpr std::string_view kSources[] = {"update", "delta", "snapshot"};
-    tell(std::move(news), told_, changed.to, kSources[static_cast<std::size_t>(changed.source)]);
+    tell(std::move(news), told_, changed.to, source_word(changed.source));
   }
 
   // They have no cursor, and don't count: they are as they are now.

@@ -75,11 +75,7 @@ Json conflict_json(const ParkedConflict& conflict) {
   if (conflict.round) out.set("round", to_hex(conflict.round.value()));
   Json sides{Json::Array{}};
   for (std::size_t i = 0; i < conflict.sides.size(); ++i) sides.push(side_json(conflict, i));
-  if (conflict.ancestor) {
-    Json ancestor;
-    add_value(ancestor, Value(*conflict.ancestor));
-    out.set("ancestor", std::move(ancestor));
-  }
+  if (conflict.ancestor) out.set("ancestor", value_json(*conflict.ancestor));
   return out.set("sides", std::move(sides));
 }
 

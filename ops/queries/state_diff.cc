@@ -41,11 +41,7 @@ bool shows_same_value(const KeyDifference& sides) {
   if (!sides.before || !sides.after) return !sides.before && !sides.after;
   if (type_of(*sides.before->value) == ValueType::kRegister)
     return sides.before->content == sides.after->content;
-  Json before;
-  Json after;
-  add_value(before, *sides.before->value);
-  add_value(after, *sides.after->value);
-  return before == after;
+  return value_json(*sides.before->value) == value_json(*sides.after->value);
 }
 
 Result<StateDiff> diff_states(ClientExecutor& executor, const Arguments& arguments) {

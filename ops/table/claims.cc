@@ -67,11 +67,7 @@ Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) 
       if (ended != change.record->metadata.end()) one.set("ended", ended->second);
     }
     one.set("since", wall_text(change.record->commit_wall_millis));
-    if (checkpoint) {
-      Json value;
-      add_value(value, Value(*checkpoint));
-      one.set("checkpoint", std::move(value));
-    }
+    if (checkpoint) one.set("checkpoint", value_json(*checkpoint));
     all.push(std::move(one));
   };
   const std::string glob = std::string(kClaimKeys) + request.arguments.text("glob");

@@ -152,9 +152,7 @@ class NativeAgent : public ProcessBound {
     const RecordPtr record = cache_->find(key);
     if (record == nullptr) return {};
     note_received({Key(key), cache_->cursor(), false, record});
-    Json value;
-    cli::add_value(value, *record->value);
-    return value.dump();
+    return cli::value_json(*record->value).dump();
   }
 
   // The application has taken this change from a stream.
