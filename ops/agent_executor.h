@@ -20,8 +20,8 @@
 #include "ops/call_runner.h"
 #include "ops/call_scheduler.h"
 #include "ops/delivery_queue.h"
-#include "ops/executor.h"
 #include "ops/open_requests.h"
+#include "ops/operation.h"
 #include "ops/running_handlers.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/presence.h"
@@ -66,7 +66,7 @@ struct AgentExit {
   bool submitted = false;      // at least one write was sent to a coordinator
 };
 
-class AgentExecutor final : public Executor {
+class AgentExecutor {
  public:
   using Clock = std::chrono::steady_clock;
 
@@ -75,7 +75,8 @@ class AgentExecutor final : public Executor {
       const AgentRuntimeOptions& options, std::int64_t timeout_millis, AgentCallbacks callbacks,
       AgentHosting hosting = {});
 
-  void run(Json call, ReplyHandler on_reply) override;
+  // Runs {"op":NAME, ...arguments}. An invalid call gets an "error" reply.
+  void run(Json call, ReplyHandler on_reply);
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
   [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
 

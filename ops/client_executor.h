@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "ops/executor.h"
+#include "ops/operation.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/waits.h"
@@ -41,13 +41,14 @@ struct ClientOptions {
 // Chooses the fencing token for a write whose request names none.
 using FenceSource = std::function<Result<FenceToken>(const std::vector<Entry>&)>;
 
-class ClientExecutor final : public Executor {
+class ClientExecutor {
  public:
   // Borrows the client.
   ClientExecutor(RequestClient& client, ClientOptions options)
       : client_(client), options_(std::move(options)) {}
 
-  void run(Json call, ReplyHandler on_reply) override;
+  // Runs {"op":NAME, ...arguments}. An invalid call gets an "error" reply.
+  void run(Json call, ReplyHandler on_reply);
   // A refused write or claim is a Reply with a failure code. An error means there is no result.
   [[nodiscard]] Result<Reply> execute(const Request& request, FenceSource fences = {});
 

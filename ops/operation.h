@@ -63,6 +63,9 @@ struct Reply {
   [[nodiscard]] bool ok() const { return exit_code(code) == 0; }
 };
 
+// Receives any progress replies, then exactly one with `last` set.
+using ReplyHandler = std::function<void(const Reply&)>;
+
 enum class Effect : std::uint8_t { kRead, kWrite, kAdmin };
 
 // How a long result continues, for front ends that must page it.

@@ -26,7 +26,7 @@ struct ExecutorFixture {
     agent = test::take(AgentExecutor::open(member, options.timeout_millis, {}));
   }
 
-  Reply run(Executor& executor, std::string_view call) const {
+  Reply run(auto& executor, std::string_view call) const {
     std::optional<Reply> last;
     executor.run(test::take(parse_json(call)), [&](const Reply& reply) {
       BOOST_TEST(!last);
@@ -43,7 +43,7 @@ struct ExecutorFixture {
 }  // namespace
 
 BOOST_FIXTURE_TEST_CASE(both_executors_run_the_same_calls, ExecutorFixture) {
-  for (Executor* executor : std::initializer_list<Executor*>{agent.get(), &client}) {
+  const auto check_calls = [&](auto* executor) {
     BOOST_TEST(run(*executor, R"({"op":"group","entries":[{"op":"incr","key":"k/1"},)"
                               R"({"op":"incr","key":"k/2","amount":2}]})")
                    .ok());
@@ -56,7 +56,9 @@ BOOST_FIXTURE_TEST_CASE(both_executors_run_the_same_calls, ExecutorFixture) {
     BOOST_TEST((refused.code == Code::kConflict));
     BOOST_TEST((run(*executor, R"({"op":"get"})").code == Code::kRejected));
     BOOST_TEST(run(*executor, R"({"op":"delete_prefix","prefix":"k/"})").ok());
-  }
+  };
+  check_calls(agent.get());
+  check_calls(&client);
   BOOST_TEST(run(client, R"({"op":"watch"})").message.contains("only an agent"));
   agent->close();
   BOOST_TEST((run(*agent, R"({"op":"status"})").code == Code::kUnavailable));
