@@ -11,7 +11,9 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "crdt/value.h"
+#include "ops/arguments.h"
 #include "ops/json.h"
+#include "protocol/mutation.h"
 
 namespace waggle::cli {
 
@@ -26,5 +28,8 @@ namespace waggle::cli {
 // A value as it is written in an operation: {"value":..., "type":"text|json|bytes", "base64":...}.
 // A string without a type is text, every other value JSON, which is put into canonical form.
 [[nodiscard]] Result<Register> register_of(const Json& object);
+
+// Reads the argument "depends_on" of a write. Does nothing if it is absent.
+[[nodiscard]] Status add_dependencies(const Arguments& arguments, Entry& entry);
 
 }  // namespace waggle::cli

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
-#include "ops/dependencies.h"
+#include "ops/op_fields.h"
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"

@@ -12,11 +12,10 @@
 #include <unistd.h>
 
 #include "base/token_bucket.h"
-#include "cli/config/config_cluster.h"
-#include "cli/config/config_http.h"
 #include "cli/config/config_policy.h"
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
+#include "cli/config/setters.h"
 #include "coordinator/rounds/scheduler.h"
 #include "features/presence/limits.h"
 #include "ops/nearest.h"

@@ -1,9 +1,9 @@
-#include "cli/config/config_cluster.h"
 
 #include <algorithm>
 #include <string>
 
 #include "cli/config/config_value.h"
+#include "cli/config/setters.h"
 #include "cluster/postgres/dialer.h"
 #include "runtime/io/addresses/endpoint.h"
 

@@ -1,10 +1,9 @@
-#include "cli/config/config_http.h"
-
 #include <algorithm>
 #include <optional>
 #include <sstream>
 
 #include "cli/config/config_value.h"
+#include "cli/config/setters.h"
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/transport/url.h"
 #include "runtime/io/keys/key_file.h"

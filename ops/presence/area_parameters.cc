@@ -6,7 +6,6 @@
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
-#include "ops/presence/region_parameters.h"
 #include "ops/presence/values.h"
 
 namespace waggle::cli {

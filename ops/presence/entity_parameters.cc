@@ -7,7 +7,6 @@
 #include "ops/operation.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/presence_json.h"
-#include "ops/presence/rule_parameters.h"
 #include "ops/presence/values.h"
 
 namespace waggle::cli {

@@ -5,8 +5,12 @@
 #include <string>
 #include <vector>
 
+#include <waggle/presence_types.h>
+
+#include "base/status.h"
 #include "features/presence/calls.h"
 #include "ops/arguments.h"
+#include "ops/json.h"
 #include "ops/parameter.h"
 
 namespace waggle::cli {
@@ -19,5 +23,15 @@ namespace waggle::cli {
 [[nodiscard]] Result<presence::Selector> selector_from(const Arguments& arguments);
 
 [[nodiscard]] Parameter space_parameter();
+
+// The parameters that describe a region, for claims, rounds and proposals.
+[[nodiscard]] std::vector<Parameter> with_region_parameters(std::vector<Parameter> own);
+// The region's name; empty if none of its parameters was given.
+[[nodiscard]] Result<std::string> region_from(const Arguments& arguments);
+
+// Read timetables and context rules from JSON. features/presence/checks.h checks the values.
+// Each takes a list of objects, or a single one.
+[[nodiscard]] Result<presence::Timetable> timetable_from(const Json& windows);
+[[nodiscard]] Result<std::vector<presence::ContextRule>> context_rules_from(const Json& rules);
 
 }  // namespace waggle::cli

@@ -1,4 +1,3 @@
-#include "ops/presence/rule_parameters.h"
 
 #include <utility>
 
@@ -6,6 +5,7 @@
 
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
+#include "ops/presence/parameters.h"
 #include "ops/presence/values.h"
 #include "ops/timestamp.h"
 

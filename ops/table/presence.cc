@@ -11,7 +11,6 @@
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/presence_json.h"
-#include "ops/presence/region_parameters.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
 #include "protocol/messages/presence.h"

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "ops/op_fields.h"
-#include "ops/presence/region_parameters.h"
+#include "ops/presence/parameters.h"
 #include "ops/table/documents.h"
 #include "ops/table/rows.h"
 

@@ -9,7 +9,7 @@
 #include "ops/client_executor.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
-#include "ops/presence/region_parameters.h"
+#include "ops/presence/parameters.h"
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 

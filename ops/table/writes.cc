@@ -8,7 +8,6 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "ops/builders.h"
-#include "ops/dependencies.h"
 #include "ops/field_values.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"

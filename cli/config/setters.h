@@ -1,6 +1,6 @@
 #pragma once
 
-// Setters for the [http] and [log] sections.
+// Setters for the [http], [log] and [cluster] sections.
 
 #include "cli/config/config.h"
 
@@ -10,5 +10,9 @@ namespace waggle::cli {
 [[nodiscard]] Status set_http_allowed_hosts(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_http_allowed_origins(Config& config, const RawValue& raw);
 [[nodiscard]] Status set_log_level(Config& config, const RawValue& raw);
+
+[[nodiscard]] Status set_cluster_database(Config& config, const RawValue& raw);
+[[nodiscard]] Status set_cluster_node(Config& config, const RawValue& raw);
+[[nodiscard]] Status set_cluster_advertise(Config& config, const RawValue& raw);
 
 }  // namespace waggle::cli
