@@ -50,15 +50,6 @@ std::size_t held_bytes(const Command& command) {
   return bytes;
 }
 
-CatchUpReport to_report(const CaughtUp& caught_up) {
-  return {.from = to_version(caught_up.from),
-          .to = to_version(caught_up.to),
-          .snapshot = caught_up.snapshot,
-          .changes = caught_up.changes,
-          .bytes = caught_up.bytes,
-          .state_bytes = caught_up.state_bytes};
-}
-
 WriteResult to_result(const Error& error) {
   WriteResult result;
   result.code = static_cast<StatusCode>(error.code);
@@ -93,6 +84,15 @@ OfferSettlement to_settlement(const OfferSettled& settled) {
 }
 
 }  // namespace
+
+CatchUpReport to_report(const CaughtUp& caught_up) {
+  return {.from = to_version(caught_up.from),
+          .to = to_version(caught_up.to),
+          .snapshot = caught_up.snapshot,
+          .changes = caught_up.changes,
+          .bytes = caught_up.bytes,
+          .state_bytes = caught_up.state_bytes};
+}
 
 // ---- call order --------------------------------------------------------------------------------
 

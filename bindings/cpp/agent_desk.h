@@ -30,6 +30,8 @@
 
 namespace waggle {
 
+[[nodiscard]] CatchUpReport to_report(const CaughtUp& caught_up);
+
 class AgentDesk {
  public:
   // `coordinator`: the address, for what is said of the link.

@@ -3,9 +3,11 @@
 // Between the inner vocabulary (base/) and the plain structs of the public API.
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -28,6 +30,20 @@ namespace waggle {
 template <typename T>
 [[nodiscard]] std::unexpected<Failure> failure_of(const Result<T>& result) {
   return std::unexpected(to_failure(result.error()));
+}
+
+// std::expected::transform(), which GCC 12 lacks. `convert` may be a pointer to a member.
+template <typename T, typename Convert>
+[[nodiscard]] auto transformed(Expected<T> result, Convert convert)
+    -> Expected<std::remove_cvref_t<std::invoke_result_t<Convert, T>>> {
+  if (!result) return std::unexpected(std::move(result.error()));
+  return std::invoke(convert, *std::move(result));
+}
+
+template <typename T>
+[[nodiscard]] Expected<void> without_value(const Expected<T>& result) {
+  if (!result) return std::unexpected(result.error());
+  return {};
 }
 
 [[nodiscard]] StateVersion to_version(const Cursor& cursor);

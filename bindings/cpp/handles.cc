@@ -20,6 +20,14 @@ const StateItem* field_of(const StateItem& map, const std::string& name, ItemTyp
   return found == map.fields.end() ? nullptr : &*found;
 }
 
+// A member of what AgentHandle::find() returned, or `absent` if there is no value.
+template <typename T>
+Expected<T> member_of(Expected<std::optional<StateItem>> item, auto member, T absent = T()) {
+  if (!item) return std::unexpected(std::move(item.error()));
+  if (!*item) return absent;
+  return T(std::move(**item).*member);
+}
+
 }  // namespace
 
 // ---- what all share ----------------------------------------------------------------------------
@@ -89,9 +97,7 @@ Failure AgentHandle::not_whole() const {
 }
 
 Expected<std::vector<std::string>> AgentHandle::elements(ItemType type) const {
-  auto item = find(type);
-  if (!item) return std::unexpected(std::move(item.error()));
-  return *item ? std::move((*item)->elements) : std::vector<std::string>();
+  return member_of<std::vector<std::string>>(find(type), &StateItem::elements);
 }
 
 // ---- counters ----------------------------------------------------------------------------------
@@ -227,9 +233,7 @@ Expected<WriteTicket> AgentFlag::off() {
   return write(WriteGroup().off(key()));
 }
 Expected<bool> AgentFlag::value() const {
-  const auto item = find(ItemType::kEnableFlag);
-  if (!item) return std::unexpected(item.error());
-  return *item && (*item)->on;
+  return member_of(find(ItemType::kEnableFlag), &StateItem::on, false);
 }
 
 Expected<WriteTicket> AgentDisableFlag::on() {
@@ -239,47 +243,35 @@ Expected<WriteTicket> AgentDisableFlag::off() {
   return write(WriteGroup().off(key(), ItemType::kDisableFlag));
 }
 Expected<bool> AgentDisableFlag::value() const {
-  const auto item = find(ItemType::kDisableFlag);
-  if (!item) return std::unexpected(item.error());
-  return !*item || (*item)->on;
+  return member_of(find(ItemType::kDisableFlag), &StateItem::on, true);
 }
 
 Expected<WriteTicket> AgentOnce::raise() {
   return write(WriteGroup().once(key()));
 }
 Expected<bool> AgentOnce::raised() const {
-  const auto item = find(ItemType::kOnceFlag);
-  if (!item) return std::unexpected(item.error());
-  return item->has_value();
+  return transformed(find(ItemType::kOnceFlag), [](const auto& item) { return item.has_value(); });
 }
 
 Expected<WriteTicket> AgentMax::raise(const Comparable& value) {
   return write(WriteGroup().max(key(), value));
 }
 Expected<std::optional<Comparable>> AgentMax::value() const {
-  const auto item = find(ItemType::kMax);
-  if (!item) return std::unexpected(item.error());
-  if (!*item) return std::nullopt;
-  return (*item)->comparable;
+  return member_of<std::optional<Comparable>>(find(ItemType::kMax), &StateItem::comparable);
 }
 
 Expected<WriteTicket> AgentMin::raise(const Comparable& value) {
   return write(WriteGroup().min(key(), value));
 }
 Expected<std::optional<Comparable>> AgentMin::value() const {
-  const auto item = find(ItemType::kMin);
-  if (!item) return std::unexpected(item.error());
-  if (!*item) return std::nullopt;
-  return (*item)->comparable;
+  return member_of<std::optional<Comparable>>(find(ItemType::kMin), &StateItem::comparable);
 }
 
 Expected<WriteTicket> AgentMulti::put(std::string_view text) {
   return write(WriteGroup().put(key(), text).beside());
 }
 Expected<std::vector<SiblingValue>> AgentMulti::values() const {
-  auto item = find(ItemType::kMultiRegister);
-  if (!item) return std::unexpected(std::move(item.error()));
-  return *item ? std::move((*item)->siblings) : std::vector<SiblingValue>();
+  return member_of<std::vector<SiblingValue>>(find(ItemType::kMultiRegister), &StateItem::siblings);
 }
 
 // ---- ephemeral keys ----------------------------------------------------------------------------
@@ -304,10 +296,7 @@ Expected<WriteTicket> AgentEphemeral::erase() {
   return write_ephemeral(std::nullopt, {});
 }
 Expected<std::optional<std::string>> AgentEphemeral::value() const {
-  auto item = find(ItemType::kRegister);
-  if (!item) return std::unexpected(std::move(item.error()));
-  if (!*item) return std::nullopt;
-  return std::move((*item)->bytes);
+  return member_of<std::optional<std::string>>(find(ItemType::kRegister), &StateItem::bytes);
 }
 
 // ---- lists and texts ---------------------------------------------------------------------------
@@ -335,9 +324,7 @@ Expected<WriteTicket> AgentText::append(std::string_view text) {
   return AgentHandle::append({std::string(text)}, ItemType::kText);
 }
 Expected<std::string> AgentText::text() const {
-  auto item = find(ItemType::kText);
-  if (!item) return std::unexpected(std::move(item.error()));
-  return *item ? std::move((*item)->bytes) : std::string();
+  return member_of<std::string>(find(ItemType::kText), &StateItem::bytes);
 }
 
 // ---- maps --------------------------------------------------------------------------------------
@@ -360,9 +347,7 @@ Expected<WriteTicket> AgentMap::erase(std::string_view field) {
   return AgentMap(agent(), key(), inner(std::string(field))).write(WriteGroup().erase(key()));
 }
 Expected<std::vector<StateItem>> AgentMap::fields() const {
-  auto item = find(ItemType::kMap);
-  if (!item) return std::unexpected(std::move(item.error()));
-  return *item ? std::move((*item)->fields) : std::vector<StateItem>();
+  return member_of<std::vector<StateItem>>(find(ItemType::kMap), &StateItem::fields);
 }
 
 AgentCounter AgentMap::counter(std::string field) const {

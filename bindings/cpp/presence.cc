@@ -10,11 +10,6 @@
 namespace waggle {
 namespace {
 
-Expected<void> without_response(const Expected<std::shared_ptr<const presence::Response>>& result) {
-  if (!result) return std::unexpected(result.error());
-  return {};
-}
-
 presence::SetCall to_set_call(std::string space, std::vector<presence::Move> moves,
                               const presence::Settings& settings) {
   presence::SetCall call{std::move(space)};
@@ -35,7 +30,7 @@ Expected<void> Presence::set(std::string space, presence::Move move,
 Expected<void> Presence::set_many(std::string space, std::vector<presence::Move> moves,
                                   const presence::Settings& settings) {
   if (moves.empty()) return {};
-  return without_response(
+  return without_value(
       agent_.call_presence({to_set_call(std::move(space), std::move(moves), settings)}));
 }
 
@@ -45,27 +40,23 @@ Expected<void> Presence::predict(std::string space, std::vector<presence::Move> 
   if (moves.empty()) return {};
   presence::SetCall call = to_set_call(std::move(space), std::move(moves), settings);
   call.prediction = std::move(prediction);
-  return without_response(agent_.call_presence({std::move(call)}));
+  return without_value(agent_.call_presence({std::move(call)}));
 }
 
 Expected<std::size_t> Presence::remove(std::string space, std::vector<std::string> entities) {
   if (entities.empty()) return 0;
-  const auto response =
-      agent_.call_presence({presence::RemoveCall{std::move(space), std::move(entities)}});
-  if (!response) return std::unexpected(response.error());
-  return (*response)->count;
+  return transformed(
+      agent_.call_presence({presence::RemoveCall{std::move(space), std::move(entities)}}),
+      [](const auto& response) -> std::size_t { return response->count; });
 }
 
 Expected<presence::Matches> Presence::query(presence::Selector selector, std::size_t nearest) {
-  const auto response = agent_.call_presence({presence::QueryCall{std::move(selector), nearest}});
-  if (!response) return std::unexpected(response.error());
-  return (*response)->matches;
+  return transformed(agent_.call_presence({presence::QueryCall{std::move(selector), nearest}}),
+                     &presence::Response::matches);
 }
 
 Expected<presence::Trail> Presence::trail(presence::TrailQuery query) {
-  const auto response = agent_.call_presence({std::move(query)});
-  if (!response) return std::unexpected(response.error());
-  return (*response)->trail;
+  return transformed(agent_.call_presence({std::move(query)}), &presence::Response::trail);
 }
 
 Expected<void> Presence::watch(std::string name, presence::Selector selector,
@@ -73,12 +64,12 @@ Expected<void> Presence::watch(std::string name, presence::Selector selector,
   if (Status valid = presence::check_name("watch", name); !valid) return failure_of(valid);
   Result<DeliveryOptions> delivery = to_delivery_options(options);
   if (!delivery) return failure_of(delivery);
-  return without_response(
+  return without_value(
       agent_.call_presence({presence::WatchCall{std::move(name), std::move(selector), *delivery}}));
 }
 
 Expected<void> Presence::unwatch(std::string name) {
-  return without_response(agent_.call_presence({presence::UnwatchCall{std::move(name)}}));
+  return without_value(agent_.call_presence({presence::UnwatchCall{std::move(name)}}));
 }
 
 }  // namespace waggle

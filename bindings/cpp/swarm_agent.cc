@@ -110,6 +110,13 @@ struct SwarmAgent::Parts {
     const milliseconds grace = std::max(milliseconds(time.grace.count), kOwnTime);
     return ask(std::move(command), bounded(milliseconds(time.wait.count)) + grace, what);
   }
+  // The same for a command that is answered with a `Done`.
+  template <typename Done>
+  [[nodiscard]] Expected<Done> ask_for(Command command, auto... time_and_name) {
+    return transformed(ask(std::move(command), time_and_name...),
+                       [](Delivery&& answer) { return std::move(get_as<Done>(answer)); });
+  }
+
   // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
   [[nodiscard]] Expected<WriteTicket> post_write(Command command, RequestId request = {},
                                                  std::size_t captured_bytes = 0) {
@@ -130,9 +137,7 @@ struct SwarmAgent::Parts {
   // The same, and within a callback without waiting: nobody hears then what is wrong with it.
   [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
     if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
-    const Expected<Delivery> answer = ask(std::move(command), what);
-    if (!answer) return std::unexpected(answer.error());
-    return {};
+    return without_value(ask(std::move(command), what));
   }
 };
 
@@ -392,9 +397,8 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
 }
 
 Expected<std::shared_ptr<const QueryResult>> SwarmAgent::await(const AwaitQuery& query) {
-  const Expected<Delivery> answer = parts_->ask(AwaitCommand{{}, query}, "the wait");
-  if (!answer) return std::unexpected(answer.error());
-  return get_as<AwaitDone>(*answer).result;
+  return transformed(parts_->ask_for<AwaitDone>(AwaitCommand{{}, query}, "the wait"),
+                     &AwaitDone::result);
 }
 
 Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
@@ -482,11 +486,10 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
   read.at_least = Revision(at_least);
   read.timeout_millis = bounded(timeout).count();
   // The agent itself tells when the revision does not come.
-  Expected<Delivery> answer = parts_->ask(std::move(read), "get()");
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<ReadDone>(*answer);
-  StateItem item = to_item(done.changes.front().key, done.changes.front().record.get());
-  item.pending = done.pending;
+  const auto done = parts_->ask_for<ReadDone>(std::move(read), "get()");
+  if (!done) return std::unexpected(done.error());
+  StateItem item = to_item(done->changes.front().key, done->changes.front().record.get());
+  item.pending = done->pending;
   return item;
 }
 
@@ -496,10 +499,9 @@ Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_l
   read.glob = pattern;
   read.at_least = Revision(at_least);
   read.timeout_millis = bounded(timeout).count();
-  Expected<Delivery> answer = parts_->ask(std::move(read), "list()");
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<ReadDone>(*answer);
-  return ItemList{to_version(done.at), done.pending, to_items(done.changes)};
+  const auto done = parts_->ask_for<ReadDone>(std::move(read), "list()");
+  if (!done) return std::unexpected(done.error());
+  return ItemList{to_version(done->at), done->pending, to_items(done->changes)};
 }
 
 // ---- handles -----------------------------------------------------------------------------------
@@ -605,11 +607,10 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   if (!name) return failure_of(name);
   command.pattern = *std::move(name);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
-  Expected<Delivery> answer = ask(std::move(command), what);
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<ClaimDone>(*answer);
-  Expected<HeldClaim> held = to_result(done.result);
-  if (held) held->repeated = done.repeated;
+  const auto done = ask_for<ClaimDone>(std::move(command), what);
+  if (!done) return std::unexpected(done.error());
+  Expected<HeldClaim> held = to_result(done->result);
+  if (held) held->repeated = done->repeated;
   return held;
 }
 
@@ -634,10 +635,8 @@ Expected<void> SwarmAgent::release_claim(std::string_view pattern,
                                          std::optional<std::string> checkpoint) {
   ClaimCommand command;
   command.verb = ClaimVerb::kRelease;
-  const Expected<HeldClaim> done =
-      parts_->claim(std::move(command), pattern, std::move(checkpoint), "release_claim()");
-  if (!done) return std::unexpected(done.error());
-  return {};
+  return without_value(
+      parts_->claim(std::move(command), pattern, std::move(checkpoint), "release_claim()"));
 }
 
 Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string_view to,
@@ -645,10 +644,8 @@ Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string
   ClaimCommand command;
   command.verb = ClaimVerb::kHandover;
   command.to = AgentId(to);
-  const Expected<HeldClaim> done =
-      parts_->claim(std::move(command), pattern, std::move(checkpoint), "hand_over_claim()");
-  if (!done) return std::unexpected(done.error());
-  return {};
+  return without_value(
+      parts_->claim(std::move(command), pattern, std::move(checkpoint), "hand_over_claim()"));
 }
 
 Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
@@ -656,12 +653,11 @@ Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   const std::string name = normalize_claim_name(pattern).value_or(std::string(pattern));
   command.keys = {claim_key(name)};
   if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
-  Expected<Delivery> answer = parts_->ask(std::move(command), kOwnTime, "claim_state()");
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<ReadDone>(*answer);
+  const auto done = parts_->ask_for<ReadDone>(std::move(command), kOwnTime, "claim_state()");
+  if (!done) return std::unexpected(done.error());
   ClaimState state;
   std::optional<Claim> claim;
-  for (const Change& change : done.changes) {
+  for (const Change& change : done->changes) {
     if (claim || !change.record || !change.record->live()) continue;
     state.checkpoint = to_text_of(checkpoint_of(change.record.get()));
     claim = claim_of(change.key, *change.record);
@@ -704,15 +700,7 @@ Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
 // ---- the link ----------------------------------------------------------------------------------
 
 Expected<CatchUpReport> SwarmAgent::catch_up(milliseconds timeout) {
-  Expected<Delivery> answer = parts_->ask(CatchUpCommand{}, timeout, "catch_up()");
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<CaughtUp>(*answer);
-  return CatchUpReport{.from = to_version(done.from),
-                       .to = to_version(done.to),
-                       .snapshot = done.snapshot,
-                       .changes = done.changes,
-                       .bytes = done.bytes,
-                       .state_bytes = done.state_bytes};
+  return transformed(parts_->ask_for<CaughtUp>(CatchUpCommand{}, timeout, "catch_up()"), to_report);
 }
 
 Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {
@@ -722,15 +710,14 @@ Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {
 
 Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(presence::Call call) {
   PresenceCommand command{{}, presence::make_call(std::move(call.what))};
-  const Expected<Delivery> answer = parts_->ask(std::move(command), "a presence call");
-  if (!answer) return std::unexpected(answer.error());
-  return get_as<PresenceDelivery>(*answer).response;
+  return transformed(parts_->ask_for<PresenceDelivery>(std::move(command), "a presence call"),
+                     &PresenceDelivery::response);
 }
 
 SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
-  const auto answer = parts_->ask(realtime::command(std::move(call)), "a real-time call");
-  if (!answer) return std::unexpected(answer.error());
-  return get_as<RealtimeDelivery>(*answer).response;
+  return transformed(
+      parts_->ask_for<RealtimeDelivery>(realtime::command(std::move(call)), "a real-time call"),
+      &RealtimeDelivery::response);
 }
 
 Expected<void> SwarmAgent::post_realtime(realtime::Call call,
@@ -746,17 +733,16 @@ Expected<void> SwarmAgent::post_realtime(realtime::Call call,
 }
 
 Expected<AgentStatus> SwarmAgent::status() {
-  Expected<Delivery> answer = parts_->ask(StatusCommand{}, "status()");
-  if (!answer) return std::unexpected(std::move(answer.error()));
-  const auto& done = get_as<StatusDone>(*answer);
+  const auto done = parts_->ask_for<StatusDone>(StatusCommand{}, "status()");
+  if (!done) return std::unexpected(done.error());
   AgentStatus status;
   status.link = parts_->desk->link();
-  status.cursor = to_version(done.cursor);
-  status.digest = to_hex(done.digest);
-  status.keys = done.keys;
-  status.state_bytes = done.state_bytes;
-  status.unsent = done.outbox;
-  for (const NamedCount& count : done.counters) status.counters[count.name] = count.count;
+  status.cursor = to_version(done->cursor);
+  status.digest = to_hex(done->digest);
+  status.keys = done->keys;
+  status.state_bytes = done->state_bytes;
+  status.unsent = done->outbox;
+  for (const NamedCount& count : done->counters) status.counters[count.name] = count.count;
   return status;
 }
 

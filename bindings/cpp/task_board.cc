@@ -130,9 +130,7 @@ Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& 
 }
 
 Expected<void> TaskBoard::checkpoint(std::string_view id, std::string_view text) {
-  const Expected<HeldClaim> renewed = agent_.renew_claim(key_of(id), std::string(text));
-  if (!renewed) return std::unexpected(renewed.error());
-  return {};
+  return without_value(agent_.renew_claim(key_of(id), std::string(text)));
 }
 
 Expected<void> TaskBoard::give_back(std::string_view id, std::optional<std::string> checkpoint) {
