@@ -9,6 +9,7 @@
 #include "bindings/cpp/key_rule.h"
 #include "bindings/cpp/synchronizer_parts.h"
 #include "capnp/records.h"
+#include "ops/queries/records.h"
 #include "protocol/actor.h"
 #include "protocol/conflict.h"
 #include "protocol/request_metadata.h"
@@ -133,16 +134,11 @@ Expected<std::vector<WaitingConflict>> StateSynchronizer::conflicts(const std::s
   return parts_->with_client<std::vector<WaitingConflict>>(
       swarm, "conflicts()", [&](RequestClient& client) -> Result<std::vector<WaitingConflict>> {
         std::vector<WaitingConflict> all;
-        ConflictsQuery ask{pattern == "*" ? std::string() : pattern, {}, {}};
-        while (true) {
-          Result<QueryResult> page = client.query(ask, kAnswerMillis);
-          if (!page) return std::unexpected(std::move(page.error()));
-          for (const ParkedConflict& one : page->conflicts) {
-            all.push_back(to_waiting(one));
-            ask.after = one.id;
-          }
-          if (!page->more || page->conflicts.empty()) return all;
-        }
+        const Status read =
+            cli::each_conflict(client, pattern == "*" ? std::string() : pattern, kAnswerMillis,
+                               [&](const ParkedConflict& one) { all.push_back(to_waiting(one)); });
+        if (!read) return std::unexpected(read.error());
+        return all;
       });
 }
 
@@ -178,16 +174,13 @@ Expected<std::vector<ChoiceReceipt>> StateSynchronizer::receipts(const std::stri
   return parts_->with_client<std::vector<ChoiceReceipt>>(
       swarm, "receipts()", [&](RequestClient& client) -> Result<std::vector<ChoiceReceipt>> {
         std::vector<ChoiceReceipt> all;
-        ReceiptsQuery ask{Key(key), {}, 0};
-        while (true) {
-          Result<QueryResult> page = client.query(ask, kAnswerMillis);
-          if (!page) return std::unexpected(std::move(page.error()));
-          for (const ReceiptRow& row : page->receipts) {
-            all.push_back(to_choice(row.receipt));
-            ask.after = ReceiptPlace{row.receipt.key, row.at, row.index};
-          }
-          if (!page->more || page->receipts.empty()) return all;
-        }
+        const Status read =
+            cli::each_receipt(client, {Key(key), {}, 0}, kAnswerMillis, [&](const ReceiptRow& row) {
+              all.push_back(to_choice(row.receipt));
+              return true;
+            });
+        if (!read) return std::unexpected(read.error());
+        return all;
       });
 }
 

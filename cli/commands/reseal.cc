@@ -84,7 +84,7 @@ class Reseal {
 
   // Sealing such a key would make the conflict speak of a version that is gone.
   Status find_conflicts() {
-    return each_conflict(client_, glob_, client_options(config_), [&](const ParkedConflict& one) {
+    return each_conflict(client_, glob_, config_.timeout_millis, [&](const ParkedConflict& one) {
       const GroupKey* with = keys_->sealing(one.key.value());
       const auto is_older = [&](const ConflictSide& side) {
         return side.value && side.value->content == ContentType::kSealed &&

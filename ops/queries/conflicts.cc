@@ -9,6 +9,7 @@
 #include "features/tree/conflicts.h"
 #include "ops/durations.h"
 #include "ops/parse_number.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
 #include "resolver/receipt.h"
@@ -82,19 +83,16 @@ Json conflict_json(const ParkedConflict& conflict) {
 Result<std::vector<ReceiptRow>> list_receipts(RequestClient& client, const std::string& key,
                                               std::int64_t timeout_millis) {
   std::vector<ReceiptRow> all;
-  ReceiptsQuery ask{Key(key), {}, 0};
-  while (true) {
-    Result<QueryResult> page = client.query(ask, timeout_millis);
-    if (!page) return std::unexpected(page.error());
-    for (ReceiptRow& row : page->receipts) all.push_back(std::move(row));
-    if (all.empty() && !key.empty())
-      return failed(Code::kNotFound,
-                    fmt::format("'{}' has no receipts: it never had a conflict to resolve",
-                                printable(key, 128)));
-    if (!page->more || page->receipts.empty()) return all;
-    const ReceiptRow& last = all.back();
-    ask.after = ReceiptPlace{last.receipt.key, last.at, last.index};
-  }
+  const Status read =
+      each_receipt(client, {Key(key), {}, 0}, timeout_millis, [&](const ReceiptRow& row) {
+        all.push_back(row);
+        return true;
+      });
+  if (!read) return std::unexpected(read.error());
+  if (!all.empty() || key.empty()) return all;
+  return failed(
+      Code::kNotFound,
+      fmt::format("'{}' has no receipts: it never had a conflict to resolve", printable(key, 128)));
 }
 
 ReceiptRow unsealed(ReceiptRow row, const Sealing& sealing) {

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "ops/parse_number.h"
 #include "ops/queries/conflicts.h"
+#include "ops/queries/records.h"
 
 namespace waggle::cli {
 namespace {
@@ -43,19 +44,6 @@ Json receipt_summary(const ReceiptRow& row) {
                        {"decided_ms", row.receipt.wall_millis}});
 }
 
-// Visits receipts in the store's order until `visit` returns false.
-Status scan_receipt_rows(ClientExecutor& executor, ReceiptsQuery query,
-                         const std::function<bool(const ReceiptRow&)>& visit) {
-  while (true) {
-    const Result<QueryResult> page = executor.query(query);
-    if (!page) return std::unexpected(page.error());
-    for (const ReceiptRow& row : page->receipts)
-      if (!visit(row)) return {};
-    if (!page->more || page->receipts.empty()) return {};
-    query.after = place_of_receipt(page->receipts.back());
-  }
-}
-
 Result<Reply> latest_receipts(ClientExecutor& executor, const Key& after, std::size_t limit) {
   ReceiptsQuery query{};
   if (!after.empty()) query.after = ReceiptPlace{after, Revision(limits::kNumberMax), UINT32_MAX};
@@ -64,7 +52,8 @@ Result<Reply> latest_receipts(ClientExecutor& executor, const Key& after, std::s
   std::uint64_t of_key = 0;
   std::size_t scanned = 0;
   bool more = false;
-  const Status read = scan_receipt_rows(executor, query, [&](const ReceiptRow& row) {
+  const std::int64_t timeout = executor.options().timeout_millis;
+  const Status read = each_receipt(executor.client(), query, timeout, [&](const ReceiptRow& row) {
     if (row.receipt.key != key) {
       more = items.size() == limit || scanned >= kReceiptsPerScan;
       if (more) return false;
@@ -90,13 +79,15 @@ Result<Reply> receipts_of_key(ClientExecutor& executor, const Key& key, const st
   if (!end) return std::unexpected(end.error());
   std::deque<Json> newest;
   bool more = false;
-  const Status read = scan_receipt_rows(executor, {key, {}, 0}, [&](const ReceiptRow& row) {
-    if (place_of_receipt(row) >= *end) return false;
-    newest.push_front(receipt_summary(row));
-    more = newest.size() > limit;
-    if (more) newest.pop_back();
-    return true;
-  });
+  const std::int64_t timeout = executor.options().timeout_millis;
+  const Status read =
+      each_receipt(executor.client(), {key, {}, 0}, timeout, [&](const ReceiptRow& row) {
+        if (place_of_receipt(row) >= *end) return false;
+        newest.push_front(receipt_summary(row));
+        more = newest.size() > limit;
+        if (more) newest.pop_back();
+        return true;
+      });
   if (!read) return std::unexpected(read.error());
   Reply reply{Json::object({{"items", Json::Array(newest.begin(), newest.end())}})};
   if (more) reply.body.set("next", *newest.back().find("receipt"));

@@ -66,17 +66,30 @@ Status each_record(RequestClient& client, const std::string& glob, const ClientO
   return !listed && listed.error().code == Code::kNotFound ? Status() : listed;
 }
 
-Status each_conflict(RequestClient& client, const std::string& glob, const ClientOptions& options,
+Status each_conflict(RequestClient& client, const std::string& glob, std::int64_t timeout_millis,
                      const std::function<void(const ParkedConflict&)>& take) {
   ConflictsQuery ask{glob, {}, {}};
   while (true) {
-    const Result<QueryResult> found = client.query(ask, options.timeout_millis);
+    const Result<QueryResult> found = client.query(ask, timeout_millis);
     if (!found) return std::unexpected(found.error());
     for (const ParkedConflict& one : found->conflicts) {
       ask.after = one.id;
       take(one);
     }
     if (!found->more || found->conflicts.empty()) return {};
+  }
+}
+
+Status each_receipt(RequestClient& client, ReceiptsQuery query, std::int64_t timeout_millis,
+                    const std::function<bool(const ReceiptRow&)>& take) {
+  while (true) {
+    const Result<QueryResult> page = client.query(query, timeout_millis);
+    if (!page) return std::unexpected(page.error());
+    for (const ReceiptRow& row : page->receipts)
+      if (!take(row)) return {};
+    if (!page->more || page->receipts.empty()) return {};
+    const ReceiptRow& last = page->receipts.back();
+    query.after = ReceiptPlace{last.receipt.key, last.at, last.index};
   }
 }
 

@@ -24,8 +24,13 @@ namespace waggle::cli {
                                  const std::function<void(const Change&)>& take);
 // Visits the parked conflicts whose keys match. An empty glob matches all.
 [[nodiscard]] Status each_conflict(RequestClient& client, const std::string& glob,
-                                   const ClientOptions& options,
+                                   std::int64_t timeout_millis,
                                    const std::function<void(const ParkedConflict&)>& take);
+
+// Visits receipts in the store's order until `take` returns false.
+[[nodiscard]] Status each_receipt(RequestClient& client, ReceiptsQuery query,
+                                  std::int64_t timeout_millis,
+                                  const std::function<bool(const ReceiptRow&)>& take);
 
 // A task or proposal as stored.
 struct FoundDocument {

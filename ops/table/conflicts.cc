@@ -31,11 +31,10 @@ Status check_resolution(Request& request) {
 
 Result<Reply> call_conflict_list(ClientExecutor& executor, const Request& request) {
   Json::Array conflicts;
-  const auto add = [&](const ParkedConflict& one) { conflicts.push_back(conflict_json(one)); };
-  if (const auto valid =
-          each_conflict(executor.client(), request.arguments.text("glob"), executor.options(), add);
-      !valid)
-    return std::unexpected(valid.error());
+  const Status read = each_conflict(
+      executor.client(), request.arguments.text("glob"), executor.options().timeout_millis,
+      [&](const ParkedConflict& one) { conflicts.push_back(conflict_json(one)); });
+  if (!read) return std::unexpected(read.error());
   return Reply{Json::object({{"conflicts", std::move(conflicts)}})};
 }
 
