@@ -15,8 +15,6 @@
 namespace waggle::cli {
 namespace {
 
-using TableRows = std::vector<std::vector<std::string>>;
-
 // All shards of a cluster have the same level.
 std::string status_line(const Arguments& status, std::string_view level) {
   if (status.has("problem")) return "no answer\n";

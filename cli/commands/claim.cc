@@ -84,8 +84,7 @@ int with_claim_request(const CommandLine& line, const Config& config, const Requ
 }  // namespace
 
 int print_claims(const Invocation& call, const Arguments& reply) {
-  std::vector<std::vector<std::string>> rows = {
-      {"CLAIM", "HOLDER", "TOKEN", "TIME", "SINCE", "CHECKPOINT"}};
+  TableRows rows = {{"CLAIM", "HOLDER", "TOKEN", "TIME", "SINCE", "CHECKPOINT"}};
   for (const Arguments& claim : items_of(reply, "claims")) {
     const bool held = claim.flag("held");
     rows.push_back({printable(claim.text("pattern"), 64), held ? holder_cell(claim) : "-",

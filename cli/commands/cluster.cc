@@ -21,20 +21,13 @@ namespace {
 
 constexpr Millis kDefaultClusterTimeout{60'000};
 
-// The two forms of a command's output.
-struct ClusterReport {
-  Json json;
-  std::string text;
-};
-
 Json null_if_empty(const std::string& text) {
   return text.empty() ? Json() : Json(text);
 }
 
-ClusterReport report_shards(const cluster::ClusterStatus& status) {
+Report report_shards(const cluster::ClusterStatus& status) {
   Json list{Json::Array{}};
-  std::vector<std::vector<std::string>> rows = {
-      {"SHARD", "OWNER", "TERM", "SEQUENCE", "STANDBYS", "SWARMS", "ADDRESS"}};
+  TableRows rows = {{"SHARD", "OWNER", "TERM", "SEQUENCE", "STANDBYS", "SWARMS", "ADDRESS"}};
   std::string problems;
   for (const cluster::ShardRow& shard : status.view.shards) {
     const std::vector<std::string>& swarms = status.swarms.at(shard.id);
@@ -57,20 +50,19 @@ ClusterReport report_shards(const cluster::ClusterStatus& status) {
   return {list, table(rows) + problems};
 }
 
-ClusterReport report_security(std::int64_t security) {
+Report report_security(std::int64_t security) {
   if (security == cluster::kSecurityUnknown) return {Json(), "unknown"};
   const std::vector<std::string> names = cluster::security_names(security);
   return {Json(Json::Array(names.begin(), names.end())),
           names.empty() ? "none" : fmt::format("{}", fmt::join(names, ", "))};
 }
 
-ClusterReport report_nodes(const cluster::ClusterStatus& status) {
+Report report_nodes(const cluster::ClusterStatus& status) {
   const cluster::ClusterView& view = status.view;
   // A node cannot report while the database confirms no writes.
   const char* const silent = status.problem.empty() ? "down" : "unknown";
   Json list{Json::Array{}};
-  std::vector<std::vector<std::string>> rows = {
-      {"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
+  TableRows rows = {{"NODE", "ADDRESS", "STATE", "SHARD", "ROLE", "LAG", "PROBLEM"}};
   std::set<std::string> keys;
   for (const cluster::NodeRow& node : view.nodes) {
     Json shards{Json::Array{}};
@@ -105,7 +97,7 @@ ClusterReport report_nodes(const cluster::ClusterStatus& status) {
 }
 
 // The latest move is shown while it is under way, and after it has failed.
-ClusterReport report_move(const cluster::MoveRow& move) {
+Report report_move(const cluster::MoveRow& move) {
   if (move.state == cluster::MoveState::kDone) return {};
   const std::string state(cluster::kMoveStateNames[static_cast<std::size_t>(move.state)]);
   return {Json::object({{"swarm", move.swarm},
@@ -121,45 +113,44 @@ Millis cluster_timeout(const Config& config) {
   return config.timeout_given ? Millis{config.timeout_millis} : kDefaultClusterTimeout;
 }
 
-Result<ClusterReport> cluster_status(const CommandLine& /*line*/, const Config& config) {
+Result<Report> cluster_status(const CommandLine& /*line*/, const Config& config) {
   const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
   if (!status) return std::unexpected(status.error());
-  const ClusterReport shards = report_shards(*status);
-  const ClusterReport nodes = report_nodes(*status);
-  const ClusterReport security = report_security(status->security);
-  const ClusterReport move = report_move(status->view.move);
+  const Report shards = report_shards(*status);
+  const Report nodes = report_nodes(*status);
+  const Report security = report_security(status->security);
+  const Report move = report_move(status->view.move);
   const std::string problem = status->problem.empty() ? "" : "problem: " + status->problem + '\n';
-  return ClusterReport{Json::object({{"cluster", status->id},
-                                     {"security", security.json},
-                                     {"problem", null_if_empty(status->problem)},
-                                     {"shards", shards.json},
-                                     {"nodes", nodes.json},
-                                     {"move", move.json}}),
-                       fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id,
-                                   security.text, problem + move.text, shards.text, nodes.text)};
+  return Report{Json::object({{"cluster", status->id},
+                              {"security", security.json},
+                              {"problem", null_if_empty(status->problem)},
+                              {"shards", shards.json},
+                              {"nodes", nodes.json},
+                              {"move", move.json}}),
+                fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id,
+                            security.text, problem + move.text, shards.text, nodes.text)};
 }
 
-Result<ClusterReport> cluster_drain(const CommandLine& line, const Config& config) {
+Result<Report> cluster_drain(const CommandLine& line, const Config& config) {
   const std::string node = line.arguments.text("node");
   if (line.arguments.flag("cancel")) {
     if (const Status done = cluster::cancel_drain(config.cluster, node); !done)
       return std::unexpected(done.error());
-    return ClusterReport{Json::object({{"node", node}, {"draining", false}}),
-                         fmt::format("node '{}' accepts shards again\n", node)};
+    return Report{Json::object({{"node", node}, {"draining", false}}),
+                  fmt::format("node '{}' accepts shards again\n", node)};
   }
   const auto moved = cluster::drain_node(config.cluster, node, cluster_timeout(config));
   if (!moved) return std::unexpected(moved.error());
-  return ClusterReport{
-      Json::object({{"node", node}, {"draining", true}, {"moved", *moved}}),
-      fmt::format("drained node '{}': moved {}\n", node, counted(*moved, "shard"))};
+  return Report{Json::object({{"node", node}, {"draining", true}, {"moved", *moved}}),
+                fmt::format("drained node '{}': moved {}\n", node, counted(*moved, "shard"))};
 }
 
-Result<ClusterReport> cluster_move(const CommandLine& line, const Config& config) {
+Result<Report> cluster_move(const CommandLine& line, const Config& config) {
   const std::string swarm = line.arguments.text("name");
   if (line.arguments.flag("cancel")) {
     const Result<cluster::MoveRow> move = cluster::cancel_move(config.cluster, swarm);
     if (!move) return std::unexpected(move.error());
-    return ClusterReport{
+    return Report{
         Json::object({{"swarm", move->swarm}, {"shard", move->source}, {"cancelled", true}}),
         fmt::format("swarm '{}' stays on shard {}\n", move->swarm, move->source)};
   }
@@ -168,34 +159,34 @@ Result<ClusterReport> cluster_move(const CommandLine& line, const Config& config
       cluster::move_swarm(config.cluster, SwarmId(swarm), shard, cluster_timeout(config));
   if (!source) return std::unexpected(source.error());
   const bool moved = *source != shard;
-  return ClusterReport{
+  return Report{
       Json::object({{"swarm", swarm}, {"from", *source}, {"shard", shard}, {"moved", moved}}),
       moved ? fmt::format("moved swarm '{}' from shard {} to shard {}\n", swarm, *source, shard)
             : fmt::format("swarm '{}' is already on shard {}\n", swarm, shard)};
 }
 
-Result<ClusterReport> cluster_remove_shard(const CommandLine& line, const Config& config) {
+Result<Report> cluster_remove_shard(const CommandLine& line, const Config& config) {
   const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
   const Status removed = cluster::remove_shard(config.cluster, shard, line.arguments.flag("force"));
   if (!removed) return std::unexpected(removed.error());
-  return ClusterReport{
+  return Report{
       Json::object({{"shard", shard}, {"removed", true}}),
       fmt::format("removed shard {0}; start nodes with --cluster-shards {0} or less\n", shard)};
 }
 
-Result<ClusterReport> cluster_import(const CommandLine& line, const Config& config) {
+Result<Report> cluster_import(const CommandLine& line, const Config& config) {
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   const auto imported =
       cluster::import_store(config.cluster, *key, expand_home(line.arguments.text("store")),
                             line.arguments.flag("plain") ? nullptr : *key);
   if (!imported) return std::unexpected(imported.error());
-  return ClusterReport{Json::object({{"shard", imported->shard}, {"swarms", imported->swarms}}),
-                       fmt::format("imported {} as shard {}\n", counted(imported->swarms, "swarm"),
-                                   imported->shard)};
+  return Report{Json::object({{"shard", imported->shard}, {"swarms", imported->swarms}}),
+                fmt::format("imported {} as shard {}\n", counted(imported->swarms, "swarm"),
+                            imported->shard)};
 }
 
-Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& config) {
+Result<Report> cluster_snapshot(const CommandLine& line, const Config& config) {
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   const std::string file = line.arguments.text("file");
@@ -215,20 +206,18 @@ Result<ClusterReport> cluster_snapshot(const CommandLine& line, const Config& co
   // A swarm that has moved away leaves an empty row.
   const auto swarms = static_cast<std::size_t>(std::ranges::count_if(
       saved->head.swarms, [](const SnapshotSwarm& swarm) { return swarm.head.value() > 0; }));
-  return ClusterReport{
+  return Report{
       Json::object({{"file", file}, {"shard", shard}, {"bytes", saved->bytes}, {"swarms", swarms}}),
       fmt::format("saved shard {} to {}: {}, {}\n", shard, file, size_text(saved->bytes),
                   counted(swarms, "swarm"))};
 }
 
-template <Result<ClusterReport> (*kReport)(const CommandLine&, const Config&)>
+template <Result<Report> (*kReport)(const CommandLine&, const Config&)>
 int run_on_cluster(const CommandLine& line, const Config& config) {
   if (config.cluster.database.empty())
     return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
                       line.json);
-  const Result<ClusterReport> report = kReport(line, config);
-  if (!report) return fail(report.error(), line.json);
-  return (line.json ? print_json(report->json) : print(report->text)) ? kExitDone : kExitFailure;
+  return print_report(kReport(line, config), line.json);
 }
 
 int run_cluster_move(const CommandLine& line, const Config& config) {

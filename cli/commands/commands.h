@@ -10,6 +10,7 @@
 #include "base/status.h"
 #include "cli/args/options.h"
 #include "cli/config/config.h"
+#include "memory/snapshot/snapshot_format.h"
 #include "ops/client_executor.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/request_client.h"
@@ -47,6 +48,10 @@ int synchronise(const CommandLine& line, const Config& config, const SyncCommand
 [[nodiscard]] std::string store_directory(const CommandLine& line, const Config& config);
 inline constexpr std::string_view kNoStoreDirectory =
     "no default data directory, because HOME and XDG_DATA_HOME are unset; use --store DIR";
+
+// The number of rows in each column family of a store or snapshot.
+[[nodiscard]] Json families_json(const std::vector<FamilyRows>& families);
+[[nodiscard]] std::string family_table(const std::vector<FamilyRows>& families);
 
 // An instance cannot have a `credential` ("key" or "token") of its own.
 [[nodiscard]] Status check_not_instance(const AgentId& agent, std::string_view credential);

@@ -49,7 +49,7 @@ std::string difference(const Register& a, const Register& b, const std::string& 
   const auto first = parse_json_document(a.bytes);
   const auto second = parse_json_document(b.bytes);
   if (json && base && first && second) {
-    std::vector<std::vector<std::string>> rows = {{"PATH", "A", name}};
+    TableRows rows = {{"PATH", "A", name}};
     if (ancestor) rows.front().emplace_back("ANCESTOR");
     for (const JsonConflict& one : merge_json(*base, *first, *second).conflicts) {
       rows.push_back(
@@ -91,8 +91,7 @@ int diff(const CommandLine& line, const ParkedConflict& conflict) {
 
 int print_conflicts(const Invocation& call, const Arguments& reply) {
   const std::string glob = call.arguments.text("glob");
-  std::vector<std::vector<std::string>> rows = {
-      {"CONFLICT", "KEY", "KIND", "SIDES", "PARKED", "CURRENT"}};
+  TableRows rows = {{"CONFLICT", "KEY", "KIND", "SIDES", "PARKED", "CURRENT"}};
   for (const Arguments& one : items_of(reply, "conflicts")) {
     const std::vector<Arguments> sides = items_of(one, "sides");
     rows.push_back({one.text("conflict"), printable(one.text("key"), 64), one.text("kind"),
@@ -112,7 +111,7 @@ int print_conflict(const Invocation& call, const Arguments& reply) {
   std::string text =
       fmt::format("{} of '{}', {}, parked {}\n", reply.text("conflict"),
                   printable(reply.text("key"), 128), reply.text("kind"), reply.text("parked_at"));
-  std::vector<std::vector<std::string>> rows = {{"SIDE", "BY", "VERSION", "WRITTEN", "VALUE"}};
+  TableRows rows = {{"SIDE", "BY", "VERSION", "WRITTEN", "VALUE"}};
   std::string choices;
   for (const Arguments& side : sides) {
     rows.push_back({side.text("side"), writer_word(AgentId(side.text("agent"))),

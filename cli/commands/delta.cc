@@ -20,7 +20,7 @@ int run_delta(const Invocation& call) {
   const auto since = call.client.parse_cursor(call.arguments.text("since"));
   if (!since) return fail_usage("--since: " + since.error().text, call.line.json);
   if (call.line.json) return print_reply(call.executor.execute(call.request), true);
-  std::vector<std::vector<std::string>> rows = {{"VERSION", "KEY", "TYPE", "VALUE"}};
+  TableRows rows = {{"VERSION", "KEY", "TYPE", "VALUE"}};
   const Result<Reply> reply = call.read([&](std::span<const Change> changes) {
     for (const Change& change : changes) {
       const Record& record = *change.record;

@@ -27,12 +27,7 @@ Json report_json(const std::string& directory, const StoreReport& report) {
     swarms.push(one.set("digest", to_hex(swarm.digest)));
   }
   out.set("swarms", std::move(swarms));
-  Json families{Json::Array{}};
-  for (const FamilyRows& family : report.families) {
-    Json one;
-    families.push(one.set("family", family.family).set("rows", family.rows));
-  }
-  out.set("families", std::move(families)).set("free_bytes", report.free_bytes);
+  out.set("families", families_json(report.families)).set("free_bytes", report.free_bytes);
   Json findings{Json::Array{}};
   for (const Finding& finding : report.findings) {
     Json one;
@@ -54,21 +49,29 @@ std::string report_text(const std::string& directory, const StoreReport& report)
   for (const Finding& finding : report.findings)
     text += fmt::format("{}: {}: {}\n  what to do: {}\n", to_text(finding.severity), finding.file,
                         printable(finding.text), finding.remedy);
-  std::vector<std::vector<std::string>> rows = {
-      {"SWARM", "REVISION", "FLOOR", "KEYS", "DELETED", "DIGEST"}};
+  TableRows rows = {{"SWARM", "REVISION", "FLOOR", "KEYS", "DELETED", "DIGEST"}};
   for (const auto& [id, swarm] : report.audit.swarms())
     rows.push_back({id.value(), std::to_string(swarm.row.head.value()),
                     std::to_string(swarm.row.floor.value()), std::to_string(swarm.keys),
                     std::to_string(swarm.tombstones), to_hex(swarm.digest)});
   if (rows.size() > 1) text += table(rows);
-  rows = {{"FAMILY", "ROWS"}};
-  for (const FamilyRows& family : report.families)
-    rows.push_back({family.family, std::to_string(family.rows)});
-  if (rows.size() > 1) text += table(rows);
-  return text;
+  return text + family_table(report.families);
 }
 
 }  // namespace
+
+Json families_json(const std::vector<FamilyRows>& families) {
+  Json::Array all;
+  for (const FamilyRows& one : families)
+    all.push_back(Json::object({{"family", one.family}, {"rows", one.rows}}));
+  return all;
+}
+
+std::string family_table(const std::vector<FamilyRows>& families) {
+  TableRows rows = {{"FAMILY", "ROWS"}};
+  for (const FamilyRows& one : families) rows.push_back({one.family, std::to_string(one.rows)});
+  return families.empty() ? std::string() : table(rows);
+}
 
 std::string store_directory(const CommandLine& line, const Config& config) {
   if (!line.store.directory.empty()) return expand_home(line.store.directory);

@@ -10,7 +10,7 @@ namespace waggle::cli {
 namespace {
 
 std::string health_report(const Json& body) {
-  std::vector<std::vector<std::string>> rows = {{"CHECK", "CATEGORY", "STATUS", "EVIDENCE"}};
+  TableRows rows = {{"CHECK", "CATEGORY", "STATUS", "EVIDENCE"}};
   std::string remedies;
   for (const Json& item : *body.find("checks")->array()) {
     const Arguments check(item);

@@ -23,7 +23,7 @@ constexpr std::size_t kShortChecksum = 8;
 
 std::string log_table(const std::vector<LogOperation>& page, bool with_heading) {
   const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : printable(text); };
-  std::vector<std::vector<std::string>> rows = {
+  TableRows rows = {
       {"REVISION", "PARENT", "TIME", "WRITER", "USER", "DEVICE", "OP", "CHECKSUM", "KEY"}};
   for (const LogOperation& one : page)
     rows.push_back({std::to_string(one.revision.value()),

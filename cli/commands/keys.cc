@@ -20,15 +20,12 @@
 #include "protocol/instance.h"
 #include "runtime/io/keys/group_keys.h"
 #include "runtime/io/keys/key_file.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 namespace {
 
 constexpr std::size_t kFingerprintDigits = 16;
-
-std::int64_t unix_millis() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
-}
 
 // Typed as it is, or in a file.
 Result<PublicKey> key_of(const std::string& given) {
@@ -65,7 +62,7 @@ int authorize(const CommandLine& line, const std::string& file) {
   if (const Status own = check_not_instance(added.agent, "key"); !own)
     return fail(own.error(), line.json);
   if (line.swarm) added.swarm = SwarmId(*line.swarm);
-  added.since = wall_text(unix_millis());
+  added.since = wall_text(SystemClock().now().wall_millis);
   added.comment = printable(line.keys.comment, 200);
   if (const Status written = authorize_key(file, added); !written)
     return fail(written.error(), line.json);
@@ -95,8 +92,9 @@ Result<std::set<AgentId>> revoke_tokens(const std::string& file,
     };
     if (std::ranges::any_of(*keys, replaces)) continue;
     agents.insert(key.agent);
-    lines += gateway::http::revocation_line(
-        unix_millis(), key.agent, std::ranges::any_of(*keys, remains) ? key.swarm : SwarmId());
+    lines +=
+        gateway::http::revocation_line(SystemClock().now().wall_millis, key.agent,
+                                       std::ranges::any_of(*keys, remains) ? key.swarm : SwarmId());
   }
   if (agents.empty()) return agents;
   Result<KeyFileText> before = read_key_file(file);
@@ -154,8 +152,7 @@ int list(const CommandLine& line, const std::string& file) {
       if (!print_json(key_json(key))) return kExitFailure;
     return kExitDone;
   }
-  std::vector<std::vector<std::string>> rows = {
-      {"FINGERPRINT", "AGENT", "SWARM", "SINCE", "COMMENT"}};
+  TableRows rows = {{"FINGERPRINT", "AGENT", "SWARM", "SINCE", "COMMENT"}};
   for (const AuthorizedKey& key : *keys)
     rows.push_back({key.key.fingerprint(), key.agent.value(),
                     key.swarm.empty() ? "all" : key.swarm.value(),
@@ -213,11 +210,10 @@ int keys_group(const CommandLine& line, const Config& /*config*/) {
                     path));
     return done(print_line(fingerprint));
   }
-  Json patterns{Json::Array{}};
-  for (const std::string& pattern : (*key)->patterns) patterns.push(pattern);
+  const Json::Array patterns((*key)->patterns.begin(), (*key)->patterns.end());
   Json out;
   out.set("file", path).set("fingerprint", fingerprint);
-  return done(print_json(out.set("for", std::move(patterns))));
+  return done(print_json(out.set("for", patterns)));
 }
 
 int keys_show(const CommandLine& line, const Config& /*config*/) {

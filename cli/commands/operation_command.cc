@@ -27,7 +27,7 @@ std::string plain_table(const Json::Array& items) {
   for (const Json& item : items)
     for (const auto& [name, value] : item.members())
       if (std::ranges::find(names, name) == names.end()) names.push_back(name);
-  std::vector<std::vector<std::string>> rows = {names};
+  TableRows rows = {names};
   for (std::string& heading : rows.front())
     for (char& c : heading) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   for (const Json& item : items) {
@@ -208,7 +208,7 @@ std::string register_cell(const Json& fields, std::size_t bytes_max) {
   return preview(Value(std::move(value)), bytes_max);
 }
 
-int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty) {
+int print_table(const TableRows& rows, std::string_view if_empty) {
   if (rows.size() > 1) return print(table(rows)) ? kExitDone : kExitFailure;
   say(if_empty);
   return kExitDone;

@@ -4,6 +4,7 @@
 // plain fields and tables. The functions below replace that for some rows.
 
 #include "cli/commands/commands.h"
+#include "cli/process/output.h"
 #include "ops/client_executor.h"
 
 namespace waggle::cli {
@@ -31,7 +32,7 @@ int print_reply(const Result<Reply>& reply, bool json);
 // As preview(), from what add_value() put in a reply for a register.
 [[nodiscard]] std::string register_cell(const Json& fields, std::size_t bytes_max);
 // Prints a table, or says `if_empty` if it has only its heading.
-int print_table(const std::vector<std::vector<std::string>>& rows, std::string_view if_empty);
+int print_table(const TableRows& rows, std::string_view if_empty);
 
 // Text output of a successful reply.
 int print_compaction(const Invocation& call, const Arguments& reply);

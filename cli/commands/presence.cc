@@ -31,8 +31,7 @@ std::string prediction_cell(const Arguments& entity) {
 
 int print_entities(const Invocation& call, const Arguments& reply) {
   if (call.arguments.flag("geojson")) return print_json(reply.json()) ? kExitDone : kExitFailure;
-  std::vector<std::vector<std::string>> rows = {
-      {"ENTITY", "DISTANCE", "POSITION", "TYPE", "STATUS", "OWNER", "ATTRIBUTES"}};
+  TableRows rows = {{"ENTITY", "DISTANCE", "POSITION", "TYPE", "STATUS", "OWNER", "ATTRIBUTES"}};
   const Json::Array& entities = *reply.find("entities")->array();
   const auto any_has = [&](std::string_view field) {
     return std::ranges::any_of(entities,
@@ -61,7 +60,7 @@ int print_entities(const Invocation& call, const Arguments& reply) {
 }
 
 int print_trail(const Invocation&, const Arguments& reply) {
-  std::vector<std::vector<std::string>> rows = {{"POSITION", "SINCE_MS", "UNTIL_MS"}};
+  TableRows rows = {{"POSITION", "SINCE_MS", "UNTIL_MS"}};
   for (const Arguments& point : items_of(reply, "points")) {
     rows.push_back({position_cell(point), point.text("since_ms"),
                     point.has("until_ms") ? point.text("until_ms") : "now"});

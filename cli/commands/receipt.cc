@@ -35,7 +35,7 @@ int show_receipts(const CommandLine& line, const std::vector<ReceiptRow>& receip
     text += fmt::format("receipt {} of '{}': {} at version {}, {}\n", row.index,
                         printable(receipt.key.value(), 128), receipt.rule, receipt.version.value(),
                         wall_text(receipt.wall_millis));
-    std::vector<std::vector<std::string>> rows = {{"INPUT", "BY", "VERSION", "STAMP", "VALUE"}};
+    TableRows rows = {{"INPUT", "BY", "VERSION", "STAMP", "VALUE"}};
     for (const ReceiptInput& input : receipt.inputs)
       rows.push_back(
           {input.ancestor    ? "ancestor"
@@ -64,7 +64,7 @@ int verify_receipts(const CommandLine& line, const Config& config, RequestClient
   for (const ReceiptRow& row : receipts) chain.push_back(row.receipt);
   const CheckedChain checked = verify(chain, head, config.policies);
   Json all{Json::Array{}};
-  std::vector<std::vector<std::string>> rows = {{"NUMBER", "VERSION", "RULE", "RESULT"}};
+  TableRows rows = {{"NUMBER", "VERSION", "RULE", "RESULT"}};
   std::size_t held = 0;
   for (std::size_t i = 0; i < receipts.size(); ++i) {
     const CheckedReceipt& one = checked.receipts[i];
@@ -125,8 +125,7 @@ int what_if(const CommandLine& line, const Config& config) {
   std::size_t looked_at = 0;
   std::size_t unknown = 0;
   Json all{Json::Array{}};
-  std::vector<std::vector<std::string>> rows = {
-      {"KEY", "VERSION", "WAS", "WOULD BE", "WINNER", "NEW WINNER"}};
+  TableRows rows = {{"KEY", "VERSION", "WAS", "WOULD BE", "WINNER", "NEW WINNER"}};
   for (const ReceiptRow& row : *receipts) {
     const Receipt& was = row.receipt;
     if (row.at.value() < line.arguments.natural("since") || !policy_of_rule(was.rule)) continue;
@@ -160,8 +159,7 @@ int what_if(const CommandLine& line, const Config& config) {
 }
 
 int print_receipts(const Invocation&, const Arguments& reply) {
-  std::vector<std::vector<std::string>> rows = {
-      {"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"}};
+  TableRows rows = {{"KEY", "NUMBER", "VERSION", "DECIDED", "RULE", "INPUTS", "WINNER"}};
   for (const Arguments& row : items_of(reply, "receipts")) {
     const std::vector<Arguments> inputs = items_of(row, "inputs");
     const auto winner = std::ranges::find_if(inputs, [&](const Arguments& input) {

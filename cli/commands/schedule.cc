@@ -10,8 +10,7 @@
 namespace waggle::cli {
 
 int print_schedules(const Invocation&, const Arguments& reply) {
-  std::vector<std::vector<std::string>> rows = {
-      {"NAME", "SWARM", "KEYS", "EVERY", "RUNS", "NEXT RUN", "LAST RESULT"}};
+  TableRows rows = {{"NAME", "SWARM", "KEYS", "EVERY", "RUNS", "NEXT RUN", "LAST RESULT"}};
   for (const Arguments& schedule : items_of(reply, "schedules")) {
     std::string last = schedule.natural("runs") == 0 ? "-" : schedule.text("last_outcome");
     if (!schedule.text("text").empty()) last += ": " + schedule.text("text");

@@ -41,17 +41,12 @@ Json summary_json(const std::string& file, const SnapshotSummary& summary, const
     swarms.push(std::move(one));
   }
   out.set("swarms", std::move(swarms)).set("rows", summary.rows);
-  Json families{Json::Array{}};
-  for (const FamilyRows& family : summary.families) {
-    Json one;
-    families.push(one.set("family", family.family).set("rows", family.rows));
-  }
-  return out.set("families", std::move(families));
+  return out.set("families", families_json(summary.families));
 }
 
 std::string swarm_table(const SnapshotSummary& summary, const RowAudit* audit) {
   if (summary.head.swarms.empty()) return "no swarm\n";
-  std::vector<std::vector<std::string>> rows = {{"SWARM", "REVISION", "FLOOR", "KEYS", "DIGEST"}};
+  TableRows rows = {{"SWARM", "REVISION", "FLOOR", "KEYS", "DIGEST"}};
   for (const SnapshotSwarm& swarm : summary.head.swarms)
     rows.push_back({swarm.swarm.value(), std::to_string(swarm.head.value()),
                     std::to_string(swarm.floor.value()),
@@ -150,11 +145,10 @@ int snapshot_save(const CommandLine& line, const Config& config) {
              directory, checked.error().text, directory)},
         line.json);
   if (Status done = file.finish(); !done) return fail(done.error(), line.json);
-  if (line.json) {
-    Json out = summary_json(name, checked->summary, &checked->audit);
-    return print_json(out.set("live", live)) ? kExitDone : kExitFailure;
-  }
-  return print_line("saved " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
+  return print_report(
+      Report{summary_json(name, checked->summary, &checked->audit).set("live", live),
+             "saved " + summary_text(name, checked->summary) + '\n'},
+      line.json);
 }
 
 int snapshot_verify(const CommandLine& line, const Config& config) {
@@ -163,11 +157,9 @@ int snapshot_verify(const CommandLine& line, const Config& config) {
   if (!key) return fail(key.error(), line.json);
   const Result<CheckedSnapshot> checked = check_snapshot(name, *key);
   if (!checked) return fail(checked.error(), line.json);
-  if (line.json) {
-    Json out = summary_json(name, checked->summary, &checked->audit);
-    return print_json(out.set("ok", true)) ? kExitDone : kExitFailure;
-  }
-  return print_line("verified " + summary_text(name, checked->summary)) ? kExitDone : kExitFailure;
+  return print_report(Report{summary_json(name, checked->summary, &checked->audit).set("ok", true),
+                             "verified " + summary_text(name, checked->summary) + '\n'},
+                      line.json);
 }
 
 int snapshot_info(const CommandLine& line, const Config& config) {
@@ -182,17 +174,13 @@ int snapshot_info(const CommandLine& line, const Config& config) {
   while (more && *more) more = reader.next([](auto, auto, auto) { return Status(); });
   if (!more) return fail(more.error(), line.json);
   const SnapshotSummary& summary = reader.summary();
-  if (line.json) return print_json(summary_json(name, summary, nullptr)) ? kExitDone : kExitFailure;
+
   std::string text = summary_text(name, summary) + '\n';
   text += fmt::format("created {} by waggle {}, store format {}\n",
                       wall_text(summary.head.made_wall_millis), summary.head.program,
                       summary.head.store_format);
-  text += swarm_table(summary, nullptr);
-  std::vector<std::vector<std::string>> rows = {{"FAMILY", "ROWS"}};
-  for (const FamilyRows& family : summary.families)
-    rows.push_back({family.family, std::to_string(family.rows)});
-  if (rows.size() > 1) text += table(rows);
-  return print(text) ? kExitDone : kExitFailure;
+  text += swarm_table(summary, nullptr) + family_table(summary.families);
+  return print_report(Report{summary_json(name, summary, nullptr), text}, line.json);
 }
 
 int snapshot_restore(const CommandLine& line, const Config& config) {
@@ -213,16 +201,13 @@ int snapshot_restore(const CommandLine& line, const Config& config) {
   while (!request.epoch) request.epoch = Epoch(random_seed());
   const Result<CheckedSnapshot> restored = restore_snapshot(request);
   if (!restored) return fail(restored.error(), line.json);
-  if (line.json) {
-    Json out = summary_json(request.file, restored->summary, &restored->audit);
-    out.set("store", directory).set("new_epoch", to_hex(request.epoch.value()));
-    return print_json(out) ? kExitDone : kExitFailure;
-  }
+  Json out = summary_json(request.file, restored->summary, &restored->audit);
+  out.set("store", directory).set("new_epoch", to_hex(request.epoch.value()));
   std::string text = fmt::format("restored {} to {}, as the new epoch {}\n",
                                  summary_text(request.file, restored->summary), directory,
                                  to_hex(request.epoch.value()));
   text += swarm_table(restored->summary, &restored->audit);
-  return print(text) ? kExitDone : kExitFailure;
+  return print_report(Report{out, text}, line.json);
 }
 
 }  // namespace waggle::cli

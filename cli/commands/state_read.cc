@@ -78,7 +78,7 @@ int print_key(const Invocation& call) {
 int print_keys(const Invocation& call) {
   const std::string glob = call.arguments.text("glob");
   const bool long_list = call.line.arguments.flag("long");
-  std::vector<std::vector<std::string>> rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
+  TableRows rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;
   const Result<Reply> listed = call.read([&](std::span<const Change> page) {

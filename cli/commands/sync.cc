@@ -12,6 +12,7 @@
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {
@@ -38,7 +39,7 @@ std::string headline(const SyncReport& report) {
 }
 
 std::string key_table(const SyncReport& report) {
-  std::vector<std::vector<std::string>> rows = {
+  TableRows rows = {
       {"KEY", "OUTCOME", "VERSION", "STRATEGY", "WINNER", "OFFERS", "SAME", "ABSENT", "BEHIND"}};
   for (const KeyReport& key : report.keys)
     rows.push_back({printable(key.key.value(), 64), std::string(to_text(key.outcome)),
@@ -162,9 +163,7 @@ class Synchroniser {
 
   // The run's exit code; -1: the output is gone.
   int tell(std::uint64_t number, const Result<SyncReport>& report) {
-    const std::string now = wall_text(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                          std::chrono::system_clock::now().time_since_epoch())
-                                          .count());
+    const std::string now = wall_text(SystemClock().now().wall_millis);
     if (line_.json) {
       Json out;
       if (report) {

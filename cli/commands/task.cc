@@ -22,8 +22,7 @@ std::string worker_cell(const Arguments& task) {
 }  // namespace
 
 int print_tasks(const Invocation& call, const Arguments& reply) {
-  std::vector<std::vector<std::string>> rows = {
-      {"TASK", "STATE", "PRIORITY", "NEEDS", "ATTEMPTS", "WORKER", "TITLE"}};
+  TableRows rows = {{"TASK", "STATE", "PRIORITY", "NEEDS", "ATTEMPTS", "WORKER", "TITLE"}};
   for (const Arguments& task : items_of(reply, "tasks")) {
     const std::string needs = fmt::format("{}", fmt::join(task.texts("needs"), ","));
     rows.push_back({task.text("id"), task.text("stage"), std::to_string(task.integer("priority")),

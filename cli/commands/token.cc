@@ -10,16 +10,12 @@
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/auth/tokens.h"
 #include "runtime/io/keys/key_file.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 namespace {
 
 constexpr mode_t kTokenFileMode = 0600;
-
-struct TokenOutput {
-  Json json;
-  std::string text;
-};
 
 Json token_json(const Identity& who) {
   return Json::object({{"id", who.key},
@@ -39,7 +35,7 @@ Result<gateway::http::TokenTable> valid_tokens(gateway::http::TokenTable tokens,
   return tokens;
 }
 
-Result<TokenOutput> list_tokens(const Config& config) {
+Result<Report> list_tokens(const Config& config) {
   const std::string& path = config.http.tokens;
   const Result<KeyFileText> file = read_key_file(path);
   if (!file) return std::unexpected(file.error());
@@ -49,17 +45,17 @@ Result<TokenOutput> list_tokens(const Config& config) {
   const auto valid = valid_tokens(*tokens, file->text, config);
   if (!valid) return std::unexpected(valid.error());
   Json::Array items;
-  std::vector<std::vector<std::string>> rows = {{"ID", "AGENT", "SWARM", "REVOKED"}};
+  TableRows rows = {{"ID", "AGENT", "SWARM", "REVOKED"}};
   for (const auto& [hash, who] : *tokens) {
     const bool revoked = !valid->contains(hash);
     items.push_back(token_json(*who).set("revoked", revoked));
     rows.push_back({who->key, who->agent.value(), who->swarm.empty() ? "*" : who->swarm.value(),
                     revoked ? "with its key" : "-"});
   }
-  return TokenOutput{Json::object({{"tokens", items}}), table(rows)};
+  return Report{Json::object({{"tokens", items}}), table(rows)};
 }
 
-Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
+Result<Report> append_token(const CommandLine& line, std::string& text) {
   const std::string token = gateway::http::generate_token();
   const std::string hash = gateway::http::token_hash(token);
   const std::string agent = line.arguments.text("agent");
@@ -69,15 +65,14 @@ Result<TokenOutput> append_token(const CommandLine& line, std::string& text) {
   if (const Status own = check_not_instance((*who)->agent, "token"); !own)
     return std::unexpected(own.error());
   if (!text.empty() && !text.ends_with('\n')) text += '\n';
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  text += gateway::http::issue_line(now / std::chrono::milliseconds(1), (*who)->key);
+  text += gateway::http::issue_line(SystemClock().now().wall_millis, (*who)->key);
   text += fmt::format("{} {}{}{}\n", hash, agent, swarm.empty() ? "" : " ", swarm);
-  return TokenOutput{token_json(**who).set("token", token), token + '\n'};
+  return Report{token_json(**who).set("token", token), token + '\n'};
 }
 
 // Also removes the tokens' issue times. Keeps all other lines, including comments.
-Result<TokenOutput> remove_tokens(const std::string& name, const gateway::http::TokenTable& tokens,
-                                  std::string& text) {
+Result<Report> remove_tokens(const std::string& name, const gateway::http::TokenTable& tokens,
+                             std::string& text) {
   std::set<std::string, std::less<>> ids;
   for (const auto& [hash, who] : tokens)
     if (who->key == name || who->agent.value() == name) ids.insert(who->key);
@@ -96,12 +91,12 @@ Result<TokenOutput> remove_tokens(const std::string& name, const gateway::http::
   if (revoked == 0)
     return failed(Code::kNotFound, "no token has that id or agent; see `waggle token ls`");
   text = kept;
-  return TokenOutput{
+  return Report{
       Json::object({{"revoked", revoked}}),
       fmt::format("revoked {}; send HUP to the coordinator\n", counted(revoked, "token"))};
 }
 
-Result<TokenOutput> edit_tokens(const CommandLine& line, const std::string& path, bool adds) {
+Result<Report> edit_tokens(const CommandLine& line, const std::string& path, bool adds) {
   const auto lock = lock_key_file(path);
   if (!lock) return std::unexpected(lock.error());
   Result<KeyFileText> file = read_key_file(path);
@@ -123,10 +118,9 @@ int run_token_command(const CommandLine& line, const Config& config, TokenVerb v
   const std::string& path = config.http.tokens;
   if (path.empty())
     return fail_usage("no token file; add --tokens FILE or set http.tokens", line.json);
-  const auto output = verb == TokenVerb::kList ? list_tokens(config)
-                                               : edit_tokens(line, path, verb == TokenVerb::kNew);
-  if (!output) return fail(output.error(), line.json);
-  return (line.json ? print_json(output->json) : print(output->text)) ? kExitDone : kExitFailure;
+  return print_report(verb == TokenVerb::kList ? list_tokens(config)
+                                               : edit_tokens(line, path, verb == TokenVerb::kNew),
+                      line.json);
 }
 
 }  // namespace

@@ -46,7 +46,7 @@ std::string draw_nodes(const Json::Array& nodes) {
 }
 
 std::string similarity_table(const Json::Array& nodes) {
-  std::vector<std::vector<std::string>> rows = {{"NODE", "SIMILARITY", "CONTENT"}};
+  TableRows rows = {{"NODE", "SIMILARITY", "CONTENT"}};
   for (const Json& item : nodes) {
     const Arguments node(item);
     rows.push_back({printable(node.text("node")),

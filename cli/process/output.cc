@@ -83,6 +83,11 @@ bool print_json(const Json& json) {
   return print_line(json.dump());
 }
 
+int print_report(const Result<Report>& report, bool json) {
+  if (!report) return fail(report.error(), json);
+  return (json ? print_json(report->json) : print(report->text)) ? kExitDone : kExitFailure;
+}
+
 void write_message(std::string line) {
   if (message_thread != nullptr)
     return message_thread->add(std::move(line), MessageThread::To::kError);
@@ -197,7 +202,7 @@ bool errors_to_terminal() {
   return isatty(STDERR_FILENO) == 1;
 }
 
-std::string table(const std::vector<std::vector<std::string>>& rows) {
+std::string table(const TableRows& rows) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));

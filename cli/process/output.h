@@ -29,6 +29,14 @@ inline constexpr int kExitUsage = 2;
 bool print(std::string_view text);
 bool print_line(std::string_view line);
 bool print_json(const Json& json);
+// The two forms of a command's output.
+struct Report {
+  Json json;
+  std::string text;
+};
+// Prints one of them, or reports the failure. Returns the exit code.
+int print_report(const Result<Report>& report, bool json);
+
 // "waggle: TEXT" on standard error.
 void say(std::string_view text);
 // Writes a complete line to standard error.
@@ -69,8 +77,10 @@ int fail_usage(std::string_view text, bool json = false);
 [[nodiscard]] bool output_is_terminal();
 [[nodiscard]] bool errors_to_terminal();
 
+using TableRows = std::vector<std::vector<std::string>>;
+
 // Rows of cells in aligned columns; the first row is the heading. The last column is not padded.
-[[nodiscard]] std::string table(const std::vector<std::vector<std::string>>& rows);
+[[nodiscard]] std::string table(const TableRows& rows);
 
 // "1 key", "2 keys"
 [[nodiscard]] std::string counted(std::uint64_t count, std::string_view one);

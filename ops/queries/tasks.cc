@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "ops/queries/records.h"
+#include "runtime/io/system_clock.h"
 #include "runtime/patch_key.h"
 
 namespace waggle::cli {
@@ -34,8 +35,7 @@ std::string stage_of(const Task& task, bool held, const std::map<std::string, Ta
     const auto before = all.find(other);
     if (before != all.end() && before->second.state != TaskState::kDone) return "waits";
   }
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const auto wall = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+  const std::int64_t wall = SystemClock().now().wall_millis;
   return std::max(task.retry_wall_millis, task.not_before_wall_millis) > wall ? "later" : "ready";
 }
 
