@@ -19,6 +19,7 @@
 #include "coordinator/rounds/scheduler.h"
 #include "features/presence/limits.h"
 #include "ops/nearest.h"
+#include "ops/parse_number.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"
@@ -30,14 +31,10 @@ Status set_ports(Config& config, const RawValue& raw) {
   std::vector<std::int64_t> ports;
   if (const auto* list = std::get_if<std::vector<std::int64_t>>(&raw.value)) ports = *list;
   if (const auto* text = std::get_if<std::string>(&raw.value); text != nullptr && !raw.typed) {
-    std::int64_t low = 0;
-    std::int64_t high = 0;
-    const char* end = text->data() + text->size();
-    const auto first = std::from_chars(text->data(), end, low);
-    if (first.ec == std::errc{} && first.ptr != end && *first.ptr == '-') {
-      const auto second = std::from_chars(first.ptr + 1, end, high);
-      if (second.ec == std::errc{} && second.ptr == end) ports = {low, high};
-    }
+    const std::size_t dash = std::min(text->find('-', 1), text->size());
+    const auto low = parse_number<std::int64_t>(text->substr(0, dash));
+    const auto high = parse_number<std::int64_t>(text->substr(std::min(dash + 1, text->size())));
+    if (low && high) ports = {*low, *high};
   }
   const bool any_port = ports == std::vector<std::int64_t>{0, 0};
   if (ports.size() != 2 ||

@@ -9,6 +9,7 @@
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
+#include "ops/parse_number.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -151,14 +152,11 @@ const PolicySetting kPolicySettings[] = {
        if (list == nullptr) return expected_but("a list such as [\"queen=3\"]", raw);
        for (const std::string& pair : *list) {
          const std::size_t equals = pair.rfind('=');
-         std::uint32_t votes = 0;
-         const char* end = pair.data() + pair.size();
-         const bool named = equals != std::string::npos && equals != 0;
-         const auto read = std::from_chars(pair.data() + (named ? equals + 1 : 0), end, votes);
-         if (!named || read.ec != std::errc() || read.ptr != end || votes > 1'000'000)
+         const auto votes = parse_number<std::uint32_t>(pair.substr(equals + 1));
+         if (equals == std::string::npos || equals == 0 || !votes || *votes > 1'000'000)
            return expected_but("agents with weights up to 1000000, such as [\"queen=3\"]", raw);
          warn_if_glob("policy.weights", pair.substr(0, equals));
-         policy.weights[pair.substr(0, equals)] = votes;
+         policy.weights[pair.substr(0, equals)] = *votes;
        }
        return {};
      }},

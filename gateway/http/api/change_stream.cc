@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "ops/parse_number.h"
 #include "ops/record_json.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"
@@ -33,10 +34,8 @@ std::string error_event(const Error& error) {
 std::optional<std::uint64_t> take_view(std::string& id) {
   const std::size_t dot = id.rfind('.');
   if (dot == std::string::npos || id.size() - dot - 1 != kViewDigits) return std::nullopt;
-  std::uint64_t view = 0;
-  const char* const end = id.data() + id.size();
-  if (std::from_chars(id.data() + dot + 1, end, view, 16).ptr != end) return std::nullopt;
-  id.resize(dot);
+  const auto view = parse_number<std::uint64_t>(id.substr(dot + 1), 16);
+  if (view) id.resize(dot);
   return view;
 }
 
@@ -217,9 +216,7 @@ Response open_change_stream(const Caller& caller, ChangeWatch& watch, const Argu
   auto stream = std::make_shared<ChangeStream>(caller, watch, *std::move(port));
   if (const Status started = stream->start(arguments, last_event_id); !started)
     return error_response(started.error());
-  return {.content_type = "text/event-stream",
-          .headers = {{"X-Accel-Buffering", "no"}},
-          .stream = std::bind_front(&ChangeStream::run, std::move(stream))};
+  return event_stream_response(std::bind_front(&ChangeStream::run, std::move(stream)));
 }
 
 }  // namespace waggle::gateway::http

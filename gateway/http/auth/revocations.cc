@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "ops/parse_number.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::gateway::http {
@@ -20,13 +21,9 @@ struct DatedComment {
 
 std::optional<DatedComment> parse_dated_comment(std::string_view line, std::string_view verb) {
   if (next_word(line) != "#" || next_word(line) != verb) return std::nullopt;
-  DatedComment comment;
-  const std::string_view time = next_word(line);
-  const auto [end, error] = std::from_chars(time.begin(), time.end(), comment.millis);
-  if (error != std::errc() || end != time.end()) return std::nullopt;
-  comment.name = next_word(line);
-  comment.swarm = next_word(line);
-  return comment;
+  const auto millis = parse_number<std::int64_t>(next_word(line));
+  if (!millis) return std::nullopt;
+  return DatedComment{*millis, next_word(line), next_word(line)};
 }
 
 using DatedComments = std::multimap<std::string_view, DatedComment>;  // by name

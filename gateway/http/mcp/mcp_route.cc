@@ -77,10 +77,7 @@ Response McpRoute::serve(Connection& connection, const Caller& caller, const Tar
   if (!found) return found.error();
   const SessionPtr& session = *found;
   if (head.method == "GET")
-    return {
-        .content_type = "text/event-stream",
-        .headers = {{"X-Accel-Buffering", "no"}},
-        .stream = [session, caller](const BodyWriter& write) { session->stream(caller, write); }};
+    return event_stream_response(std::bind_front(&McpSession::stream, session, caller));
   session->close(caller);
   return {.status = 204};
 }

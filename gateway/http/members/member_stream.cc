@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "gateway/http/members/member_call.h"
+#include "ops/parse_number.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -105,17 +106,12 @@ Json membership_json(const Member& member) {
 
 Response open_member_stream(const Caller& caller, std::shared_ptr<Member> member,
                             const std::string& last_event_id) {
-  std::uint64_t last = 0;
-  const char* const end = last_event_id.data() + last_event_id.size();
-  const auto [parsed, error] = std::from_chars(last_event_id.data(), end, last);
-  if (!last_event_id.empty() &&
-      (error != std::errc() || parsed != end || last > member->events().last_id()))
+  const auto last = parse_number<std::uint64_t>(last_event_id.empty() ? "0" : last_event_id);
+  if (!last || *last > member->events().last_id())
     return error_response(400, "Last-Event-ID is not the id of an event of this membership");
-  return {.content_type = "text/event-stream",
-          .headers = {{"X-Accel-Buffering", "no"}},
-          .stream = [caller, member = std::move(member), last](const BodyWriter& write) {
-            run_member_stream(caller, *member, last, write);
-          }};
+  return event_stream_response([caller, member = std::move(member), last](const BodyWriter& write) {
+    run_member_stream(caller, *member, *last, write);
+  });
 }
 
 }  // namespace waggle::gateway::http

@@ -25,6 +25,12 @@ int status_of(Code code) {
   return kStatuses.contains(code) ? kStatuses.at(code) : 500;
 }
 
+Response event_stream_response(decltype(Response::stream) stream) {
+  return {.content_type = "text/event-stream",
+          .headers = {{"X-Accel-Buffering", "no"}},
+          .stream = std::move(stream)};
+}
+
 Response json_response(const Json& body, int status) {
   return {status, "application/json", body.dump() + '\n'};
 }

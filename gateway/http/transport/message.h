@@ -42,6 +42,7 @@ template <typename T>
 using OrResponse = std::expected<T, Response>;
 
 [[nodiscard]] int status_of(Code code);
+[[nodiscard]] Response event_stream_response(decltype(Response::stream) stream);
 [[nodiscard]] Response json_response(const Json& body, int status = 200);
 // A failed reply's body always has "code" and "text".
 [[nodiscard]] Response reply_response(Reply reply);
