@@ -112,13 +112,11 @@ int print_agent_health(const Invocation& call, const Arguments& reply) {
     rows.push_back({printable(agent.text("agent")), agent.text("health"), connected ? "yes" : "no",
                     agent.text("lag"), duration_text(heard) + " ago"});
   }
-  if (rows.size() == 1) {
-    say(fmt::format("no matching agents in swarm '{}'", call.options.swarm));
-    return kExitDone;
-  }
-  if (!print(table(rows))) return kExitFailure;
-  if (reply.has("next")) say("more agents follow; use --state, --match or --limit");
-  return kExitDone;
+  const int code =
+      print_table(rows, fmt::format("no matching agents in swarm '{}'", call.options.swarm));
+  if (code == kExitDone && rows.size() > 1 && reply.has("next"))
+    say("more agents follow; use --state, --match or --limit");
+  return code;
 }
 
 int print_compaction(const Invocation&, const Arguments& reply) {

@@ -164,9 +164,8 @@ class AgentProgram {
   }
 
   [[nodiscard]] bool drained() {
-    if (executor_->idle())
-      return (!on_change_ || on_change_->idle()) && (!on_proposal_ || on_proposal_->idle());
-    return false;
+    return executor_->idle() && (!on_change_ || on_change_->idle()) &&
+           (!on_proposal_ || on_proposal_->idle());
   }
 
   // ---- input -----------------------------------------------------------------------------------

@@ -164,31 +164,25 @@ class Synchroniser {
   // The run's exit code; -1: the output is gone.
   int tell(std::uint64_t number, const Result<SyncReport>& report) {
     const std::string now = wall_text(SystemClock().now().wall_millis);
+    const int exit = report ? exit_of(*report) : exit_code(report.error().code);
     if (line_.json) {
-      Json out;
-      if (report) {
-        out = as_json(*report);
-      } else {
-        out.set("event", "sync").set("swarm", config_.swarm);
-        out.set("exit", exit_code(report.error().code));
-        out.set("code", to_text(report.error().code)).set("text", report.error().text);
-      }
-      out.set("run", number).set("at", now);
-      if (!print_json(out)) return -1;
-    } else if (!report) {
-      if (!print_line(
-              fmt::format("{} {}: {}", now, to_text(report.error().code), report.error().text)))
-        return -1;
-    } else {
-      std::string text = fmt::format("{} {}", now, headline(*report));
-      for (const KeyReport& key : report->keys)
-        if (key.outcome != RoundOutcome::kUnchanged)
-          text += fmt::format("; {}: {}{}", printable(key.key.value(), 64), to_text(key.outcome),
-                              key.winner.empty() ? "" : " by " + key.winner.value());
-      if (exit_of(*report) != 0 && !report->text.empty()) text += "; " + report->text;
-      if (!print(text + '\n' + key_details(*report))) return -1;
+      Json out = report
+                     ? as_json(*report)
+                     : Json::object({{"event", "sync"}, {"swarm", config_.swarm}, {"exit", exit}});
+      if (!report) out.set("code", to_text(report.error().code)).set("text", report.error().text);
+      return print_json(out.set("run", number).set("at", now)) ? exit : -1;
     }
-    return report ? exit_of(*report) : exit_code(report.error().code);
+    if (!report) {
+      const Error& error = report.error();
+      return print_line(fmt::format("{} {}: {}", now, to_text(error.code), error.text)) ? exit : -1;
+    }
+    std::string text = fmt::format("{} {}", now, headline(*report));
+    for (const KeyReport& key : report->keys)
+      if (key.outcome != RoundOutcome::kUnchanged)
+        text += fmt::format("; {}: {}{}", printable(key.key.value(), 64), to_text(key.outcome),
+                            key.winner.empty() ? "" : " by " + key.winner.value());
+    if (exit != 0 && !report->text.empty()) text += "; " + report->text;
+    return print(text + '\n' + key_details(*report)) ? exit : -1;
   }
 
   const CommandLine& line_;

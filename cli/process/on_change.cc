@@ -108,11 +108,9 @@ std::size_t OnChange::stop() {
 }
 
 void OnChange::report(Json event) {
-  {
-    const std::lock_guard lock(mutex_);
-    reports_.push_back(std::move(event));
-    if (reports_.size() > kQueueMax) reports_.erase(reports_.begin());
-  }
+  const std::lock_guard lock(mutex_);
+  reports_.push_back(std::move(event));
+  if (reports_.size() > kQueueMax) reports_.erase(reports_.begin());
 }
 
 void OnChange::run(const Waiting& change) {

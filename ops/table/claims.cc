@@ -21,16 +21,13 @@ namespace {
 
 // An agent makes these checks itself, and knows its own tokens.
 Status check_client_claim(const ClaimCommand& claim, const Arguments& arguments) {
-  if (const auto valid = check_claim_pattern(claim.pattern); !valid)
-    return std::unexpected(valid.error());
+  if (Status valid = check_claim_pattern(claim.pattern); !valid) return valid;
   if (claim.verb != ClaimVerb::kTake && !claim.token)
     return wrong(R"("token" is required: give the claim's fencing token)");
   if (claim.can.size() > limits::kTaskCan)
     return wrong(fmt::format(R"("can": expected at most {} capabilities)", limits::kTaskCan));
-  if (arguments.has("to")) {
-    if (const auto valid = check_agent_id(claim.to.value()); !valid)
-      return std::unexpected(valid.error());
-  }
+  if (arguments.has("to"))
+    if (Status valid = check_agent_id(claim.to.value()); !valid) return valid;
   return arguments.has("ttl") ? check_claim_time(claim.ttl_millis) : Status();
 }
 

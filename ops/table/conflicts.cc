@@ -18,9 +18,8 @@ namespace waggle::cli {
 namespace {
 
 Status check_conflict_argument(Request& request) {
-  if (const auto valid = parse_conflict_id(request.arguments.text("conflict")); !valid)
-    return std::unexpected(valid.error());
-  return {};
+  const Result<ConflictId> id = parse_conflict_id(request.arguments.text("conflict"));
+  return id ? Status() : std::unexpected(id.error());
 }
 
 Status check_resolution(Request& request) {
