@@ -35,14 +35,11 @@ AgentRuntimeOptions agent_options(const Config& config) {
 }
 
 int version(const CommandLine& line, const Config& /*config*/) {
-  if (!line.json) {
-    const std::string text = fmt::format("waggle {} (commit {})", WAGGLE_VERSION, source_commit());
-    return print_line(text) ? kExitDone : kExitFailure;
-  }
+  const std::string text = fmt::format("waggle {} (commit {})\n", WAGGLE_VERSION, source_commit());
   Json out;
   out.set("program", "waggle").set("version", WAGGLE_VERSION).set("commit", source_commit());
   out.set("protocol", static_cast<unsigned>(kProtocolVersion)).set("contract", kContract);
-  return print_json(out) ? kExitDone : kExitFailure;
+  return print_report(Report{out, text}, line.json);
 }
 
 int config_default(const CommandLine& /*line*/, const Config& /*config*/) {
@@ -55,20 +52,14 @@ int config_check(const CommandLine& line, const Config& /*config*/) {
   std::string used;
   const Result<Config> config = load_config(path, &used);
   if (!config) return fail_usage(config.error().text, line.json);
-  if (line.json) {
-    Json out;
-    out.set("ok", true).set("file", used.empty() ? Json() : Json(used));
-    out.set("policies", static_cast<std::uint64_t>(config->policy_count));
-    return print_json(out) ? kExitDone : kExitFailure;
-  }
-  if (used.empty())
-    return print_line(fmt::format("no configuration file at {}; using the defaults",
-                                  default_config_path()))
-               ? kExitDone
-               : kExitFailure;
-  const std::string policies =
-      fmt::format("{} {}", config->policy_count, config->policy_count == 1 ? "policy" : "policies");
-  return print_line(fmt::format("{}: valid, {}", used, policies)) ? kExitDone : kExitFailure;
+  const std::uint64_t count = config->policy_count;
+  const Json out = Json::object(
+      {{"ok", true}, {"file", used.empty() ? Json() : Json(used)}, {"policies", count}});
+  const std::string text =
+      used.empty()
+          ? fmt::format("no configuration file at {}; using the defaults\n", default_config_path())
+          : fmt::format("{}: valid, {} {}\n", used, count, count == 1 ? "policy" : "policies");
+  return print_report(Report{out, text}, line.json);
 }
 
 namespace {

@@ -82,9 +82,7 @@ int diff(const CommandLine& line, const ParkedConflict& conflict) {
         "A and {}, by {}:\n{}", side_name(i), writer_word(conflict.sides[i].agent),
         difference(conflict.sides[0].value.value_or(nothing),
                    conflict.sides[i].value.value_or(nothing), side_name(i), conflict.ancestor));
-  if (!line.json) return print(text) ? kExitDone : kExitFailure;
-  Json out = conflict_json(conflict);
-  return print_json(out.set("diff", text)) ? kExitDone : kExitFailure;
+  return print_report(Report{conflict_json(conflict).set("diff", text), text}, line.json);
 }
 
 }  // namespace

@@ -219,12 +219,9 @@ int keys_group(const CommandLine& line, const Config& /*config*/) {
 int keys_show(const CommandLine& line, const Config& /*config*/) {
   const Result<PublicKey> key = read_public_key(expand_home(line.keys.key));
   if (!key) return fail(key.error(), line.json);
-  if (!line.json) {
-    say("fingerprint " + key->fingerprint());
-    return done(print_line(key->text()));
-  }
-  Json out;
-  return done(print_json(out.set("key", key->text()).set("fingerprint", key->fingerprint())));
+  if (!line.json) say("fingerprint " + key->fingerprint());
+  const Json out = Json::object({{"key", key->text()}, {"fingerprint", key->fingerprint()}});
+  return print_report(Report{out, key->text() + '\n'}, line.json);
 }
 
 int keys_authorize(const CommandLine& line, const Config& config) {

@@ -106,7 +106,7 @@ bool AccessLog::write_line(std::string_view line) {
   if (broken && !broken_)
     log_warning(fmt::format("the access log '{}' can't be written: {}", path_,
                             put < 0 ? std::strerror(error) : "partial write"));
-  if (!broken && broken_) log_info(fmt::format("the access log '{}' is writable again", path_));
+  if (!broken && broken_) say(fmt::format("the access log '{}' is writable again", path_));
   broken_ = broken;
   return !broken;
 }

@@ -38,7 +38,7 @@ std::string format_log_line(LogLevel level, std::string_view text) {
 void log_debug(std::string_view text) {
   log_at(LogLevel::kDebug, text);
 }
-void log_info(std::string_view text) {
+void say(std::string_view text) {
   log_at(LogLevel::kInfo, text);
 }
 void log_warning(std::string_view text) {

@@ -25,7 +25,8 @@ void configure_log(const LogSettings& settings);
 [[nodiscard]] std::string format_log_line(LogLevel level, std::string_view text);
 
 void log_debug(std::string_view text);
-void log_info(std::string_view text);
+// At the level kInfo: "waggle: TEXT" on standard error.
+void say(std::string_view text);
 void log_warning(std::string_view text);
 void log_error(std::string_view text);
 

@@ -94,10 +94,6 @@ void write_message(std::string line) {
   (void)write_all(STDERR_FILENO, line, false);
 }
 
-void say(std::string_view text) {
-  log_info(text);
-}
-
 struct MessageThread::Waiting {
   explicit Waiting(To where) : to(where) {}
 

@@ -16,6 +16,7 @@
 
 #include "base/status.h"
 #include "base/text.h"
+#include "cli/process/log.h"
 #include "ops/json.h"
 
 namespace waggle::cli {
@@ -37,8 +38,6 @@ struct Report {
 // Prints one of them, or reports the failure. Returns the exit code.
 int print_report(const Result<Report>& report, bool json);
 
-// "waggle: TEXT" on standard error.
-void say(std::string_view text);
 // Writes a complete line to standard error.
 void write_message(std::string line);
 
