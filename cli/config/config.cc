@@ -88,6 +88,15 @@ Status set_file(std::string& out, const RawValue& raw, const char* example) {
   return {};
 }
 
+// For a text that `check` must accept.
+Status set_text(std::string& out, const RawValue& raw, std::string_view wanted, auto check) {
+  const auto text = as_text(raw, wanted);
+  if (text)
+    if (const auto valid = check(*text); !valid) return std::unexpected(valid.error());
+  return store(text, out);
+}
+
+constexpr std::string_view kEndpointExample = "an endpoint such as \"tcp://127.0.0.1:4600\"";
 constexpr std::int64_t kRateMax = 1'000'000'000;
 constexpr std::uint64_t kPeerQueueMin = std::uint64_t{5} << 20;  // a frame, and one behind it
 constexpr std::uint64_t kPeerQueueMax = std::uint64_t{256} << 20;
@@ -98,13 +107,9 @@ const Setting kSettings[] = {
      "Endpoint for `waggle serve`: tcp://ADDRESS:PORT or ipc:///PATH. Port 0 picks a free port.\n"
      "An address that other machines can reach requires `key` or `waggle serve\n"
      "--insecure-listen`.",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
-       if (!text) return std::unexpected(text.error());
-       if (const auto endpoint = parse_listen(*text, true); !endpoint)
-         return std::unexpected(endpoint.error());
-       config.listen = *text;
-       return {};
+     [](Config& config, const RawValue& raw) {
+       return set_text(config.listen, raw, kEndpointExample,
+                       [](const std::string& text) { return parse_listen(text, true); });
      }},
     {"coordinator", "data", "WAGGLE_DATA", nullptr,
      "Data directory. Default: $XDG_DATA_HOME/waggle/coordinator, usually\n"
@@ -372,21 +377,12 @@ const Setting kSettings[] = {
 
     {"client", "coordinator", "WAGGLE_COORDINATOR", "\"tcp://127.0.0.1:4600\"",
      "Coordinator endpoint for all commands except `serve`. Separate cluster nodes with commas.",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto text = as_text(raw, "an endpoint such as \"tcp://127.0.0.1:4600\"");
-       if (!text) return std::unexpected(text.error());
-       if (const auto endpoint = check_coordinator_address(*text); !endpoint)
-         return std::unexpected(endpoint.error());
-       config.coordinator = *text;
-       return {};
+     [](Config& config, const RawValue& raw) {
+       return set_text(config.coordinator, raw, kEndpointExample, check_coordinator_address);
      }},
     {"client", "swarm", "WAGGLE_SWARM", "\"default\"", "Swarm that commands operate on.",
-     [](Config& config, const RawValue& raw) -> Status {
-       const auto text = as_text(raw, "a name such as \"default\"");
-       if (!text) return std::unexpected(text.error());
-       if (const Status shape = check_swarm_id(*text); !shape) return shape;
-       config.swarm = *text;
-       return {};
+     [](Config& config, const RawValue& raw) {
+       return set_text(config.swarm, raw, "a name such as \"default\"", check_swarm_id);
      }},
     {"client", "timeout", "WAGGLE_TIMEOUT", "\"5s\"",
      "Request timeout, including the time to connect. `waggle sync` has its own default.",
