@@ -5,6 +5,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
+#include "ops/record_json.h"
 
 namespace waggle::cli {
 
@@ -41,9 +42,7 @@ void AgentExecutor::on(const RecoveryStep& step) {
   Json event = event_json("recovery", {});
   event.set("stage", to_text(step.stage)).set("text", step.text);
   if (step.failures > 0) event.set("failures", step.failures).set("retry_ms", step.retry_in.count);
-  Json keys;
-  for (const Key& key : step.keys) keys.push(key.value());
-  if (!step.keys.empty()) event.set("keys", std::move(keys));
+  if (!step.keys.empty()) event.set("keys", names_json(step.keys));
   if (step.stage == RecoveryStep::Stage::kManual) notice(step.text);
   emit(event);
 }

@@ -133,12 +133,6 @@ std::string holder_word(const Claim& claim) {
   return claim.label.empty() ? writer_word(claim.holder.agent) : printable(claim.label, 64);
 }
 
-Json agent_names(const std::vector<AgentId>& agents) {
-  Json names{Json::Array{}};
-  for (const AgentId& agent : agents) names.push(agent.value());
-  return names;
-}
-
 Json counters_json(const std::vector<NamedCount>& counters) {
   Json out{Json::Object{}};
   for (const NamedCount& counter : counters)
@@ -150,8 +144,8 @@ void add_report(Json& out, const SyncReport& report) {
   out.set("outcome", to_text(report.outcome)).set("code", to_text(report.code));
   if (!report.text.empty()) out.set("text", report.text);
   out.set("round", to_hex(report.round.value())).set("revision", report.head.value());
-  out.set("expected", report.expected).set("answered", agent_names(report.answered));
-  out.set("missing", agent_names(report.missing)).set("late", agent_names(report.late));
+  out.set("expected", report.expected).set("answered", names_json(report.answered));
+  out.set("missing", names_json(report.missing)).set("late", names_json(report.late));
   out.set("elapsed_ms", report.elapsed_millis);
   Json keys{Json::Array{}};
   for (const KeyReport& key : report.keys) {

@@ -40,7 +40,13 @@ void add_dependency_results(Json& out, const ClaimResult& grant);
 // Who holds a claim: holder, label where it has one, token.
 void add_holder(Json& out, const Claim& claim);
 [[nodiscard]] std::string holder_word(const Claim& claim);  // for people
-[[nodiscard]] Json agent_names(const std::vector<AgentId>& agents);
+// A list of keys or agent ids.
+template <typename Name>
+[[nodiscard]] Json names_json(const std::vector<Name>& names) {
+  Json::Array all;
+  for (const Name& name : names) all.emplace_back(name.value());
+  return all;
+}
 
 // A writer for people: of a client only that it was one, its random name says nothing.
 [[nodiscard]] std::string writer_word(const AgentId& agent);

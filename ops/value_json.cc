@@ -17,10 +17,6 @@ namespace {
 
 constexpr std::size_t kFieldPreviewBytes = 200;
 
-std::string_view type_word(ContentType content) {
-  return to_text(content);
-}
-
 void add_bytes(Json& out, const std::string& bytes) {
   if (is_utf8(bytes)) {
     out.set("value", bytes);
@@ -116,13 +112,8 @@ struct AddValue {
   void operator()(const DisableFlag& value) const { out.set("value", value.on()); }
   void operator()(const MultiRegister& value) const {
     Json values{Json::Array{}};
-    for (const Sibling& sibling : value.siblings) {
-      Json one;
-      one.set("type", type_word(sibling.value.content));
-      add_register(one, sibling.value);
-      one.set("writer", shown_name(sibling.dot.writer.agent));
-      values.push(std::move(one));
-    }
+    for (const Sibling& sibling : value.siblings)
+      values.push(value_json(sibling.value).set("writer", shown_name(sibling.dot.writer.agent)));
     out.set("values", std::move(values));
   }
   void operator()(const Map& value) const {
@@ -194,7 +185,7 @@ std::string one_line(const Value& value) {
 
 std::string_view type_word(const Value& value) {
   const auto* reg = std::get_if<Register>(&value);
-  return reg != nullptr ? type_word(reg->content) : to_text(type_of(value));
+  return reg != nullptr ? to_text(reg->content) : to_text(type_of(value));
 }
 
 Json amount_json(Amount amount) {
@@ -220,8 +211,7 @@ Json element_json(const std::string& element) {
 }
 
 Json field_json(const FieldId& id, const Field& field) {
-  Json out;
-  out.set("name", id.name);
+  Json out = Json::object({{"name", id.name}});
   add_value(out, field.value->value);
   return out.set("writer", shown_name(field.updates.back().writer.agent));
 }

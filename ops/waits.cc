@@ -74,22 +74,6 @@ std::vector<std::string> open_tasks(const std::vector<std::string>& ids,
   return open;
 }
 
-Reply tasks_reply(Json body, const std::vector<std::string>& ids, const QueryResult& result) {
-  Json::Array tasks;
-  bool all_done = result.code == Code::kCommitted;
-  for (const Change& change : in_given_order(ids, result)) {
-    tasks.push_back(ended_task_json(change));
-    all_done = all_done && *tasks.back().find("state") == Json("done");
-  }
-  body.set("tasks", std::move(tasks)).set("all_done", all_done);
-  if (result.code == Code::kCommitted) return {std::move(body)};
-  const std::vector<std::string> open = open_tasks(ids, result);
-  std::string text = open_tasks_text(ids, result);
-  body.set("pending", Json::Array(open.begin(), open.end()));
-  body.set("ok", false).set("code", to_text(result.code)).set("text", text);
-  return {std::move(body), result.code, std::move(text)};
-}
-
 std::uint64_t unread_count(const QueryResult& result) {
   return result.counters.empty() ? 0 : result.counters.front().count;
 }
@@ -142,7 +126,20 @@ std::string open_tasks_text(const std::vector<std::string>& ids, const QueryResu
 }
 
 Reply task_wait_reply(Json body, const Arguments& arguments, const QueryResult& result) {
-  return tasks_reply(std::move(body), arguments.texts("task_id"), result);
+  const std::vector<std::string> ids = arguments.texts("task_id");
+  Json::Array tasks;
+  bool all_done = result.code == Code::kCommitted;
+  for (const Change& change : in_given_order(ids, result)) {
+    tasks.push_back(ended_task_json(change));
+    all_done = all_done && *tasks.back().find("state") == Json("done");
+  }
+  body.set("tasks", std::move(tasks)).set("all_done", all_done);
+  if (result.code == Code::kCommitted) return {std::move(body)};
+  const std::vector<std::string> open = open_tasks(ids, result);
+  std::string text = open_tasks_text(ids, result);
+  body.set("pending", Json::Array(open.begin(), open.end()));
+  body.set("ok", false).set("code", to_text(result.code)).set("text", text);
+  return {std::move(body), result.code, std::move(text)};
 }
 
 Reply inbox_reply(Json body, const Arguments& /*arguments*/, const QueryResult& result) {

@@ -90,8 +90,7 @@ Result<Value> decode_exported(const Json& record) {
   Result<Value> value = decode_value(*type, std::string_view(*bytes).substr(1));
   if (!value) return value;
   // An edit of the readable members must not be ignored silently.
-  Json readable;
-  add_value(readable, *value);
+  const Json readable = value_json(*value);
   for (const auto& [name, member] : readable.members())
     if (const Json* given = record.find(name);
         given != nullptr && given->canonical() != member.canonical())
@@ -147,8 +146,7 @@ Result<Json> export_json(const Change& change) {
   Json out = record_json(change);
   out.erase("exists");
   if (nesting_of(out) > kExportNestingMax) {
-    Json readable;
-    add_value(readable, value);
+    const Json readable = value_json(value);
     for (const auto& [name, member] : readable.members())
       if (name != "type") out.erase(name);
   } else if (plain != nullptr) {

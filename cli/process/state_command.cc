@@ -14,6 +14,7 @@
 
 #include "base/limits.h"
 #include "ops/operation.h"
+#include "ops/record_json.h"
 
 namespace waggle::cli {
 namespace {
@@ -51,11 +52,9 @@ Result<std::string> read_until_exit(pid_t child, int output, std::int64_t millis
 
 Result<std::string> run_handler(const std::string& command, const Environment& environment,
                                 const StateRequested& request, const std::stop_token& stop) {
-  Json keys = Json::Array{};
-  for (const Key& key : request.keys) keys.push(key.value());
   const Json line = Json::object({{"event", "state_request"},
                                   {"round", to_hex(request.round.value())},
-                                  {"keys", keys},
+                                  {"keys", names_json(request.keys)},
                                   {"remaining_ms", request.remaining_millis}});
   std::array<int, 2> pipe{};
   if (pipe2(pipe.data(), O_CLOEXEC) != 0) return failed(Code::kUnavailable, std::strerror(errno));

@@ -10,6 +10,7 @@
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
+#include "ops/record_json.h"
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 
@@ -81,12 +82,10 @@ Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
 }
 
 Json schedule_json(const ScheduleInfo& info) {
-  Json keys = Json::Array{};
-  for (const Key& key : info.schedule.keys) keys.push(key.value());
   const auto if_run = [&](const std::string& text) { return info.runs > 0 ? Json(text) : Json(); };
   return Json::object({{"name", info.schedule.name},
                        {"swarm", info.schedule.swarm.value()},
-                       {"keys", keys},
+                       {"keys", names_json(info.schedule.keys)},
                        {"every_ms", info.schedule.every_millis},
                        {"priority", to_text(info.schedule.priority)},
                        {"min_offers", std::uint64_t{info.schedule.min_offers}},

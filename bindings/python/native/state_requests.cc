@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "ops/operation.h"
+#include "ops/record_json.h"
 
 namespace waggle::python {
 
@@ -37,14 +38,12 @@ cli::Json::Array StateRequests::take() {
   cli::Json::Array events;
   for (auto& [number, open] : open_) {
     if (std::exchange(open.taken, true)) continue;
-    cli::Json keys = cli::Json::Array{};
-    for (const Key& key : open.request.keys) keys.push(key.value());
     const std::int64_t remaining =
         (open.deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds(1);
     events.push_back(cli::Json::object({{"event", "state_request"},
                                         {"number", number},
                                         {"round", to_hex(open.request.round.value())},
-                                        {"keys", keys},
+                                        {"keys", cli::names_json(open.request.keys)},
                                         {"remaining_ms", remaining}}));
   }
   return events;

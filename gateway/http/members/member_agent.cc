@@ -9,6 +9,7 @@
 #include "base/limits.h"
 #include "features/tasks/task_queue.h"
 #include "ops/agent_events.h"
+#include "ops/record_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -172,10 +173,8 @@ void MemberAgent::on_delivery(const Delivery& delivery) {
 void MemberAgent::on_state_request(const StateRequested& request) {
   if (rounds_.size() >= limits::kOpenRounds) rounds_.erase(rounds_.begin());
   rounds_[++last_request_] = {request.round, monotonic_now() + Millis{request.remaining_millis}};
-  Json::Array keys;
-  for (const Key& key : request.keys) keys.emplace_back(key.value());
   Json event = event_json("state_request", {});
-  event.set("request_id", last_request_).set("keys", std::move(keys));
+  event.set("request_id", last_request_).set("keys", names_json(request.keys));
   hooks_.on_event(event.set("deadline_millis", request.remaining_millis));
 }
 
