@@ -167,11 +167,7 @@ WriteResult to_result(const Outcome& outcome) {
   if (outcome.reason != Reason::kNone) result.reason = to_text(outcome.reason);
   result.parked = outcome.parked.value();
   if (outcome.committed) result.standing = to_item(outcome.key, outcome.committed.get());
-  if (outcome.returned) {
-    Record returned;
-    returned.value = *outcome.returned;
-    result.returned = to_item(outcome.key, &returned);
-  }
+  result.returned = to_preview(outcome.key, outcome.returned);
   result.text = outcome.text;
   return result;
 }

@@ -330,21 +330,19 @@ Expected<std::string> AgentText::text() const {
 // ---- maps --------------------------------------------------------------------------------------
 
 Expected<WriteTicket> AgentMap::set(std::string_view field, std::string_view text) {
-  return AgentMap(agent(), key(), inner(std::string(field))).write(WriteGroup().put(key(), text));
+  return map(std::string(field)).write(WriteGroup().put(key(), text));
 }
 Expected<WriteTicket> AgentMap::set_json(std::string_view field, std::string_view json) {
-  return AgentMap(agent(), key(), inner(std::string(field)))
-      .write(WriteGroup().put_json(key(), json));
+  return map(std::string(field)).write(WriteGroup().put_json(key(), json));
 }
 Expected<WriteTicket> AgentMap::set_bytes(std::string_view field, std::string_view bytes) {
-  return AgentMap(agent(), key(), inner(std::string(field)))
-      .write(WriteGroup().put_bytes(key(), bytes));
+  return map(std::string(field)).write(WriteGroup().put_bytes(key(), bytes));
 }
 Expected<std::optional<StateItem>> AgentMap::get(std::string_view field) const {
-  return AgentMap(agent(), key(), inner(std::string(field))).find(ItemType::kRegister);
+  return map(std::string(field)).find(ItemType::kRegister);
 }
 Expected<WriteTicket> AgentMap::erase(std::string_view field) {
-  return AgentMap(agent(), key(), inner(std::string(field))).write(WriteGroup().erase(key()));
+  return map(std::string(field)).write(WriteGroup().erase(key()));
 }
 Expected<std::vector<StateItem>> AgentMap::fields() const {
   return member_of<std::vector<StateItem>>(find(ItemType::kMap), &StateItem::fields);

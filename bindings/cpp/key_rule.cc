@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "bindings/cpp/convert.h"
+#include "bindings/cpp/offers.h"
 
 namespace waggle {
 
@@ -20,9 +21,7 @@ Status set_validation(const KeyRule& rule, Policy& policy) {
   if (!rule.validate) return {};
   policy.validator = std::make_shared<const Validator>(
       [validate = rule.validate](const Key& key, const Value& value) -> Status {
-        Record record;
-        record.value = value;
-        const Expected<void> valid = validate(to_item(key, &record));
+        const Expected<void> valid = validate(*to_preview(key, value));
         if (valid) return {};
         return failed(Code::kRejected, valid.error().text);
       });

@@ -410,16 +410,14 @@ Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,
 }
 
 Expected<StateVersion> StateSynchronizer::get_state_version(const std::string& swarm) {
-  const Expected<QueryResult> result = parts_->query(swarm, "get_state_version()", GetQuery{});
-  if (!result) return std::unexpected(result.error());
-  return to_version(result->at);
+  return transformed(parts_->query(swarm, "get_state_version()", GetQuery{}),
+                     [](const QueryResult& result) { return to_version(result.at); });
 }
 
 Expected<std::uint64_t> StateSynchronizer::get_state_version(const std::string& swarm,
                                                              const std::string& key) {
-  const Expected<StateItem> item = get_state(swarm, key);
-  if (!item) return std::unexpected(item.error());
-  return item->exists ? item->version : 0;
+  return transformed(get_state(swarm, key),
+                     [](const StateItem& item) { return item.exists ? item.version : 0; });
 }
 
 namespace {
