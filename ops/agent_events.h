@@ -10,7 +10,6 @@
 #include "protocol/calls/link.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
-#include "protocol/event.h"
 
 namespace waggle::cli {
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/json/document_fields.h"
 #include "features/tasks/task.h"
 
 namespace waggle::cli {

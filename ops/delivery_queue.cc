@@ -7,7 +7,6 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/reads.h"
 

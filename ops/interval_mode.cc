@@ -1,7 +1,6 @@
 #include "ops/interval_mode.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"

@@ -2,7 +2,6 @@
 
 // Writes whole objects (protocol/keyspace.h), for imports, restores and reverts.
 
-#include <cstddef>
 #include <map>
 #include <optional>
 #include <vector>

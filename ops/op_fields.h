@@ -3,14 +3,12 @@
 // Reading the fields of an operation that is a JSON object; what is missing or of the wrong type is
 // refused with its name, what was expected and what came.
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "crdt/value.h"
 #include "ops/arguments.h"
 #include "ops/json.h"
 #include "protocol/mutation.h"

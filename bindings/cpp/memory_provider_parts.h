@@ -5,7 +5,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <utility>
 
 #include <waggle/memory_provider.h>
 

@@ -1,7 +1,6 @@
 #include "cli/args/options.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <iterator>
 #include <utility>
 

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "ops/operation.h"
-#include "protocol/message.h"
 
 namespace waggle::cli {
 

@@ -4,11 +4,9 @@
 #include "runtime/io/keys/keys.h"
 
 #include <algorithm>
-#include <chrono>
 #include <functional>
 #include <set>
 #include <string>
-#include <utility>
 
 #include <fmt/format.h>
 

@@ -1,5 +1,4 @@
 
-#include <chrono>
 #include <functional>
 #include <set>
 

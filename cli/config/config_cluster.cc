@@ -1,6 +1,5 @@
 
 #include <algorithm>
-#include <string>
 
 #include "cli/config/config_value.h"
 #include "cli/config/setters.h"

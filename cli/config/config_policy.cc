@@ -1,6 +1,5 @@
 #include "cli/config/config_policy.h"
 
-#include <charconv>
 #include <string>
 #include <vector>
 

@@ -9,9 +9,7 @@
 
 #include <chrono>
 #include <future>
-#include <optional>
 #include <set>
-#include <string>
 
 #include "gateway/namespace.h"
 #include "ops/client_executor.h"

@@ -3,8 +3,6 @@
 #include <initializer_list>
 #include <set>
 
-#include "base/check.h"
-
 namespace waggle::gateway::mcp {
 namespace {
 

@@ -1,7 +1,6 @@
 #include "ops/queries/tasks.h"
 
 #include <algorithm>
-#include <chrono>
 #include <map>
 #include <utility>
 

@@ -1,6 +1,5 @@
 #include "gateway/http/api/change_stream.h"
 
-#include <charconv>
 #include <optional>
 #include <utility>
 

@@ -1,7 +1,6 @@
 #include "gateway/http/auth/revocations.h"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <optional>
 

@@ -7,7 +7,6 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
-#include "base/check.h"
 #include "base/text.h"
 #include "protocol/token_identity.h"
 #include "runtime/io/keys/key_file.h"

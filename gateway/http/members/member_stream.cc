@@ -1,6 +1,5 @@
 #include "gateway/http/members/member_stream.h"
 
-#include <charconv>
 #include <chrono>
 #include <utility>
 
