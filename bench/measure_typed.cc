@@ -10,13 +10,13 @@
 #include <fmt/format.h>
 
 #include "agent/agent.h"
+#include "base/json/json_document.h"
 #include "bench/peer.h"
 #include "bench/process.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "bench/trace.h"
 #include "crdt/value.h"
-#include "ops/json.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
@@ -191,7 +191,7 @@ std::size_t write_edit_lines(const std::string& path, const Trace& trace, std::s
       ++lines;
     };
     if (patch.removed > 0) line("erase", fmt::format(R"("count":{})", patch.removed));
-    if (!patch.inserted.empty()) line("insert", R"("text":)" + cli::Json(patch.inserted).dump());
+    if (!patch.inserted.empty()) line("insert", R"("text":)" + Json(patch.inserted).dump());
   }
   return lines;
 }

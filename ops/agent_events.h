@@ -3,7 +3,7 @@
 // What an agent delivers, as the lines that `waggle agent run` prints. Each begins with "event";
 // answers carry the caller's "id" behind it.
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "ops/operation.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "protocol/record.h"
 
 namespace waggle::cli {

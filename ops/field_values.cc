@@ -3,9 +3,9 @@
 #include <cstddef>
 #include <variant>
 
+#include "base/json/json_document.h"
+#include "base/parse_number.h"
 #include "base/text.h"
-#include "ops/json.h"
-#include "ops/parse_number.h"
 
 namespace waggle::cli {
 namespace {

@@ -6,11 +6,11 @@
 #include <variant>
 
 #include "base/glob.h"
+#include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/calls.h"
 #include "features/tree/calls.h"
-#include "ops/json.h"
 #include "protocol/all_calls.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"

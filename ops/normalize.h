@@ -3,7 +3,7 @@
 // Rewrites the arguments that models and loosely typed clients send into the declared types. Input
 // is changed only where it has a single possible meaning; the rest is left for validation.
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "ops/operation.h"
 
 namespace waggle::cli {

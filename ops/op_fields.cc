@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "base/element.h"
 #include "base/text.h"
 #include "ops/value_json.h"

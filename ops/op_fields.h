@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/json/json_document.h"
 #include "base/status.h"
 #include "ops/arguments.h"
-#include "ops/json.h"
 #include "protocol/mutation.h"
 
 namespace waggle::cli {

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "ops/nearest.h"
-#include "ops/parse_number.h"
 
 namespace waggle::cli {
 namespace {

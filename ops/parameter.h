@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "base/status.h"
-#include "ops/json.h"
 
 namespace waggle::cli {
 

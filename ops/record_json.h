@@ -8,8 +8,8 @@
 //
 // What stands behind `type` is in ops/value_json.h.
 
+#include "base/json/json_document.h"
 #include "features/claims/claim_line.h"
-#include "ops/json.h"
 #include "ops/value_json.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/rounds.h"

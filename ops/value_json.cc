@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "base/element.h"
 #include "base/overload.h"
 #include "base/text.h"

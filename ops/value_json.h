@@ -21,8 +21,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/json/json_document.h"
 #include "crdt/value.h"
-#include "ops/json.h"
 
 namespace waggle::cli {
 

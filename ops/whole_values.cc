@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "base/json/json_document.h"
 #include "base/text.h"
 #include "crdt/value_bytes.h"

@@ -36,7 +36,7 @@ MAY_INCLUDE = {
     "runtime": PARTS,
     "ops": PARTS + ("runtime",),
     "gateway": PARTS + ("runtime", "ops"),
-    "cluster": PARTS + ("runtime", "ops"),
+    "cluster": PARTS + ("runtime",),
     "include": (),
     "bindings/cpp": PARTS + ("runtime", "ops"),
     "bindings": PARTS + ("runtime", "ops"),

@@ -110,8 +110,6 @@ class Json {
   std::size_t position_ = 0;  // among the members of the enclosing object; assignment keeps it
 };
 
-using JsonValue = Json;
-
 // One JSON text, whose size the caller bounds. Errors: kRejected with what came and at which byte.
 [[nodiscard]] Result<Json> parse_json(std::string_view text);
 // The same for a text of at most limits::kValueBytes.

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "base/base64.h"
 #include "cli/args/parameter_words.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"

@@ -13,10 +13,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
 #include "ops/durations.h"
-#include "ops/parse_number.h"
 
 namespace waggle::cli {
 

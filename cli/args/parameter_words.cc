@@ -10,11 +10,11 @@
 #include <unistd.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
-#include "ops/parse_number.h"
 #include "ops/value_json.h"
 
 namespace waggle::cli {

@@ -16,12 +16,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/json/json_document.h"
 #include "base/limits.h"
 #include "cli/process/output.h"
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
-#include "ops/json.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

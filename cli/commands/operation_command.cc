@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "cli/args/operation_request.h"
 #include "cli/process/output.h"
 #include "ops/record_json.h"

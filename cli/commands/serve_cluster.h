@@ -3,9 +3,9 @@
 #include <memory>
 #include <string>
 
+#include "base/json/json_document.h"
 #include "cli/args/options.h"
 #include "cli/config/config.h"
-#include "ops/json.h"
 #include "runtime/coordinator_runtime.h"
 
 namespace waggle::cli {

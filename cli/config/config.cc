@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/parse_number.h"
 #include "base/token_bucket.h"
 #include "cli/config/config_policy.h"
 #include "cli/config/config_value.h"
@@ -17,7 +18,6 @@
 #include "coordinator/rounds/scheduler.h"
 #include "features/presence/limits.h"
 #include "ops/nearest.h"
-#include "ops/parse_number.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/addresses/endpoint.h"

@@ -4,11 +4,11 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
-#include "ops/parse_number.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

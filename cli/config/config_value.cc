@@ -6,9 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "ops/durations.h"
 #include "ops/nearest.h"
-#include "ops/parse_number.h"
 
 namespace waggle::cli {
 

@@ -9,10 +9,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/json/json_document.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "ops/durations.h"
-#include "ops/json.h"
 
 namespace waggle::cli {
 namespace {

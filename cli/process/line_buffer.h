@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <string>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 
 namespace waggle::cli {
 

@@ -22,8 +22,8 @@
 
 #include <sys/types.h>
 
+#include "base/json/json_document.h"
 #include "cli/process/child.h"
-#include "ops/json.h"
 #include "runtime/handler_pool.h"
 
 namespace waggle::cli {
@@ -33,7 +33,7 @@ class OnChange {
   static constexpr std::size_t kQueueMax = 4'096;
   static constexpr std::size_t kQueueBytesMax = std::size_t{64} << 20;
   static constexpr std::size_t kProposalRunsMax = 16;  // at once
-  static constexpr std::size_t kAnswerBytes = 4'096;  // what is read of an answer
+  static constexpr std::size_t kAnswerBytes = 4'096;   // what is read of an answer
   enum class Of : std::uint8_t { kChange, kProposal };
 
   // `environment` is added to that of this process for each run.
@@ -82,7 +82,7 @@ class OnChange {
   // Guarded by mutex_:
   std::vector<Json> reports_;
   std::vector<std::pair<std::string, std::string>> answers_;
-  std::uint64_t dropped_ = 0;  // since the last report
+  std::uint64_t dropped_ = 0;        // since the last report
   std::map<pid_t, Child> children_;  // running, not yet reaped
   std::size_t unfinished_ = 0;       // changes that wait or run
   bool stopping_ = false;

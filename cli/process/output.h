@@ -14,10 +14,10 @@
 #include <thread>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "base/status.h"
 #include "base/text.h"
 #include "cli/process/log.h"
-#include "ops/json.h"
 
 namespace waggle::cli {
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "gateway/mcp/long_results.h"
 #include "ops/op_fields.h"
 

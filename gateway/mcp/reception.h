@@ -4,8 +4,8 @@
 
 #include <functional>
 
+#include "base/json/json_document.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 #include "ops/observed.h"
 
 namespace waggle::gateway::mcp {

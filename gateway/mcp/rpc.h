@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/json/json_document.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 
 namespace waggle::gateway::mcp {
 

@@ -7,10 +7,10 @@
 
 #include <waggle/presence_types.h>
 
+#include "base/json/json_document.h"
 #include "base/status.h"
 #include "features/presence/calls.h"
 #include "ops/arguments.h"
-#include "ops/json.h"
 #include "ops/parameter.h"
 
 namespace waggle::cli {

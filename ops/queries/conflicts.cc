@@ -5,10 +5,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "features/tree/conflicts.h"
 #include "ops/durations.h"
-#include "ops/parse_number.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"

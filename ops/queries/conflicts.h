@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {

@@ -8,8 +8,8 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
-#include "ops/parse_number.h"
 #include "ops/queries/conflicts.h"
 #include "ops/queries/records.h"
 

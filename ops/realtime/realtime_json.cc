@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/base64.h"
 #include "ops/agent_events.h"
 
 namespace waggle::cli {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/base64.h"
 #include "features/realtime/checks.h"
 #include "features/realtime/packets.h"
 #include "ops/client_executor.h"

@@ -6,13 +6,13 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "ops/builders.h"
 #include "ops/field_values.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
 #include "ops/operation.h"
-#include "ops/parse_number.h"
 #include "ops/queries/records.h"
 #include "ops/table/rows.h"
 #include "protocol/keyspace.h"

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "protocol/messages/session.h"
 #include "runtime/message_port.h"
 

@@ -64,18 +64,18 @@ struct Place : CoreBench {
     return outcome.reason != Reason::kNone ? std::string(to_text(outcome.reason))
                                            : std::string(to_text(outcome.code));
   }
-  [[nodiscard]] std::optional<JsonValue> document(const std::string& id) const {
+  [[nodiscard]] std::optional<Json> document(const std::string& id) const {
     const SwarmState* swarm = core.swarm(SwarmId("s"));
     const RecordPtr record = swarm != nullptr ? swarm->find(proposal_key(id)) : nullptr;
     const std::optional<Register> value = register_of(record.get());
     if (!value) return std::nullopt;
-    Result<JsonValue> json = parse_json_document(value->bytes);
+    Result<Json> json = parse_json_document(value->bytes);
     BOOST_REQUIRE(json.has_value());
     return *json;
   }
   // As canonical JSON; empty: there is none.
   [[nodiscard]] std::string field(const std::string& id, const std::string& name) const {
-    const std::optional<JsonValue> found = document(id);
+    const std::optional<Json> found = document(id);
     if (!found || !found->object()->contains(name)) return {};
     return to_json(found->object()->at(name));
   }

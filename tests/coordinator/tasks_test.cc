@@ -276,7 +276,7 @@ BOOST_AUTO_TEST_CASE(a_task_that_was_stored_larger_takes_no_result_that_its_reco
   Place before;
   (void)before.add("t");
   Task task = before.task("t");
-  task.body = JsonValue{std::string(150'000, '\b')};
+  task.body = Json{std::string(150'000, '\b')};
   CoordinatorState state = before.stored();
   for (auto& row : state.records) {
     if (row.key != task_key("t")) continue;

@@ -49,7 +49,7 @@ BOOST_AUTO_TEST_CASE(the_claim_holder_runs_inputs_from_the_operation_table) {
   const auto client = take(cli::connect_client(options));
   cli::ClientExecutor executor(*client, options);
   const cli::Request input = take(cli::make_request(
-      take(cli::parse_json(R"({"op":"realtime_input","category":"game","key":"n","value":4})"))));
+      take(parse_json(R"({"op":"realtime_input","category":"game","key":"n","value":4})"))));
   for (const std::string sum : {"4", "8"})
     BOOST_TEST(cli::Arguments(take(executor.execute(input)).body).text("value") == sum);
   take(ada->release_claim(realtime::claim_pattern("game")));

@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/base64.h"
 #include "base/check.h"
 #include "base/json/json_document.h"
 #include "cli/config/config.h"
@@ -15,7 +16,6 @@
 #include "crdt/op_bytes.h"
 #include "features/claims/path_pattern.h"
 #include "ops/durations.h"
-#include "ops/json.h"
 #include "ops/json_lines.h"
 #include "ops/op_words.h"
 #include "ops/whole_values.h"
@@ -37,7 +37,7 @@ bool told(const Result<T>& result, Code code = Code::kRejected) {
 // A line gives back what was read, and the canonical text is that of base/json/json_document.h.
 void try_json(std::string_view text) {
   const Result<Json> json = parse_json(text);
-  const Result<JsonValue> document = parse_json_document(text);
+  const Result<Json> document = parse_json_document(text);
   if (!told(json)) {
     WAGGLE_CHECK(!document, "refused here and read as a document");
     return;

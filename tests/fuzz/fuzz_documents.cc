@@ -30,20 +30,20 @@ using namespace testing;
 
 // ---- JSON --------------------------------------------------------------------------------------
 
-JsonValue number_of(std::string text) {
-  return {JsonValue::Number{std::move(text)}};
+Json number_of(std::string text) {
+  return {Json::Number{std::move(text)}};
 }
 
-JsonValue some_json_scalar(Input& input) {
-  const std::vector<JsonValue> scalars = {number_of("1"),
-                                          number_of("2"),
-                                          {std::string("s")},
-                                          {true},
-                                          {},
-                                          number_of("2.5"),
-                                          {std::string()},
-                                          number_of("-9223372036854775808"),
-                                          number_of("18446744073709551615")};
+Json some_json_scalar(Input& input) {
+  const std::vector<Json> scalars = {number_of("1"),
+                                     number_of("2"),
+                                     {std::string("s")},
+                                     {true},
+                                     {},
+                                     number_of("2.5"),
+                                     {std::string()},
+                                     number_of("-9223372036854775808"),
+                                     number_of("18446744073709551615")};
   return input.one_of(scalars);
 }
 
@@ -52,25 +52,25 @@ std::string some_name(Input& input) {
   return input.one_of(names);
 }
 
-JsonValue some_json(Input& input, int depth) {
+Json some_json(Input& input, int depth) {
   const std::size_t what = input.below(depth < 4 ? 5 : 2);
   if (what < 2) return some_json_scalar(input);
   if (what == 2) {
-    JsonValue::Array items;
+    Json::Array items;
     for (std::size_t count = input.below(5); count > 0; --count)
       items.push_back(some_json(input, depth + 1));
     return {std::move(items)};
   }
   if (what == 3) {  // items with keys
-    JsonValue::Array items;
+    Json::Array items;
     for (std::size_t count = input.below(4); count > 0; --count) {
-      JsonValue::Object item{{"id", number_of(std::to_string(count))}};
+      Json::Object item{{"id", number_of(std::to_string(count))}};
       if (input.flag()) item.emplace("a", some_json(input, depth + 1));
       items.push_back({std::move(item)});
     }
     return {std::move(items)};
   }
-  JsonValue::Object members;
+  Json::Object members;
   for (std::size_t count = input.below(5); count > 0; --count) {
     std::string name = some_name(input);
     members.insert_or_assign(std::move(name), some_json(input, depth + 1));
@@ -79,8 +79,8 @@ JsonValue some_json(Input& input, int depth) {
 }
 
 // One side's changes. Each step goes down to a member or an item, or changes what is there.
-void change_json(JsonValue& value, Input& input, int depth) {
-  if (JsonValue::Object* members = value.object(); members != nullptr && !input.rarely(8)) {
+void change_json(Json& value, Input& input, int depth) {
+  if (Json::Object* members = value.object(); members != nullptr && !input.rarely(8)) {
     const std::string name = some_name(input);
     const auto found = members->find(name);
     if (found == members->end()) {
@@ -92,7 +92,7 @@ void change_json(JsonValue& value, Input& input, int depth) {
     }
     return;
   }
-  if (JsonValue::Array* items = value.array(); items != nullptr && !input.rarely(8)) {
+  if (Json::Array* items = value.array(); items != nullptr && !input.rarely(8)) {
     const std::size_t at = items->empty() ? 0 : input.below(items->size());
     const auto place = items->begin() + static_cast<std::ptrdiff_t>(at);
     switch (items->empty() ? 0 : input.below(4)) {
@@ -115,15 +115,15 @@ void change_json(JsonValue& value, Input& input, int depth) {
 }
 
 struct Documents {
-  JsonValue base;
-  JsonValue ours;
-  JsonValue theirs;
+  Json base;
+  Json ours;
+  Json theirs;
 };
 
 Documents grown(Input& input) {
   Documents grown;
   grown.base = some_json(input, 0);
-  for (JsonValue* side : {&grown.ours, &grown.theirs}) {
+  for (Json* side : {&grown.ours, &grown.theirs}) {
     *side = grown.base;
     for (std::size_t changes = input.below(4); changes > 0; --changes) change_json(*side, input, 0);
   }
@@ -135,10 +135,10 @@ JsonConflict exchanged(JsonConflict conflict) {
   return conflict;
 }
 
-void check_valid(const JsonValue& merged, const Documents& of, const JsonMergeOptions& options) {
+void check_valid(const Json& merged, const Documents& of, const JsonMergeOptions& options) {
   const std::string text = to_json(merged);
   if (text.size() > limits::kValueBytes) return;
-  const Result<JsonValue> read = parse_json_document(text);
+  const Result<Json> read = parse_json_document(text);
   WAGGLE_CHECK(read.has_value(), read.error().text);
   WAGGLE_CHECK(to_json(*parse_json_document(to_json(*read))) == to_json(*read));
   if (options.additive_numbers) return;  // a sum may have more digits
@@ -148,7 +148,7 @@ void check_valid(const JsonValue& merged, const Documents& of, const JsonMergeOp
 
 void merge_documents(const Documents& of, JsonMergeOptions options) {
   const auto& [base, ours, theirs] = of;
-  for (const JsonValue* side : {&ours, &theirs}) {
+  for (const Json* side : {&ours, &theirs}) {
     const JsonMerge forth = merge_json(base, *side, base, options);
     WAGGLE_CHECK(forth.automergeable() && forth.value == *side, "merge(base, x, base) is not x");
     const JsonMerge back = merge_json(base, base, *side, options);
@@ -178,7 +178,7 @@ void merge_documents(const Documents& of, JsonMergeOptions options) {
   }
 }
 
-void patch_documents(const JsonValue& document, const JsonValue& changes) {
+void patch_documents(const Json& document, const Json& changes) {
   const std::string patch = to_json(changes);
   const Result<std::string> patched = apply_merge_patch(to_json(document), patch);
   WAGGLE_CHECK(patched ? parse_json_document(*patched).has_value()
@@ -193,8 +193,8 @@ void try_documents(bool as_they_stand, Input& input) {
   }
   Documents documents;
   if (as_they_stand) {
-    for (JsonValue* one : {&documents.base, &documents.ours, &documents.theirs}) {
-      Result<JsonValue> read = parse_json_document(input.up_to('\0'));
+    for (Json* one : {&documents.base, &documents.ours, &documents.theirs}) {
+      Result<Json> read = parse_json_document(input.up_to('\0'));
       if (!read) return;
       // Canonical once and for all: -0.0 is written as what reads as 0.
       *one = *parse_json_document(to_json(*read));

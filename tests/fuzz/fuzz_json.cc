@@ -29,19 +29,19 @@ bool has_negative_zero(std::string_view canonical) {
   return canonical.find("-0") != std::string_view::npos;
 }
 
-std::optional<JsonValue> try_document(std::string_view text) {
-  const Result<JsonValue> value = parse_json_document(text);
+std::optional<Json> try_document(std::string_view text) {
+  const Result<Json> value = parse_json_document(text);
   if (!value) {
     WAGGLE_CHECK(value.error().code == Code::kRejected && !value.error().text.empty());
     return {};
   }
   WAGGLE_CHECK(is_utf8(text), "a document in other bytes than UTF-8");
   const std::string canonical = to_json(*value);
-  const Result<JsonValue> again = parse_json_document(canonical);
+  const Result<Json> again = parse_json_document(canonical);
   WAGGLE_CHECK(again.has_value(), again.error().text);
   WAGGLE_CHECK(*again == *value || has_negative_zero(canonical));
   WAGGLE_CHECK(*parse_json_document(to_json(*again)) == *again);
-  if (const JsonValue::Number* number = value->number()) {
+  if (const Json::Number* number = value->number()) {
     WAGGLE_CHECK(equal_json_numbers(number->text, number->text));
     (void)is_whole_json_number(number->text);
   }
@@ -54,7 +54,7 @@ void check_result(const Result<std::string>& text) {
     return;
   }
   WAGGLE_CHECK(text->size() <= limits::kValueBytes);
-  const std::optional<JsonValue> value = try_document(*text);
+  const std::optional<Json> value = try_document(*text);
   WAGGLE_CHECK(value.has_value(), "a patch gave no document");
   WAGGLE_CHECK(to_json(*value) == *text || has_negative_zero(*text));
 }
@@ -84,7 +84,7 @@ void try_pointer(std::string_view text) {
 
 void try_numbers(std::string_view a, std::string_view b, std::string_view c) {
   for (const std::string_view text : {a, b, c}) {
-    const Result<JsonValue> value = parse_json_document(text);
+    const Result<Json> value = parse_json_document(text);
     if (!value || value->number() == nullptr) return;
     WAGGLE_CHECK(equal_json_numbers(value->number()->text, value->number()->text));
     // Canonical or not, it is the same number.

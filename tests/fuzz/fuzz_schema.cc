@@ -21,7 +21,7 @@ using namespace testing;
 void check_schema_and_value(std::string_view schema_text, std::string_view value_text) {
   const Result<JsonSchema> schema = JsonSchema::compile(schema_text);
   WAGGLE_CHECK(schema || (schema.error().code == Code::kRejected && !schema.error().text.empty()));
-  const Result<JsonValue> value = parse_json_document(value_text);
+  const Result<Json> value = parse_json_document(value_text);
   if (!schema || !value) return;
   const SchemaVerdict verdict = schema->validate(*value, value_text.size());
   const SchemaVerdict again = schema->validate(*value, value_text.size());

@@ -1,7 +1,6 @@
-#include "ops/json.h"
-
 #include <boost/test/unit_test.hpp>
 
+#include "base/base64.h"
 #include "base/json/json_document.h"
 
 namespace waggle::cli {

@@ -8,11 +8,11 @@ namespace {
 
 // A closed proposal may still be told whose votes came late; nothing else of it changes.
 std::string without_refused(const std::string& document) {
-  const Result<JsonValue> json = parse_json_document(document);
+  const Result<Json> json = parse_json_document(document);
   if (!json || json->object() == nullptr) return document;
-  JsonValue::Object fields = *json->object();
+  Json::Object fields = *json->object();
   fields.erase("refused");
-  return to_json(JsonValue{std::move(fields)});
+  return to_json(Json{std::move(fields)});
 }
 
 }  // namespace
@@ -95,9 +95,9 @@ void DecisionTruth::take_outcome(const Proposal& closed, const Record& record, c
   if (!withdrawn && !is(false) && !is(true))
     found("decisions", fmt::format("{} is {}, which its {} votes don't give", closed.id,
                                    to_text(closed.state), votes.size() + choices.size()));
-  const Result<JsonValue> document = parse_json_document(register_of(&record)->bytes);
-  const JsonValue::Object& told = *document->object();
-  const JsonValue::Object& counted = *told.at("votes").object();
+  const Result<Json> document = parse_json_document(register_of(&record)->bytes);
+  const Json::Object& told = *document->object();
+  const Json::Object& counted = *told.at("votes").object();
   bool equal = counted.size() == votes.size() + choices.size();
   for (const auto& [agent, choice] : choices) {
     const auto one = counted.find(agent.value());

@@ -393,10 +393,10 @@ void History::check_untouched(const RecordRow& row, const Record& before, const 
   const Revision at = seen_through(deed, row.key);
   RecordPtr seen = chronicle_->newest_at({epoch_, at}, row.key);
   if (seen && cleared_before(at) > seen->version) seen = nullptr;
-  const auto fields = [](const Record* record) -> std::optional<JsonValue::Object> {
+  const auto fields = [](const Record* record) -> std::optional<Json::Object> {
     const std::optional<Register> document = register_of(record);
     if (!document || document->content != ContentType::kJson) return std::nullopt;
-    Result<JsonValue> parsed = parse_json_document(document->bytes);
+    Result<Json> parsed = parse_json_document(document->bytes);
     return parsed && parsed->object() ? std::optional(*parsed->object()) : std::nullopt;
   };
   if (!register_of(seen.get())) {

@@ -245,7 +245,7 @@ void Interpreter::expect_value(const Words& words, bool committed) {
 void Interpreter::expect_field(const Words& words) {
   const RecordPtr record = world().swarm() ? world().swarm()->find(Key(words.at(1))) : nullptr;
   const std::optional<Register> document = register_of(record.get());
-  const Result<JsonValue> json = parse_json_document(document ? document->bytes : "{}");
+  const Result<Json> json = parse_json_document(document ? document->bytes : "{}");
   expect(json && json->object() != nullptr, "there is no document");
   const auto field = json->object()->find(words.at(2));
   const std::string found = field == json->object()->end()    ? "-"

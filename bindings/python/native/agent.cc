@@ -87,7 +87,7 @@ class NativeAgent : public ProcessBound {
               bool from_handler) {
     check_process();
     std::optional<Json::Array> calls = convert_flat_calls(given);
-    if (!calls) calls = *value_or_throw(cli::parse_json(encode(given).cast<std::string>())).array();
+    if (!calls) calls = *value_or_throw(parse_json(encode(given).cast<std::string>())).array();
     cli::CallQueue::Amendment mark;
     if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
     start_batch(ticket, *std::move(calls), mark);
@@ -97,7 +97,7 @@ class NativeAgent : public ProcessBound {
   void join(std::uint64_t ticket, const std::string& text, NativeSimulation& simulation) {
     check_process();
     gate_.stop_relying_on_gil();
-    start_batch(ticket, Json::Array(1, value_or_throw(cli::parse_json(text))),
+    start_batch(ticket, Json::Array(1, value_or_throw(parse_json(text))),
                 [rules = simulation.start()](cli::Request& request) {
                   realtime::Call call = *get_as<RealtimeCommand>(request.command.value()).call;
                   std::get<realtime::JoinCall>(call.what).simulation = rules;
@@ -189,7 +189,7 @@ class NativeAgent : public ProcessBound {
   void answer(std::uint64_t number, const std::optional<std::string>& offers) {
     check_process();
     Offers parsed = failed(Code::kInternal, "it raised an exception");
-    if (offers) parsed = parse_offers(value_or_throw(cli::parse_json(*offers)));
+    if (offers) parsed = parse_offers(value_or_throw(parse_json(*offers)));
     {
       // The report is based on what the handler has read.
       const CallGate::Pass pass(gate_);

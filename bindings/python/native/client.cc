@@ -25,7 +25,7 @@ class NativeClient : public ProcessBound {
     {
       WithoutGil released;
       client_->stop_when([&] { return stopped_ || released.interrupted(); });
-      executor_->run(value_or_throw(cli::parse_json(call)),
+      executor_->run(value_or_throw(parse_json(call)),
                      [&](const cli::Reply& reply) { result = cli::result_json(reply).dump(); });
       client_->stop_when([] { return false; });
     }

@@ -7,9 +7,9 @@
 
 namespace waggle::python {
 
-Offers parse_offers(const cli::Json& calls) {
+Offers parse_offers(const Json& calls) {
   std::vector<OfferCommand> offers;
-  for (const cli::Json& call : *calls.array()) {
+  for (const Json& call : *calls.array()) {
     auto request = cli::make_request(call, AgentId("python"));
     if (!request) return std::unexpected(request.error());
     offers.push_back(get_as<OfferCommand>(request->command.value()));
@@ -33,18 +33,18 @@ Offers StateRequests::ask(const StateRequested& request, const std::stop_token& 
       .value_or(failed(Code::kTimeout, "it did not finish before the round timed out"));
 }
 
-cli::Json::Array StateRequests::take() {
+Json::Array StateRequests::take() {
   const std::lock_guard lock(mutex_);
-  cli::Json::Array events;
+  Json::Array events;
   for (auto& [number, open] : open_) {
     if (std::exchange(open.taken, true)) continue;
     const std::int64_t remaining =
         (open.deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds(1);
-    events.push_back(cli::Json::object({{"event", "state_request"},
-                                        {"number", number},
-                                        {"round", to_hex(open.request.round.value())},
-                                        {"keys", cli::names_json(open.request.keys)},
-                                        {"remaining_ms", remaining}}));
+    events.push_back(Json::object({{"event", "state_request"},
+                                   {"number", number},
+                                   {"round", to_hex(open.request.round.value())},
+                                   {"keys", cli::names_json(open.request.keys)},
+                                   {"remaining_ms", remaining}}));
   }
   return events;
 }

@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/event.h"
 
@@ -20,7 +20,7 @@ namespace waggle::python {
 using Offers = Result<std::vector<OfferCommand>>;
 
 // Converts a list of "offer" calls.
-[[nodiscard]] Offers parse_offers(const cli::Json& calls);
+[[nodiscard]] Offers parse_offers(const Json& calls);
 
 class StateRequests {
  public:
@@ -28,7 +28,7 @@ class StateRequests {
   // Blocks until Python answers or the round times out.
   Offers ask(const StateRequested& request, const std::stop_token& stop);
   // The "state_request" events that Python has not seen yet.
-  cli::Json::Array take();
+  Json::Array take();
   // A late answer is ignored.
   void answer(std::uint64_t number, Offers offers);
 

@@ -15,7 +15,7 @@ bool store_threads_lost = false;
 }  // namespace
 
 Arguments parse_options(const std::string& text) {
-  return Arguments(value_or_throw(cli::parse_json(text)));
+  return Arguments(value_or_throw(parse_json(text)));
 }
 
 void WithoutGil::acquire() {

@@ -18,7 +18,6 @@ namespace waggle::python {
 
 namespace py = pybind11;
 using cli::Arguments;
-using cli::Json;
 
 // Becomes the exception of waggle.errors that belongs to the code.
 struct CodedError : std::runtime_error {

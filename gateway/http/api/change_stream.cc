@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "base/text.h"
-#include "ops/parse_number.h"
 #include "ops/record_json.h"
 #include "runtime/conversation.h"
 #include "runtime/io/random.h"

@@ -2,9 +2,9 @@
 
 #include <string>
 
+#include "base/json/json_document.h"
 #include "base/metrics.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 
 namespace waggle::gateway::http {
 

@@ -1,7 +1,7 @@
 #pragma once
 
+#include "base/json/json_document.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 
 namespace waggle::gateway::http {
 

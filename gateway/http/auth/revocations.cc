@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "ops/parse_number.h"
+#include "base/parse_number.h"
 #include "runtime/io/keys/key_file.h"
 
 namespace waggle::gateway::http {

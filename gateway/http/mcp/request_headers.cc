@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "gateway/mcp/protocol.h"
 
 namespace waggle::gateway::http {

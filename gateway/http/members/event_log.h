@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "base/time.h"
 #include "gateway/http/api/copy_stamps.h"
-#include "ops/json.h"
 
 namespace waggle::gateway::http {
 

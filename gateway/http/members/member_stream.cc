@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "gateway/http/members/member_call.h"
-#include "ops/parse_number.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

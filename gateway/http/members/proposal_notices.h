@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
 #include "protocol/event.h"

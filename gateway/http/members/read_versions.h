@@ -10,9 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "base/json/json_document.h"
 #include "base/status.h"
 #include "gateway/namespace.h"
-#include "ops/json.h"
 #include "ops/observed.h"
 #include "protocol/event.h"
 

@@ -5,9 +5,9 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "gateway/http/transport/message.h"
-#include "ops/parse_number.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -26,7 +26,7 @@ std::optional<std::string> percent_decode(std::string_view text) {
       decoded += text[i] == '+' ? ' ' : text[i];
       continue;
     }
-    const auto byte = cli::parse_number<std::uint16_t>(text.substr(i + 1, 2), 16);
+    const auto byte = parse_number<std::uint16_t>(text.substr(i + 1, 2), 16);
     i += 2;
     if (!byte || i >= text.size()) return std::nullopt;
     decoded += static_cast<char>(*byte);
@@ -57,7 +57,7 @@ Result<Authority> parse_authority(std::string_view text) {
   bool valid = true;
   if (host.contains(':') && !host.ends_with(']')) {
     host = text.substr(0, text.rfind(':'));
-    authority.port = cli::parse_number<std::uint16_t>(text.substr(host.size() + 1), 10);
+    authority.port = parse_number<std::uint16_t>(text.substr(host.size() + 1), 10);
     valid = authority.port.has_value();
   }
   const bool bracketed = host.starts_with('[') && host.ends_with(']');

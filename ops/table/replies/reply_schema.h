@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "ops/json.h"
+#include "base/json/json_document.h"
 #include "ops/operation.h"
 #include "ops/table/replies/shapes.h"
 

@@ -19,12 +19,12 @@ namespace {
 BOOST_AUTO_TEST_SUITE(json_document_test)
 
 std::string canonical(std::string_view text) {
-  const Result<JsonValue> value = parse_json_document(text);
+  const Result<Json> value = parse_json_document(text);
   return value ? to_json(*value) : "refused: " + value.error().text;
 }
 
 bool refused(std::string_view text) {
-  const Result<JsonValue> value = parse_json_document(text);
+  const Result<Json> value = parse_json_document(text);
   return !value && value.error().code == Code::kRejected && !value.error().text.empty();
 }
 

@@ -31,7 +31,7 @@ BOOST_AUTO_TEST_CASE(everything_that_is_given_is_read_and_what_is_kept_is_read_a
   task.state = TaskState::kDone;
   task.ended_wall_millis = 9;
   task.ended_by = AgentId("eve");
-  task.result = JsonValue{std::string("dry")};
+  task.result = Json{std::string("dry")};
   BOOST_TEST((recover_task("roof", to_json(task)) == Result<Task>(task)));
 }
 

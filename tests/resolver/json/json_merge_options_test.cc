@@ -26,7 +26,7 @@ BOOST_AUTO_TEST_SUITE(json_merge_options_test)
 
 using Kind = JsonConflictKind;
 
-JsonValue json(std::string_view text) {
+Json json(std::string_view text) {
   return parse_json_document(text).value();
 }
 
@@ -60,50 +60,49 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 
 // ---- Random documents: two keyed arrays within each other, scalars, and members of any type.
 
-JsonValue number(std::uint64_t value) {
-  return {JsonValue::Number{std::to_string(value)}};
+Json number(std::uint64_t value) {
+  return {Json::Number{std::to_string(value)}};
 }
 
-JsonValue random_scalar(Prng& prng) {
+Json random_scalar(Prng& prng) {
   if (prng.chance(1, 4)) return {std::string(1, static_cast<char>('x' + prng.below(2)))};
-  return prng.chance(1, 6) ? JsonValue{} : number(prng.below(4));
+  return prng.chance(1, 6) ? Json{} : number(prng.below(4));
 }
 
-JsonValue random_items(Prng& prng, int level);
+Json random_items(Prng& prng, int level);
 
-JsonValue random_item(Prng& prng, int level, std::uint64_t key) {
-  JsonValue::Object members;
+Json random_item(Prng& prng, int level, std::uint64_t key) {
+  Json::Object members;
   members.emplace(level == 0 ? "id" : "n",
-                  key % 2 == 0 ? number(key) : JsonValue{"k/" + std::to_string(key)});
+                  key % 2 == 0 ? number(key) : Json{"k/" + std::to_string(key)});
   if (prng.chance(3, 4)) members.emplace("c", random_scalar(prng));
   if (level == 0 && prng.chance(1, 3)) members.emplace("s", random_items(prng, 1));
   return {members};
 }
 
-JsonValue random_items(Prng& prng, int level) {
-  JsonValue::Array items;
+Json random_items(Prng& prng, int level) {
+  Json::Array items;
   for (std::uint64_t key = 0; key < 4; ++key)
     if (prng.chance(2, 3)) items.push_back(random_item(prng, level, key));
   for (std::size_t i = items.size(); i > 1; --i) std::swap(items[i - 1], items[prng.below(i)]);
   return {items};
 }
 
-JsonValue random_document(Prng& prng) {
-  JsonValue::Object members;
+Json random_document(Prng& prng) {
+  Json::Object members;
   members.emplace("t", random_items(prng, 0));
   if (prng.chance(1, 2)) members.emplace("c", random_scalar(prng));
-  if (prng.chance(1, 2))
-    members.emplace("~o", JsonValue{JsonValue::Object{{"p", random_scalar(prng)}}});
+  if (prng.chance(1, 2)) members.emplace("~o", Json{Json::Object{{"p", random_scalar(prng)}}});
   return {members};
 }
 
-void change_items(Prng& prng, JsonValue::Array& items, int level) {
+void change_items(Prng& prng, Json::Array& items, int level) {
   const std::uint64_t drawn = prng.below(8);
   const std::size_t place = items.empty() ? 0 : prng.below(items.size());
   if (items.empty() || drawn == 0) {
-    const JsonValue item = random_item(prng, level, prng.below(6));
+    const Json item = random_item(prng, level, prng.below(6));
     const std::string name = level == 0 ? "id" : "n";
-    const auto has_its_key = [&](const JsonValue& other) {
+    const auto has_its_key = [&](const Json& other) {
       return other.object()->at(name) == item.object()->at(name);
     };
     if (std::ranges::none_of(items, has_its_key))
@@ -113,7 +112,7 @@ void change_items(Prng& prng, JsonValue::Array& items, int level) {
   } else if (drawn == 2) {
     std::swap(items[place], items[prng.below(items.size())]);
   } else {
-    JsonValue::Object& members = *items[place].object();
+    Json::Object& members = *items[place].object();
     if (members.contains("s") && prng.chance(1, 2)) {
       change_items(prng, *members.at("s").array(), 1);
     } else {
@@ -122,8 +121,8 @@ void change_items(Prng& prng, JsonValue::Array& items, int level) {
   }
 }
 
-JsonValue changed(Prng& prng, JsonValue document) {
-  JsonValue::Object& members = *document.object();
+Json changed(Prng& prng, Json document) {
+  Json::Object& members = *document.object();
   for (std::uint64_t edits = prng.below(9); edits > 0; --edits) {
     const std::uint64_t drawn = prng.below(12);
     if (drawn == 0) {
@@ -131,7 +130,7 @@ JsonValue changed(Prng& prng, JsonValue document) {
     } else if (drawn == 1) {
       members.insert_or_assign("~o", random_scalar(prng));
     } else if (drawn == 2) {
-      members.insert_or_assign("c", JsonValue{JsonValue::Object{{"p", random_scalar(prng)}}});
+      members.insert_or_assign("c", Json{Json::Object{{"p", random_scalar(prng)}}});
     } else if (drawn == 3) {
       members.insert_or_assign("c", random_scalar(prng));
     } else if (members.contains("t")) {
@@ -152,17 +151,17 @@ struct Paths {
   std::map<std::string, std::vector<std::string>> orders;  // paths of the items of each array
 };
 
-void collect(const JsonValue& value, const std::string& path, Paths& paths) {
+void collect(const Json& value, const std::string& path, Paths& paths) {
   BOOST_REQUIRE(!paths.leaves.contains(path));  // no key comes twice
-  if (const JsonValue::Object* members = value.object()) {
+  if (const Json::Object* members = value.object()) {
     paths.leaves[path] = "{}";
     for (const auto& [name, member] : *members)
       collect(member, json_pointer_below(path, name), paths);
-  } else if (const JsonValue::Array* items = value.array()) {
+  } else if (const Json::Array* items = value.array()) {
     std::string leaf = "[";
     paths.orders[path];
     const std::string name = path == "/t" ? "id" : "n";
-    for (const JsonValue& item : *items) {
+    for (const Json& item : *items) {
       const std::string below =
           json_pointer_below(path, name + "=" + to_json(item.object()->at(name)));
       leaf += below + " ";
@@ -175,7 +174,7 @@ void collect(const JsonValue& value, const std::string& path, Paths& paths) {
   }
 }
 
-Paths paths_of(const JsonValue& document) {
+Paths paths_of(const Json& document) {
   Paths paths;
   collect(document, "", paths);
   return paths;
@@ -289,7 +288,7 @@ bool check_order(const Order& base, const Order& ours, const Order& theirs, cons
   return conflict;
 }
 
-void check_against_oracle(const JsonValue& base, const JsonValue& ours, const JsonValue& theirs,
+void check_against_oracle(const Json& base, const Json& ours, const Json& theirs,
                           const JsonMergeOptions& options) {
   const Paths b = paths_of(base);
   const Paths o = paths_of(ours);
@@ -326,7 +325,7 @@ JsonMergeOptions with(JsonMergeOptions options, JsonFavor favor) {
   return options;
 }
 
-void check_laws(const JsonValue& base, const JsonValue& ours, const JsonValue& theirs,
+void check_laws(const Json& base, const Json& ours, const Json& theirs,
                 const JsonMergeOptions& options) {
   BOOST_REQUIRE((merge_json(base, ours, base, options).value == ours));
   BOOST_REQUIRE((merge_json(base, base, theirs, options).value == theirs));
@@ -452,14 +451,14 @@ BOOST_AUTO_TEST_CASE(conflicts_say_what_they_are) {
 
 BOOST_AUTO_TEST_CASE(large_keyed_arrays_need_no_bound) {
   const auto many = [](std::uint64_t from) {
-    JsonValue::Array items;
+    Json::Array items;
     for (std::uint64_t i = 0; i < 20'000; ++i) {
-      JsonValue::Object members;
+      Json::Object members;
       members.emplace("id", number(i));
       members.emplace("c", number(i % 3 == from ? 1 : 0));
       items.push_back({std::move(members)});
     }
-    return JsonValue{JsonValue::Object{{"t", JsonValue{items}}}};
+    return Json{Json::Object{{"t", Json{items}}}};
   };
   const JsonMerge merge = merge_json(many(3), many(1), many(2), keyed());
   BOOST_TEST(merge.automergeable());
@@ -474,9 +473,9 @@ BOOST_AUTO_TEST_CASE(all_options_agree_with_the_oracle_and_keep_the_laws) {
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {
       Prng prng(seed);
-      const JsonValue base = random_document(prng);
-      const JsonValue ours = changed(prng, base);
-      const JsonValue theirs = changed(prng, base);
+      const Json base = random_document(prng);
+      const Json ours = changed(prng, base);
+      const Json theirs = changed(prng, base);
       JsonMergeOptions options = keyed(static_cast<JsonFavor>(prng.below(4)));
       options.additive_numbers = prng.chance(1, 2);
       check_against_oracle(base, ours, theirs, options);

@@ -28,7 +28,7 @@ BOOST_AUTO_TEST_SUITE(json_merge_test)
 
 constexpr JsonFavor kFavors[] = {JsonFavor::kNone, JsonFavor::kOurs, JsonFavor::kTheirs};
 
-JsonValue json(std::string_view text) {
+Json json(std::string_view text) {
   return parse_json_document(text).value();
 }
 
@@ -56,7 +56,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 }
 
 // Few names and scalars, so that the three meet often.
-JsonValue random_scalar(Prng& prng) {
+Json random_scalar(Prng& prng) {
   switch (prng.below(5)) {
     case 0:
       return {};
@@ -65,7 +65,7 @@ JsonValue random_scalar(Prng& prng) {
     case 2:
       return {std::string(1, static_cast<char>('s' + prng.below(2)))};
     default:
-      return {JsonValue::Number{std::to_string(prng.below(3))}};
+      return {Json::Number{std::to_string(prng.below(3))}};
   }
 }
 
@@ -74,24 +74,24 @@ std::string random_name(Prng& prng) {
   return kNames[prng.below(kNames.size())];
 }
 
-JsonValue random_value(Prng& prng, int levels) {
+Json random_value(Prng& prng, int levels) {
   const std::uint64_t drawn = prng.below(levels == 0 ? 1 : 4);
   if (drawn == 0) return random_scalar(prng);
   if (drawn == 1) {
-    JsonValue::Array items;
+    Json::Array items;
     for (std::uint64_t i = prng.below(6); i > 0; --i)
       items.push_back(random_value(prng, levels - 1));
     return {items};
   }
-  JsonValue::Object members;
+  Json::Object members;
   for (std::uint64_t i = prng.below(5); i > 0; --i)
     members.insert_or_assign(random_name(prng), random_value(prng, levels - 1));
   return {members};
 }
 
 // A few changes, most of them deep inside: what a side makes of the base.
-JsonValue changed(Prng& prng, JsonValue value) {
-  if (JsonValue::Object* members = value.object(); members != nullptr && !prng.chance(1, 12)) {
+Json changed(Prng& prng, Json value) {
+  if (Json::Object* members = value.object(); members != nullptr && !prng.chance(1, 12)) {
     if (!members->empty() && prng.chance(3, 4)) {
       const auto at =
           std::next(members->begin(), static_cast<std::ptrdiff_t>(prng.below(members->size())));
@@ -104,7 +104,7 @@ JsonValue changed(Prng& prng, JsonValue value) {
     if (prng.chance(1, 3)) members->insert_or_assign(random_name(prng), random_value(prng, 2));
     return value;
   }
-  if (JsonValue::Array* items = value.array(); items != nullptr && !prng.chance(1, 12)) {
+  if (Json::Array* items = value.array(); items != nullptr && !prng.chance(1, 12)) {
     const auto at = items->begin() + static_cast<std::ptrdiff_t>(prng.below(items->size() + 1));
     if (at == items->end() || prng.chance(1, 3)) {
       items->insert(at, random_value(prng, 1));
@@ -118,10 +118,10 @@ JsonValue changed(Prng& prng, JsonValue value) {
   return random_value(prng, 2);
 }
 
-void collect_names(const JsonValue& value, std::set<std::string>& names) {
-  if (const JsonValue::Array* items = value.array())
-    for (const JsonValue& item : *items) collect_names(item, names);
-  if (const JsonValue::Object* members = value.object())
+void collect_names(const Json& value, std::set<std::string>& names) {
+  if (const Json::Array* items = value.array())
+    for (const Json& item : *items) collect_names(item, names);
+  if (const Json::Object* members = value.object())
     for (const auto& [name, member] : *members) {
       names.insert(name);
       collect_names(member, names);
@@ -129,9 +129,9 @@ void collect_names(const JsonValue& value, std::set<std::string>& names) {
 }
 
 // The scalars and empty containers with the pointers at which they stand, but no array's insides.
-void collect_leaves(const JsonValue& value, const std::string& path,
+void collect_leaves(const Json& value, const std::string& path,
                     std::map<std::string, std::string>& leaves) {
-  const JsonValue::Object* members = value.object();
+  const Json::Object* members = value.object();
   if (members == nullptr || members->empty()) {
     leaves[path] = to_json(value);
     return;
@@ -141,11 +141,11 @@ void collect_leaves(const JsonValue& value, const std::string& path,
 }
 
 // The text at a pointer; empty: absent.
-std::string text_at(const JsonValue& root, const std::string& path) {
-  const JsonValue* at = &root;
+std::string text_at(const Json& root, const std::string& path) {
+  const Json* at = &root;
   const std::vector<std::string> names = parse_json_pointer(path).value();
   for (const std::string& name : names) {
-    const JsonValue::Object* members = at->object();
+    const Json::Object* members = at->object();
     if (members == nullptr || !members->contains(name)) return "";
     at = &members->at(name);
   }
@@ -153,9 +153,9 @@ std::string text_at(const JsonValue& root, const std::string& path) {
 }
 
 struct Triple {
-  JsonValue base;
-  JsonValue ours;
-  JsonValue theirs;
+  Json base;
+  Json ours;
+  Json theirs;
 };
 
 void check_laws(const Triple& t) {
@@ -217,9 +217,9 @@ class Oracle {
   explicit Oracle(const Triple& triple) {
     const std::set<std::string> names = names_of({&triple.base, &triple.ours, &triple.theirs});
     for (const std::string& name : names) {
-      const JsonValue* base = at(&triple.base, name);
-      const JsonValue* ours = at(&triple.ours, name);
-      const JsonValue* theirs = at(&triple.theirs, name);
+      const Json* base = at(&triple.base, name);
+      const Json* ours = at(&triple.ours, name);
+      const Json* theirs = at(&triple.theirs, name);
       const std::string path = json_pointer_below("", name);
       if (!is_object(ours) || !is_object(theirs)) {
         judge(path, text(base), text(ours), text(theirs));
@@ -237,19 +237,17 @@ class Oracle {
   [[nodiscard]] const std::set<std::string>& conflicts() const { return conflicts_; }
 
  private:
-  static bool is_object(const JsonValue* value) {
+  static bool is_object(const Json* value) {
     return value != nullptr && value->object() != nullptr;
   }
-  static const JsonValue* at(const JsonValue* value, const std::string& name) {
+  static const Json* at(const Json* value, const std::string& name) {
     return is_object(value) && value->object()->contains(name) ? &value->object()->at(name)
                                                                : nullptr;
   }
-  static std::string text(const JsonValue* value) {
-    return value == nullptr ? "" : to_json(*value);
-  }
-  static std::set<std::string> names_of(const std::vector<const JsonValue*>& values) {
+  static std::string text(const Json* value) { return value == nullptr ? "" : to_json(*value); }
+  static std::set<std::string> names_of(const std::vector<const Json*>& values) {
     std::set<std::string> names;
-    for (const JsonValue* value : values)
+    for (const Json* value : values)
       if (is_object(value))
         for (const auto& [name, member] : *value->object()) names.insert(name);
     return names;
@@ -268,19 +266,19 @@ class Oracle {
 };
 
 // An object of scalars and of objects of scalars.
-JsonValue random_two_levels(Prng& prng) {
+Json random_two_levels(Prng& prng) {
   const auto fill = [&prng](const auto& draw) {
-    JsonValue::Object members;
+    Json::Object members;
     for (const char* name : {"a", "b", "c"})
       if (prng.chance(2, 3)) members.emplace(name, draw());
-    return JsonValue{members};
+    return Json{members};
   };
   const auto scalar = [&prng] { return random_scalar(prng); };
   return fill([&] { return prng.chance(1, 2) ? fill(scalar) : random_scalar(prng); });
 }
 
 // The merged value in the oracle's terms.
-std::map<std::string, std::string> leaves_for_oracle(const JsonValue& merged, const Triple& t) {
+std::map<std::string, std::string> leaves_for_oracle(const Json& merged, const Triple& t) {
   std::map<std::string, std::string> leaves;
   for (const auto& [name, member] : *merged.object()) {
     const std::string path = json_pointer_below("", name);
@@ -359,9 +357,9 @@ BOOST_AUTO_TEST_CASE(changes_of_an_array_that_overlap_are_one_conflict_at_the_ar
 }
 
 BOOST_AUTO_TEST_CASE(conflicts_carry_all_three_texts_and_stand_in_the_order_of_their_paths) {
-  const JsonValue base = json(R"({"a":{"b":1},"a!":1,"x/y":{"~":1},"gone":[1]})");
-  const JsonValue ours = json(R"({"a":{"b":2},"a!":2,"x/y":{"~":2},"new":1})");
-  const JsonValue theirs = json(R"({"a":{"b":3},"a!":3,"x/y":{"~":3},"gone":[2],"new":{}})");
+  const Json base = json(R"({"a":{"b":1},"a!":1,"x/y":{"~":1},"gone":[1]})");
+  const Json ours = json(R"({"a":{"b":2},"a!":2,"x/y":{"~":2},"new":1})");
+  const Json theirs = json(R"({"a":{"b":3},"a!":3,"x/y":{"~":3},"gone":[2],"new":{}})");
   const std::vector<JsonConflict> expected = {
       {"/a!", "1", "2", "3"},
       {"/a/b", "1", "2", "3"},
@@ -428,9 +426,8 @@ BOOST_AUTO_TEST_CASE(two_levels_of_scalars_agree_with_the_oracle) {
   }
 }
 
-JsonValue::Array joined(const JsonValue::Array& a, const JsonValue::Array& b,
-                        const JsonValue::Array& c) {
-  JsonValue::Array all = a;
+Json::Array joined(const Json::Array& a, const Json::Array& b, const Json::Array& c) {
+  Json::Array all = a;
   all.insert(all.end(), b.begin(), b.end());
   all.insert(all.end(), c.begin(), c.end());
   return all;
@@ -441,42 +438,42 @@ JsonValue::Array joined(const JsonValue::Array& a, const JsonValue::Array& b,
 BOOST_AUTO_TEST_CASE(changes_of_an_array_on_either_side_of_an_item_that_stays_are_joined) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
   const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 20'000);
-  const JsonValue::Array middle = {{std::string("middle")}};
+  const Json::Array middle = {{std::string("middle")}};
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {
       Prng prng(seed);
       const auto some = [&prng] {
-        JsonValue::Array items;
+        Json::Array items;
         for (std::uint64_t i = prng.below(6); i > 0; --i) items.push_back(random_scalar(prng));
         return items;
       };
-      const JsonValue::Array front = some();
-      const JsonValue::Array back = some();
-      const JsonValue::Array our_front = some();
-      const JsonValue::Array their_back = some();
+      const Json::Array front = some();
+      const Json::Array back = some();
+      const Json::Array our_front = some();
+      const Json::Array their_back = some();
       const JsonMerge merge =
           merge_json({joined(front, middle, back)}, {joined(our_front, middle, back)},
                      {joined(front, middle, their_back)});
       BOOST_REQUIRE(merge.conflicts.empty());
-      BOOST_REQUIRE((merge.value == JsonValue{joined(our_front, middle, their_back)}));
+      BOOST_REQUIRE((merge.value == Json{joined(our_front, middle, their_back)}));
     }
   }
 }
 
-JsonValue numbers(std::size_t from, std::size_t to) {
-  JsonValue::Array items;
-  for (std::size_t i = from; i < to; ++i) items.push_back({JsonValue::Number{std::to_string(i)}});
+Json numbers(std::size_t from, std::size_t to) {
+  Json::Array items;
+  for (std::size_t i = from; i < to; ++i) items.push_back({Json::Number{std::to_string(i)}});
   return {items};
 }
 
 BOOST_AUTO_TEST_CASE(an_array_beyond_the_bound_is_a_conflict_as_a_whole) {
   for (const std::size_t size : {kJsonArrayItemsMax, kJsonArrayItemsMax + 1}) {
-    const JsonValue base = numbers(0, size);
-    JsonValue ours = base;
+    const Json base = numbers(0, size);
+    Json ours = base;
     ours.array()->front() = {true};
-    JsonValue theirs = base;
+    Json theirs = base;
     theirs.array()->back() = {false};
-    JsonValue both = ours;
+    Json both = ours;
     both.array()->back() = {false};
     const JsonMerge merge = merge_json(base, ours, theirs);
     const bool within = size <= kJsonArrayItemsMax;
@@ -489,14 +486,14 @@ BOOST_AUTO_TEST_CASE(an_array_beyond_the_bound_is_a_conflict_as_a_whole) {
 
 BOOST_AUTO_TEST_CASE(work_on_many_large_arrays_is_bounded_alike_for_both_sides) {
   const auto many = [](std::size_t from) {
-    JsonValue::Object members;
+    Json::Object members;
     for (int i = 0; i < 100; ++i) {
-      JsonValue items = numbers(0, 1500);
+      Json items = numbers(0, 1500);
       if (from == 1) items.array()->front() = {true};
       if (from == 2) items.array()->back() = {true};
       members.emplace(std::to_string(i), std::move(items));
     }
-    return JsonValue{members};
+    return Json{members};
   };
   const JsonMerge merge = merge_json(many(0), many(1), many(2), {.favor = JsonFavor::kOurs});
   BOOST_TEST(!merge.conflicts.empty());
@@ -507,11 +504,11 @@ BOOST_AUTO_TEST_CASE(work_on_many_large_arrays_is_bounded_alike_for_both_sides) 
 
 BOOST_AUTO_TEST_CASE(many_conflicts_below_a_long_path_become_one) {
   const auto with = [](std::size_t name_bytes, const char* value) {
-    JsonValue::Object inner;
+    Json::Object inner;
     for (int i = 0; i < 1000; ++i) inner.emplace(std::to_string(i), json(value));
-    JsonValue::Object outer;
-    outer.emplace(std::string(name_bytes, 'n'), JsonValue{inner});
-    return JsonValue{outer};
+    Json::Object outer;
+    outer.emplace(std::string(name_bytes, 'n'), Json{inner});
+    return Json{outer};
   };
   BOOST_TEST(merge_json(with(9, "0"), with(9, "1"), with(9, "2")).conflicts.size() == 1000U);
   const JsonMerge merge = merge_json(with(100'000, "0"), with(100'000, "1"), with(100'000, "2"),

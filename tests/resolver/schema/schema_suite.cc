@@ -27,19 +27,19 @@ struct Counts {
   std::size_t wrong = 0;
 };
 
-void run_group(const std::string& file, const JsonValue::Object& group, Counts& counts) {
+void run_group(const std::string& file, const Json::Object& group, Counts& counts) {
   const std::string name = fmt::format("{}: {}", file, *group.at("description").text());
-  const JsonValue::Array& cases = *group.at("tests").array();
+  const Json::Array& cases = *group.at("tests").array();
   const Result<JsonSchema> schema = JsonSchema::compile(to_json(group.at("schema")));
   if (!schema) {
     counts.refused += cases.size();
     fmt::print("refused {}: {}\n", name, schema.error().text);
     return;
   }
-  for (const JsonValue& one : cases) {
-    const JsonValue& data = one.object()->at("data");
+  for (const Json& one : cases) {
+    const Json& data = one.object()->at("data");
     const bool valid = !schema->validate(data, to_json(data).size()).violation;
-    if (JsonValue{valid} == one.object()->at("valid")) {
+    if (Json{valid} == one.object()->at("valid")) {
       ++counts.correct;
       continue;
     }
@@ -60,13 +60,13 @@ int run_directory(const std::filesystem::path& directory) {
   Counts counts;
   for (const std::filesystem::path& file : files) {
     std::ifstream in(file);
-    const Result<JsonValue> groups =
+    const Result<Json> groups =
         parse_json_document(std::string(std::istreambuf_iterator<char>(in), {}));
     if (!groups || groups->array() == nullptr) {
       fmt::print(stderr, "'{}' is not a file of the suite\n", file.string());
       return 2;
     }
-    for (const JsonValue& group : *groups->array())
+    for (const Json& group : *groups->array())
       run_group(file.filename().string(), *group.object(), counts);
   }
   fmt::print("{} correct, {} with a refused schema, {} wrong\n", counts.correct, counts.refused,
