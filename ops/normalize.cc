@@ -163,8 +163,7 @@ void replace_task_id(Json& arguments) {
 }  // namespace
 
 Json normalize_arguments(const Operation& operation, Json arguments) {
-  if (operation.command.starts_with("claim ") && operation.effect == Effect::kWrite)
-    replace_task_id(arguments);
+  if (operation.names_claim) replace_task_id(arguments);
   const Json* kind = arguments.find("kind");
   const bool compares_bytes = kind != nullptr && *kind == Json("bytes");
   Json normalized = Json::Object{};

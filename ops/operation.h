@@ -21,6 +21,9 @@
 
 namespace waggle {
 struct QueryResult;
+namespace presence {
+struct Response;
+}
 }  // namespace waggle
 
 namespace waggle::cli {
@@ -108,10 +111,16 @@ struct Operation {
   bool limit_needs_origin = false;  // `size_limit` is refused without a point to measure from
   bool shows_messages = false;      // its reply tells of the unread messages
   bool shows_awaited_votes = false;
+  bool names_claim = false;      // by its pattern, its path or its task's id
+  bool only_commits = false;     // a direct call that has no effect but its writes
+  bool paged_by_offset = false;  // for front ends that must page its lists
+  bool returns_node = false;     // instead of a list of a tree's nodes
   // Adds what the caller of a write learns beyond its outcome.
   void (*add_outcome)(Json& reply, const Arguments&, const Outcome&) = nullptr;
   // Makes the reply of an AwaitCommand.
   Reply (*await_reply)(Json body, const Arguments&, const QueryResult&) = nullptr;
+  // Makes the reply of a PresenceCommand.
+  Result<Json> (*presence_reply)(const Arguments&, const presence::Response&) = nullptr;
 
   [[nodiscard]] bool only_reads() const { return effect == Effect::kRead && !ends_session; }
 };

@@ -304,8 +304,7 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
     if (!value) return failed(Code::kRejected, fmt::format("{}: {}", source, value.error().text));
     arguments.set(parameter.name, *std::move(value));
   }
-  if (const Operation* row = command.operation;
-      row != nullptr && row->command.starts_with("claim ") && row->effect == Effect::kWrite)
+  if (command.operation != nullptr && command.operation->names_claim)
     if (const Status complete = complete_claim_arguments(command.run, arguments); !complete)
       return std::unexpected(complete.error());
   return arguments;

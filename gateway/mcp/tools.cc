@@ -104,7 +104,7 @@ std::vector<Parameter> gateway_parameters(const Operation& operation) {
   const Parameter limit{"limit", kPositive, "", "Page size; 100 by default"};
   if (operation.paging == Paging::kChanges)
     return {limit, {"wait", kDuration, "", "How long to wait for a change; at most 20s"}};
-  if (operation.name.ends_with("_list"))
+  if (operation.paged_by_offset)
     return {limit, {"offset", kNatural, "", "The `next_offset` of the previous page"}};
   return {};
 }

@@ -14,10 +14,9 @@ void AgentExecutor::on(const PresenceDelivery& delivery) {
     emit(presence_event_json(event));
   const OpenRequest* const request = open_.find(delivery.request);
   if (request == nullptr) return;
-  const std::string_view name = request->operation->name;
-  Result<Json> body = presence_response_json(name, request->arguments, *delivery.response);
+  Result<Json> body = request->operation->presence_reply(request->arguments, *delivery.response);
   if (!body) return reply(delivery.request, error_reply(body.error(), request->id));
-  Reply answer{event_json(name, request->id)};
+  Reply answer{event_json(request->operation->name, request->id)};
   answer.body.add_all(*std::move(body));
   reply(delivery.request, answer);
 }

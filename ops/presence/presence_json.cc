@@ -98,19 +98,28 @@ Result<Json> matches_json(const presence::Matches& matches, const Arguments& arg
 
 }  // namespace
 
-Result<Json> presence_response_json(std::string_view operation, const Arguments& arguments,
-                                    const presence::Response& response) {
-  if (operation == "presence_near") return matches_json(response.matches, arguments);
-  if (operation == "presence_trail") return trail_json(response.trail);
-  Json out = Json::object({{"ok", true}});
-  if (operation == "presence_set") {
-    out.set("updated", response.count).set("coalesced", response.coalesced);
-    if (!response.withheld.empty())
-      out.set("withheld", Json::Array(response.withheld.begin(), response.withheld.end()));
-    return out;
-  }
-  if (operation == "presence_remove") return out.set("removed", response.count);
-  return out.set("watch", response.watch);
+Result<Json> presence_near_json(const Arguments& arguments, const presence::Response& response) {
+  return matches_json(response.matches, arguments);
+}
+
+Result<Json> presence_trail_json(const Arguments&, const presence::Response& response) {
+  return trail_json(response.trail);
+}
+
+Result<Json> presence_set_json(const Arguments&, const presence::Response& response) {
+  Json out =
+      Json::object({{"ok", true}, {"updated", response.count}, {"coalesced", response.coalesced}});
+  if (!response.withheld.empty())
+    out.set("withheld", Json::Array(response.withheld.begin(), response.withheld.end()));
+  return out;
+}
+
+Result<Json> presence_remove_json(const Arguments&, const presence::Response& response) {
+  return Json::object({{"ok", true}, {"removed", response.count}});
+}
+
+Result<Json> presence_watch_json(const Arguments&, const presence::Response& response) {
+  return Json::object({{"ok", true}, {"watch", response.watch}});
 }
 
 Json presence_event_json(const presence::WatchEvent& event) {

@@ -14,10 +14,10 @@ namespace waggle::cli {
 inline constexpr std::array<std::string_view, 4> kPowerModes{"high_accuracy", "balanced",
                                                              "low_power", "adaptive"};
 
-// Fails if GeoJSON was requested for Cartesian positions.
-[[nodiscard]] Result<Json> presence_response_json(std::string_view operation,
-                                                  const Arguments& arguments,
-                                                  const presence::Response& response);
+using PresenceReplyFn = Result<Json>(const Arguments&, const presence::Response&);
+// The first fails if GeoJSON was requested for Cartesian positions.
+PresenceReplyFn presence_near_json, presence_trail_json, presence_set_json, presence_remove_json,
+    presence_watch_json;
 [[nodiscard]] Json presence_event_json(const presence::WatchEvent& event);
 
 }  // namespace waggle::cli

@@ -134,7 +134,8 @@ std::vector<Operation> claim_rows() {
        .cli_help =
            "Prints the fencing token. Until the claim is released or expires, writes to its keys\n"
            "need --token or WAGGLE_FENCE_TOKEN.",
-       .build = build_claim<ClaimVerb::kTake>},
+       .build = build_claim<ClaimVerb::kTake>,
+       .names_claim = true},
       {.name = "claim_renew",
        .command = "claim renew",
        .summary = "Renew a claim",
@@ -142,7 +143,8 @@ std::vector<Operation> claim_rows() {
        .parameters = {pattern, path, token_parameter(), ttl, checkpoint},
        .example = R"({"pattern":"leader"})",
        .cli_example = "leader --token 7",
-       .build = build_claim<ClaimVerb::kRenew>},
+       .build = build_claim<ClaimVerb::kRenew>,
+       .names_claim = true},
       {.name = "claim_release",
        .command = "claim release",
        .summary = "Release a claim",
@@ -151,7 +153,8 @@ std::vector<Operation> claim_rows() {
        .example = R"({"pattern":"leader"})",
        .cli_example = "leader --token 7",
        .cli_help = "Without --checkpoint, any earlier checkpoint is discarded.",
-       .build = build_claim<ClaimVerb::kRelease>},
+       .build = build_claim<ClaimVerb::kRelease>,
+       .names_claim = true},
       {.name = "claim_handover",
        .command = "claim handover",
        .summary = "Transfer a claim to an agent",
@@ -162,14 +165,16 @@ std::vector<Operation> claim_rows() {
        .example = R"({"pattern":"leader","to":"scout"})",
        .cli_example = "leader --to scout --token 7",
        .cli_help = "Prints the new fencing token. The old one becomes invalid.",
-       .build = build_claim<ClaimVerb::kHandover>},
+       .build = build_claim<ClaimVerb::kHandover>,
+       .names_claim = true},
       {.name = "claim_list",
        .command = "claim ls",
        .summary = "List claims and stored checkpoints",
        .parameters = {Parameter{"glob", kString, "GLOB", "Only claims that match"}.defaults_to(
            "*")},
        .call = call_claim_list,
-       .touches = touches::claims},
+       .touches = touches::claims,
+       .paged_by_offset = true},
   };
 }
 

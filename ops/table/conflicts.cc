@@ -129,7 +129,8 @@ std::vector<Operation> conflict_rows() {
        .summary = "List parked conflicts",
        .parameters = {{"glob", kString, "GLOB", "Only conflicts whose keys match"}},
        .call = call_conflict_list,
-       .touches = touches::named_keys},
+       .touches = touches::named_keys,
+       .paged_by_offset = true},
       {.name = "conflict_show",
        .command = "conflict show",
        .summary = "Show all sides of a conflict",
@@ -158,13 +159,15 @@ std::vector<Operation> conflict_rows() {
        .cli_example = "C1 --take B",
        .build = check_resolution,
        .call = call_conflict_resolve,
-       .touches = touches::everything},
+       .touches = touches::everything,
+       .only_commits = true},
       {.name = "receipt_list",
        .command = "receipt ls",
        .summary = "List the receipts of resolved conflicts",
        .parameters = {{"key", kKey, "KEY", "Only receipts of this key"}},
        .call = call_receipt_list,
-       .touches = touches::named_keys},
+       .touches = touches::named_keys,
+       .paged_by_offset = true},
   };
 }
 

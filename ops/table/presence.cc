@@ -108,7 +108,7 @@ Result<presence::Response> ask_presence(ClientExecutor& executor, const presence
 Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
   const auto response = ask_presence(executor, *get_as<PresenceCommand>(*request.command).call);
   if (!response) return std::unexpected(response.error());
-  Result<Json> body = presence_response_json(request.operation->name, request.arguments, *response);
+  Result<Json> body = request.operation->presence_reply(request.arguments, *response);
   if (!body) return std::unexpected(body.error());
   return Reply{*std::move(body)};
 }
@@ -130,7 +130,8 @@ std::vector<Operation> presence_rows() {
            "--durable, an entity set by this command expires after 5 minutes. It then loses\n"
            "its settings. If it was private, it can be set again only with --privacy.",
        .build = build_presence_set,
-       .call = call_presence},
+       .call = call_presence,
+       .presence_reply = presence_set_json},
       {.name = "presence_remove",
        .command = "presence rm",
        .summary = "Remove entities",
@@ -142,7 +143,8 @@ std::vector<Operation> presence_rows() {
        .example = R"({"space":"yard","entity":"r1"})",
        .cli_example = "dock --space yard",
        .build = build_presence_remove,
-       .call = call_presence},
+       .call = call_presence,
+       .presence_reply = presence_remove_json},
       {.name = "presence_near",
        .command = "presence near",
        .summary = "Find entities, nearest first",
@@ -157,7 +159,8 @@ std::vector<Operation> presence_rows() {
        .build = build_presence_near,
        .call = call_presence,
        .size_limit = "k",
-       .limit_needs_origin = true},
+       .limit_needs_origin = true,
+       .presence_reply = presence_near_json},
       {.name = "presence_trail",
        .command = "presence trail",
        .summary = "List an entity's recent positions, oldest first",
@@ -174,7 +177,8 @@ std::vector<Operation> presence_rows() {
        .cli_help = "The entity's owner must have set --trail.",
        .build = build_presence_trail,
        .call = call_presence,
-       .size_limit = "limit"},
+       .size_limit = "limit",
+       .presence_reply = presence_trail_json},
       {.name = "presence_watch",
        .command = "presence watch",
        .summary = "Follow entities as they enter, move in and leave an area",
@@ -189,13 +193,15 @@ std::vector<Operation> presence_rows() {
        .cli_example = "--space yard --around r1 --radius 5 --ttl 1s",
        .cli_help =
            "Prints one JSON line per event, starting with the entities already in the area.",
-       .build = build_presence_watch},
+       .build = build_presence_watch,
+       .presence_reply = presence_watch_json},
       {.name = "presence_unwatch",
        .summary = "End a watch",
        .needs_agent = true,
        .parameters = {Parameter{"watch", kString, "", "Name of the watch"}.required()},
        .example = R"({"watch":"gate"})",
-       .build = build_presence_unwatch},
+       .build = build_presence_unwatch,
+       .presence_reply = presence_watch_json},
       {.name = "presence_claim",
        .command = "presence claim",
        .summary = "Claim a region, excluding claims that overlap it",

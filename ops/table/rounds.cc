@@ -173,7 +173,8 @@ std::vector<Operation> round_rows() {
        .summary = "List periodic sync rounds with their last result and next run",
        .cli_help = "Schedules are [[schedule]] sections in the coordinator's configuration file.",
        .call = call_schedules,
-       .touches = touches::nothing},
+       .touches = touches::nothing,
+       .paged_by_offset = true},
   };
 }
 

@@ -254,7 +254,8 @@ std::vector<Operation> tree_read_rows(const TreeParameters& shared) {
        .cli_example = "notes milk",
        .cli_help = "Prints the content. --json prints all fields.",
        .build = build_node_get,
-       .call = call_tree},
+       .call = call_tree,
+       .returns_node = true},
       {.name = "tree_similar",
        .command = "tree similar",
        .summary = "Find the nodes with the most similar embeddings",
@@ -270,7 +271,8 @@ std::vector<Operation> tree_read_rows(const TreeParameters& shared) {
        .command = "tree ls",
        .summary = "List the swarm's trees",
        .call = call_tree_list,
-       .touches = touches::trees},
+       .touches = touches::trees,
+       .paged_by_offset = true},
   };
 }
 

@@ -131,7 +131,7 @@ Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
   }
   const Result<tree::Answer> answer = tree::run_query(index, call);
   if (!answer) return std::unexpected(answer.error());
-  return Reply{tree_answer_json(request.operation->name, request.arguments, *answer)};
+  return Reply{tree_answer_json(*request.operation, request.arguments, *answer)};
 }
 
 Result<Reply> call_tree_list(ClientExecutor& executor, const Request& /*request*/) {

@@ -23,10 +23,10 @@ Json node_json(const tree::Node& node) {
 
 }  // namespace
 
-Json tree_answer_json(std::string_view operation, const Arguments& arguments,
+Json tree_answer_json(const Operation& operation, const Arguments& arguments,
                       const tree::Answer& answer) {
   Json body = Json::object({{"tree", arguments.text("tree")}});
-  if (operation == "node_get") return body.add_all(node_json(answer.nodes.front()));
+  if (operation.returns_node) return body.add_all(node_json(answer.nodes.front()));
   Json::Array nodes;
   nodes.reserve(answer.nodes.size());
   for (const tree::Node& node : answer.nodes) {
@@ -40,9 +40,8 @@ Json tree_answer_json(std::string_view operation, const Arguments& arguments,
 void AgentExecutor::on(const TreeDelivery& delivery) {
   const OpenRequest* const request = open_.find(delivery.request);
   if (request == nullptr) return;
-  const std::string_view name = request->operation->name;
-  Reply answer{event_json(name, request->id)};
-  answer.body.add_all(tree_answer_json(name, request->arguments, *delivery.answer));
+  Reply answer{event_json(request->operation->name, request->id)};
+  answer.body.add_all(tree_answer_json(*request->operation, request->arguments, *delivery.answer));
   reply(delivery.request, answer);
 }
 

@@ -30,11 +30,8 @@ const Kind* command_of(const Request& request) {
 // True if an interrupted attempt shows in the writer's sequence, or may safely be repeated. A
 // repeated claim gets the grant of the first attempt, because its holder and request id are stable.
 bool is_traceable(const Request& request) {
-  static constexpr std::array<std::string_view, 6> kOnlyCommit = {
-      "conflict_resolve", "delete_prefix", "import", "purge", "restore", "revert"};
   if (const auto* claim = command_of<ClaimCommand>(request)) return claim->verb == ClaimVerb::kTake;
-  return command_of<TreeCommand>(request) != nullptr ||
-         std::ranges::find(kOnlyCommit, request.operation->name) != kOnlyCommit.end();
+  return command_of<TreeCommand>(request) != nullptr || request.operation->only_commits;
 }
 
 // The request did not run, so even a timeout is safe to retry.
