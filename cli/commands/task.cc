@@ -35,13 +35,12 @@ int print_tasks(const Invocation& call, const Arguments& reply) {
                                        call.options.swarm));
 }
 
-int print_task(const Invocation& call, const Arguments& reply) {
+int print_task(const Invocation&, const Arguments& reply) {
   const auto found = recover_task(reply.text("id"), reply.json().canonical());
   if (!found) return fail(found.error(), false);
-  const auto stage = find_stage(call.client, *found, reply.has("holder"), call.options);
-  if (!stage) return fail(stage.error(), false);
   const Task& task = *found;
-  std::string text = fmt::format("{}: {}\n{}\n", task.id, *stage, printable(task.title, 1024));
+  std::string text =
+      fmt::format("{}: {}\n{}\n", task.id, reply.text("stage"), printable(task.title, 1024));
   for (const char* name :
        {"body", "needs", "after", "group", "concurrency", "traceparent", "result"})
     if (const Json* value = reply.find(name))

@@ -46,20 +46,7 @@ Result<FoundTask> decode_task(const FoundDocument& stored) {
   return FoundTask{*std::move(task), *std::move(document), stored.version};
 }
 
-}  // namespace
-
-Result<FoundTask> find_task(RequestClient& client, const std::string& id,
-                            const ClientOptions& options) {
-  const auto stored = find_document(client, "task", kTaskKeys, id, options);
-  if (!stored) return std::unexpected(stored.error());
-  const Key key = claim_key(task_key(id).value());
-  const auto claim = read_key(client, key, options.timeout_millis);
-  if (!claim) return std::unexpected(claim.error());
-  Result<FoundTask> found = decode_task(*stored);
-  if (found && claim->record) found->holder = claim_of(key, *claim->record);
-  return found;
-}
-
+// Like list_tasks(), it ignores unreadable dependencies.
 Result<std::string> find_stage(RequestClient& client, const Task& task, bool held,
                                const ClientOptions& options) {
   std::map<std::string, Task> dependencies;
@@ -73,6 +60,24 @@ Result<std::string> find_stage(RequestClient& client, const Task& task, bool hel
     }
   }
   return stage_of(task, false, dependencies);
+}
+
+}  // namespace
+
+Result<FoundTask> find_task(RequestClient& client, const std::string& id,
+                            const ClientOptions& options) {
+  const auto stored = find_document(client, "task", kTaskKeys, id, options);
+  if (!stored) return std::unexpected(stored.error());
+  const Key key = claim_key(task_key(id).value());
+  const auto claim = read_key(client, key, options.timeout_millis);
+  if (!claim) return std::unexpected(claim.error());
+  Result<FoundTask> found = decode_task(*stored);
+  if (!found) return found;
+  if (claim->record) found->holder = claim_of(key, *claim->record);
+  const auto stage = find_stage(client, found->task, found->holder.has_value(), options);
+  if (!stage) return std::unexpected(stage.error());
+  found->stage = *stage;
+  return found;
 }
 
 Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,

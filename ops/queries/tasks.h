@@ -18,14 +18,11 @@ struct FoundTask {
   Json document;
   std::uint64_t version = 0;
   std::optional<Claim> holder{};
-  std::string stage{};  // set by list_tasks(): held, waits, later, ready, or a closed task's state
+  std::string stage{};  // held, waits, later, ready, or a closed task's state
 };
 
 [[nodiscard]] Result<FoundTask> find_task(RequestClient& client, const std::string& id,
                                           const ClientOptions& options);
-// The stage that list_tasks() would report. It likewise ignores unreadable dependencies.
-[[nodiscard]] Result<std::string> find_stage(RequestClient& client, const Task& task, bool held,
-                                             const ClientOptions& options);
 // In queue order. `all` includes done and cancelled tasks.
 [[nodiscard]] Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
                                                         const ClientOptions& options);

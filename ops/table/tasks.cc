@@ -113,7 +113,7 @@ Result<Reply> write_existing_task(ClientExecutor& executor, const Request& reque
 Json task_json(const FoundTask& found) {
   Json out;
   out.set("id", found.task.id).set("version", found.version);
-  if (!found.stage.empty()) out.set("stage", found.stage);
+  out.set("stage", found.stage);
   if (found.holder) add_holder(out, *found.holder);
   return out.add_all(found.document);
 }

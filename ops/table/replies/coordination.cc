@@ -160,7 +160,7 @@ TaskInfo: A task and its holder
   @reply result task_show
   id string: Task id
   version integer: Version of its record
-  stage? TaskStage: Its place in the queue, in a list
+  stage? TaskStage: Its place in the queue
   ...ClaimHolder?
   ...TaskRecord
 
