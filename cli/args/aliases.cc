@@ -9,13 +9,13 @@ namespace {
 struct SynonymFlags {
   std::array<std::string_view, 4> flags;
   // The flag that the command has must take one of these. `--id ID` names a task, not an agent.
-  std::array<std::string_view, 2> placeholders;
+  std::array<std::string_view, 3> placeholders;
 };
 
 constexpr std::array kSynonymFlags = {
     SynonymFlags{{"--as", "--id"}, {"NAME", "AGENT"}},
     SynonymFlags{{"--data", "--store"}, {"DIR"}},
-    SynonymFlags{{"--since", "--from"}, {"CURSOR", "REVISION"}},
+    SynonymFlags{{"--since", "--from"}, {"CURSOR", "REVISION", "UNIX_MS"}},
     SynonymFlags{{"--can", "--capability", "--capabilities", "--needs"}, {"NAME", "NAME,..."}},
 };
 
@@ -26,7 +26,8 @@ std::string_view real_command(std::string_view name) {
 }
 
 std::string real_flag(const CLI::App& command, const std::string& flag) {
-  if (command.get_option_no_throw(flag) != nullptr) return flag;
+  // `task claim --id fetch` asks for a task, and must not claim another one as "fetch".
+  if (flag == "--id" || command.get_option_no_throw(flag) != nullptr) return flag;
   for (const auto& [flags, placeholders] : kSynonymFlags) {
     if (std::ranges::count(flags, flag) == 0) continue;
     for (const std::string_view other : flags) {

@@ -35,7 +35,7 @@ constexpr const char* kFooter =
     "  waggle tail                             follow changes\n"
     "  waggle help state put                   show help for a command\n"
     "\n"
-    "Aliases: list for ls; --as and --id for an agent; --data and --store; --since and --from;\n"
+    "Aliases: list for ls; --as for an agent's --id; --data and --store; --since and --from;\n"
     "--can for any flag that names capabilities; lww and keep as real-time strategies.\n"
     "\n"
     "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"

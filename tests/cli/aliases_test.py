@@ -24,8 +24,9 @@ class Aliases(program.Case):
     def test_as_and_id_name_an_agent_but_never_a_task(self):
         self.serve("--memory")
         self.assertIn('"agent":"ada"', self.out("agent", "run", "--as", "ada", input=""))
-        self.out("claim", "take", "plan", "--id", "bob")
-        self.assertIn("bob", self.out("claim", "ls"))
+        self.out("task", "add", "t", "--id", "first")
+        self.assertIn("has no flag --id", self.expect(2, "task", "claim", "--id", "fetch").stderr)
+        self.assertEqual(self.json("task", "show", "first")["stage"], "ready")
         self.assertIn("has no flag --as", self.expect(2, "task", "add", "t", "--as", "ada").stderr)
 
     def test_capabilities_have_one_spelling(self):
