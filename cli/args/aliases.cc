@@ -40,11 +40,4 @@ std::string real_flag(const CLI::App& command, const std::string& flag) {
   return flag;
 }
 
-std::string real_value(std::string_view flag, std::string value) {
-  // Real-time updates have longer names for two of the strategies of policies.
-  if (flag == "--strategy" && value == "lww") return "last_write_wins";
-  if (flag == "--strategy" && value == "keep") return "keep_old";
-  return value;
-}
-
 }  // namespace waggle::cli

@@ -1,6 +1,6 @@
 #pragma once
 
-// Other spellings of commands, flags and values, so that a first guess works.
+// Other spellings of commands and flags, so that a first guess works.
 
 #include <string>
 #include <string_view>
@@ -12,6 +12,5 @@ namespace waggle::cli {
 // Each returns its argument unless that is an alias. A flag that the command has is never one.
 [[nodiscard]] std::string_view real_command(std::string_view name);
 [[nodiscard]] std::string real_flag(const CLI::App& command, const std::string& flag);
-[[nodiscard]] std::string real_value(std::string_view flag, std::string value);
 
 }  // namespace waggle::cli

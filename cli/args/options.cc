@@ -36,7 +36,7 @@ constexpr const char* kFooter =
     "  waggle help state put                   show help for a command\n"
     "\n"
     "Aliases: list for ls; --as for an agent's --id; --data and --store; --since and --from;\n"
-    "--can for any flag that names capabilities; lww and keep as real-time strategies.\n"
+    "--can for any flag that names capabilities.\n"
     "\n"
     "Exit codes: 0 done, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unreachable, 6 timed out,\n"
     "7 denied, 8 partial, 130 and 143 interrupted.";
@@ -166,10 +166,10 @@ class Parser {
       } else if (!takes_value(*app, name)) {
         out.push_back(word);
       } else if (equals != std::string::npos) {
-        out.insert(out.end(), {name, kValueMark + real_value(name, word.substr(equals + 1))});
+        out.insert(out.end(), {name, kValueMark + word.substr(equals + 1)});
       } else {
         out.push_back(name);
-        if (++i < words.size()) out.push_back(kValueMark + real_value(name, words[i]));
+        if (++i < words.size()) out.push_back(kValueMark + words[i]);
       }
     }
     return out;

@@ -46,6 +46,14 @@ Result<std::optional<realtime::Predicted>> mark_from(const Arguments& arguments)
   return realtime::Predicted{*confidence, realtime::Duration(arguments.millis("predicted_for"))};
 }
 
+// Also accepts the shorter names that policies use.
+realtime::Strategy strategy_named(std::string_view name) {
+  if (name == "lww") name = "last_write_wins";
+  if (name == "keep") name = "keep_old";
+  return static_cast<realtime::Strategy>(std::ranges::find(kRealtimeStrategies, name) -
+                                         kRealtimeStrategies.begin());
+}
+
 template <UpdateKind kKind>
 Status build_update(Request& request) {
   const Arguments& arguments = request.arguments;
@@ -64,10 +72,7 @@ Status build_update(Request& request) {
   update.predicted = *mark;
   if (arguments.has("expected_version"))
     update.expected_version = arguments.natural("expected_version");
-  if (arguments.has("strategy"))
-    update.strategy = static_cast<realtime::Strategy>(
-        std::ranges::find(kRealtimeStrategies, arguments.text("strategy")) -
-        kRealtimeStrategies.begin());
+  if (arguments.has("strategy")) update.strategy = strategy_named(arguments.text("strategy"));
   if (const Json* clock = arguments.find("clock")) {
     update.clock.emplace();
     for (const auto& [agent, count] : clock->members())
@@ -146,8 +151,9 @@ std::vector<Operation> realtime_rows() {
   const Parameter clock{"clock", kNumberMap, "--clock AGENT=N",
                         "The key's vector clock as last seen; a difference is a conflict"};
   const Parameter strategy{"strategy", kString, "--strategy", "How to resolve a conflict"};
-  const Parameter on_conflict = strategy.one_of({"last_write_wins", "merge", "keep_old", "manual"})
-                                    .defaults_to("last_write_wins");
+  const Parameter on_conflict =
+      strategy.one_of({"last_write_wins", "merge", "keep_old", "manual", "lww", "keep"})
+          .defaults_to("last_write_wins");
   return {
       {.name = "realtime_set",
        .command = "realtime set",
@@ -202,9 +208,10 @@ std::vector<Operation> realtime_rows() {
        .command = "realtime resolve",
        .summary = "Resolve a parked real-time conflict",
        .effect = Effect::kWrite,
-       .parameters = {category, key_parameter(),
-                      Parameter{"conflict", kPositive, "CONFLICT", "Conflict id"}.required(),
-                      strategy.one_of({"last_write_wins", "merge", "keep_old"}).required()},
+       .parameters =
+           {category, key_parameter(),
+            Parameter{"conflict", kPositive, "CONFLICT", "Conflict id"}.required(),
+            strategy.one_of({"last_write_wins", "merge", "keep_old", "lww", "keep"}).required()},
        .example = R"({"category":"position","key":"ada","conflict":1,"strategy":"keep_old"})",
        .cli_example = "position ada 1 --strategy keep_old",
        .cli_help = "last_write_wins applies the parked update, and keep_old discards it.",

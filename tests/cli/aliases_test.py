@@ -44,8 +44,12 @@ class Aliases(program.Case):
 
     def test_real_time_updates_take_the_strategy_names_of_policies(self):
         self.serve("--memory")
-        for strategy in ("lww", "keep"):
+        agent = self.attached_agent("ada")
+        for strategy, kept in ("lww", 2), ("keep", 1):
             self.out("realtime", "set", "game", strategy, "1", "--strategy", strategy)
+            reply = agent.ask(op="realtime_set", category="game", key=strategy, value=2,
+                              expected_version=0, strategy=strategy, id=strategy)
+            self.assertEqual(reply["value"], kept)
 
 
 if __name__ == "__main__":
