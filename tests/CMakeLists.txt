@@ -74,7 +74,7 @@ function(waggle_set_tests regex)
   set_tests_properties(${entries} PROPERTIES ${ARGN})
 endfunction()
 
-# Most entries wait, so CTest runs about four per core. One that keeps a core busy counts as three.
+# Most entries wait, so CTest runs three per core. One that keeps a core busy counts as three.
 # These start first, because three slots are rarely free at once later.
 function(waggle_busy_tests regex)
   waggle_set_tests("${regex}" PROCESSORS 3 COST 200)
