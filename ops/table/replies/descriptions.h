@@ -25,6 +25,7 @@ namespace waggle::cli::replies {
 // In the order in which they are read.
 [[nodiscard]] std::string_view key_descriptions();
 [[nodiscard]] std::string_view coordination_descriptions();
+[[nodiscard]] std::string_view message_descriptions();
 [[nodiscard]] std::string_view spatial_descriptions();
 [[nodiscard]] std::string_view inspection_descriptions();
 [[nodiscard]] std::string_view session_descriptions();

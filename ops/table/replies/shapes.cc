@@ -110,8 +110,9 @@ void parse_description(std::vector<Shape>& all, std::string& line) {
 const std::vector<Shape>& shapes() {
   static const std::vector<Shape> kShapes = [] {
     std::vector<Shape> all;
-    for (const auto section : {key_descriptions, coordination_descriptions, spatial_descriptions,
-                               inspection_descriptions, session_descriptions, http_descriptions})
+    for (const auto section :
+         {key_descriptions, coordination_descriptions, message_descriptions, spatial_descriptions,
+          inspection_descriptions, session_descriptions, http_descriptions})
       for (std::string& line : joined_lines(section())) parse_description(all, line);
     return all;
   }();
