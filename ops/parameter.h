@@ -27,7 +27,7 @@ enum class ParameterType : std::uint8_t {
   kDuration,   // a string such as "10s"
   kCursor,     // a revision, or the string EPOCH@REVISION
   kValue,      // any JSON value; CLI: the argument's bytes, as a string
-  kJson,       // any JSON value; CLI: JSON if the argument parses, otherwise a string
+  kJson,       // any JSON value; CLI: as json_or_text() reads the argument
   kDocument,   // an object; CLI: the name of a file that holds it
   kElements,   // strings, objects, or {"base64":...} for binary data
   kFieldPath,  // a field name, or a list of names for nested maps

@@ -108,6 +108,17 @@ Result<Json> parse_json_document(std::string_view text) {
   return parse_json(text);
 }
 
+Json json_or_text(std::string_view text) {
+  Result<Json> parsed = parse_json(text);
+  if (!parsed) return text;
+  const Json::Number* number = parsed->number();
+  if (number == nullptr) return *std::move(parsed);
+  // The parser keeps the digits of a fraction that no double holds, but most readers round them.
+  const bool exact = number->is_real || number->text.find_first_of(".eE") == std::string::npos;
+  const bool unchanged = text.substr(0, text.find_last_not_of("\r\n") + 1) == number->text;
+  return exact && unchanged ? *std::move(parsed) : Json(text);
+}
+
 Result<std::string> canonical_json(std::string_view key, std::string_view text) {
   const Result<Json> document = parse_json_document(text);
   if (!document)

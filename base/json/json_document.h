@@ -115,6 +115,11 @@ class Json {
 // The same for a text of at most limits::kValueBytes.
 [[nodiscard]] Result<Json> parse_json_document(std::string_view text);
 
+// Reads text that a person typed or a command printed, and that may or may not be JSON. Returns a
+// string unless it is JSON. A number must also be written back unchanged, apart from a final line
+// break, so that a version (1.10) or a commit id (4071e23) stays text.
+[[nodiscard]] Json json_or_text(std::string_view text);
+
 // What it counts against the byte limit of a queue: its strings, and a fixed cost for each value.
 [[nodiscard]] std::size_t json_bytes(const Json& json);
 

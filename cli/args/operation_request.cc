@@ -60,8 +60,7 @@ Status arrange_message_words(Arguments& arguments) {
   const bool addressed = arguments.has("recipient") || arguments.has("all") ||
                          arguments.has("capability") || arguments.has("reply_to");
   if (addressed && arguments.has("to") && !arguments.has("body")) {
-    const std::string word = arguments.text("to");
-    arguments.set("body", parse_json(word).value_or(word));
+    arguments.set("body", json_or_text(arguments.text("to")));
     arguments.erase("to");
   }
   if (!arguments.has("recipient")) return {};
@@ -166,7 +165,7 @@ Status load_message_body(Arguments& arguments) {
   if (!bytes) return std::unexpected(bytes.error());
   if (!is_utf8(*bytes)) return wrong("the message is not UTF-8 text");
   if (bytes->empty()) return wrong("BODY is missing, and standard input is empty");
-  arguments.set("body", parse_json(*bytes).value_or(*bytes));
+  arguments.set("body", json_or_text(*bytes));
   return {};
 }
 

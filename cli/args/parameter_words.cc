@@ -59,10 +59,6 @@ Result<Json> integer_word(const std::string& word, std::int64_t min, std::int64_
                            printable(word, 64)));
 }
 
-Json json_or_text(const std::string& word) {
-  return parse_json(word).value_or(word);
-}
-
 Json list_words(const std::vector<std::string>& words, bool split_at_commas) {
   if (!split_at_commas) return Json::Array(words.begin(), words.end());
   Json::Array items;
@@ -109,7 +105,8 @@ Result<Json> pair_words(ParameterType type, const std::vector<std::string>& word
       return wrong(fmt::format("expected one NAME=VALUE, got '{}'; repeat the flag for each",
                                printable(word, 64)));
     const std::string text = word.substr(equals + 1);
-    const Json parsed = json_or_text(text);
+    const Json parsed =
+        type == ParameterType::kNumberMap ? parse_json(text).value_or(text) : json_or_text(text);
     if (type == ParameterType::kWrites) {
       // Only objects and lists are stored as JSON; 7 and true stay text.
       const bool structured = parsed.object() != nullptr || parsed.array() != nullptr;
@@ -140,6 +137,7 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
     }
     case kFlag:
     case kNumber:
+      return parse_json(word).value_or(word);
     case kJson:
       return json_or_text(word);
     case kNumbers: {

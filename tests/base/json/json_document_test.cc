@@ -212,6 +212,17 @@ BOOST_AUTO_TEST_CASE(an_index_is_digits_without_a_leading_zero) {
     BOOST_TEST(!to_array_index(name), name);
 }
 
+BOOST_AUTO_TEST_CASE(typed_text_is_a_number_only_if_that_does_not_change_it) {
+  for (const char* text : {"4071e23", "1.10", "3.0", "1e5", "-0", " 7", "007", "3.0\n", "", "a b",
+                           "12e-400", "1234567890123456789012e5", "0.12345678901234567890123"})
+    BOOST_TEST((json_or_text(text) == Json(text)), text);
+  for (const char* json : {"7", "-1.5", "2.5e-06", "123456789012345678901234567890", "true", "null",
+                           R"("3")", R"({"a":[1]})"})
+    BOOST_TEST(json_or_text(json).dump() == json);
+  BOOST_TEST(json_or_text("42\r\n").dump() == "42");
+  BOOST_TEST(json_or_text("{ \"a\": 1.0 }\n").dump() == R"({"a":1})");
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
