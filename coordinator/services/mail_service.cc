@@ -357,6 +357,7 @@ Change MailService::remove(const Key& key, const Record& record, bool acknowledg
   quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
   if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
+  if (acknowledged) mailbox.acknowledged_wall_millis = step_.wall_millis();
   if (mailbox.ids.empty()) mailboxes_.erase(found);
   Metadata kept = to_metadata(
       {.id = {}, .from = message.from, .fingerprint = acknowledged ? message.fingerprint : ""});

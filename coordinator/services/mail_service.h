@@ -22,12 +22,21 @@ namespace waggle::coord {
 // ordered by the revisions of its records.
 class MailService final : public SwarmService, public KeyspaceHandler {
  public:
+  struct Mailbox {
+    std::map<Revision, std::string> ids;
+    std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
+    std::size_t bytes = 0;
+    std::int64_t acknowledged_wall_millis = 0;  // of the latest acknowledgement
+  };
+
   MailService(StepContext& step, Ledger& ledger, AccessControl& access);
 
   // The mailbox that a query names, if the session may read it. Receiving makes it a recipient.
   [[nodiscard]] Result<AgentId> open(const Session& session, const AwaitQuery& query);
   // Adds a page of messages and the mailbox's size to `result`.
   void read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) const;
+  // Those that are not empty.
+  [[nodiscard]] const std::map<AgentId, Mailbox>& mailboxes() const { return mailboxes_; }
 
   [[nodiscard]] bool owns(std::string_view key) const override {
     return is_mail_or_profile_key(key);
@@ -42,12 +51,6 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   void check_invariants() const override;
 
  private:
-  struct Mailbox {
-    std::map<Revision, std::string> ids;
-    std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
-    std::size_t bytes = 0;
-  };
-
   [[nodiscard]] Outcome send(const Session& session, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome broadcast(const Session& session, const Entry& entry,
                                   const std::string& capability, const StoredMessage& message,
