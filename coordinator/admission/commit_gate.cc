@@ -253,12 +253,14 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
 Violation CommitGate::check_size(const Candidate& change) const {
   const std::size_t limit = step_.options().limits.value_bytes;
   // Removals from a CRDT value leave markers, so additions must leave some room for them.
-  if (change.bytes <= limit - (change.adds_to_crdt ? limit / 16 : 0)) return std::nullopt;
+  const std::size_t reserved = change.adds_to_crdt ? limit / 16 : 0;
+  if (change.bytes <= limit - reserved) return std::nullopt;
   // A value that predates the limit may still shrink.
   const RecordPtr current = ledger_.find(*change.key);
   if (current && current->live() && change.bytes <= size_of(*current->value)) return std::nullopt;
-  return fmt::format("'{}' would have {} bytes; the limit is {} (limits.value_bytes)",
-                     change.key->value(), change.bytes, limit);
+  return fmt::format("'{}' would have {} bytes; the limit is {} (limits.value_bytes{})",
+                     change.key->value(), change.bytes, limit - reserved,
+                     reserved == 0 ? "" : ", less a sixteenth that is kept for removals");
 }
 
 // A deletion has no value, and an entry has none until it is resolved.
