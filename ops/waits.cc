@@ -42,6 +42,8 @@ Json message_json(const Change& change) {
   out.set("body", stored_json(*change.record));
   if (!message.reply_to.empty()) out.set("reply_to", message.reply_to);
   if (message.broadcast) out.set("broadcast", true);
+  if (!message.sent_to.empty()) out.set("sent_to", message.sent_to.value());
+  if (message.deliveries != 0) out.set("deliveries", message.deliveries);
   out.set("revision", change.record->version.value());
   out.set("sent_at", wall_text(change.record->commit_wall_millis));
   if (message.expires_wall_millis != 0)

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include "features/mail/limits.h"
 #include "memory/rocksdb_store.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/io/system_clock.h"
@@ -29,6 +30,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
   std::uint64_t& dead_tasks = out["dead_letter_tasks"];
   std::uint64_t& lag = out["agent_lag_max"];
   std::uint64_t& largest = out["state_bytes_largest"];
+  std::uint64_t& mail = out["mail_bytes_largest"];
   std::uint64_t healthy = 0;
   for (const SwarmGauges& swarm : gauges.swarms) {
     agents = std::accumulate(swarm.agents.begin(), swarm.agents.end(), agents);
@@ -37,6 +39,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
     dead_tasks += swarm.dead_tasks;
     lag = std::max(lag, swarm.lag_max);
     largest = std::max(largest, swarm.state_bytes);
+    mail = std::max(mail, swarm.mail_bytes);
   }
   out["agents_unhealthy"] = agents - healthy;
   out["writable"] = gauges.writable ? 1 : 0;
@@ -59,6 +62,7 @@ void add_process_resources(StatusCounters& out) {
 
 void add_storage_resources(const CoordinatorRuntimeOptions& options, StatusCounters& out) {
   out["state_bytes_limit"] = options.core.state_bytes_max;
+  out["mail_bytes_limit"] = limits::mail_quota(options.core.state_bytes_max);
   if (options.data.empty()) return;
   out["store_errors"] =
       count_or_zero(out, "store_background_errors") + count_or_zero(out, "store_marker_failed");

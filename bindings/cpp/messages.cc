@@ -70,7 +70,8 @@ Expected<std::vector<ReceivedMessage>> Mailbox::receive(const ReceiveOptions& op
     StoredMessage stored = stored_message(change.key, record);
     messages.push_back({std::move(stored.id), stored.from.value(),
                         register_of(&record).value_or(Register{}).bytes, std::move(stored.reply_to),
-                        stored.broadcast, record.version.value(), record.commit_wall_millis});
+                        stored.broadcast, record.version.value(), record.commit_wall_millis,
+                        stored.deliveries, stored.sent_to.value()});
   }
   return messages;
 }

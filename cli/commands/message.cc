@@ -25,6 +25,16 @@ bool is_known_agent(ClientExecutor& executor, const std::string& name) {
   return false;
 }
 
+// Text is printed without quotes only if it cannot be mistaken for another body.
+std::string body_field(const Json& body) {
+  const std::string* text = body.text();
+  if (text == nullptr || text->empty() || text->front() == ' ' || text->back() == ' ' ||
+      printable(*text) != *text)
+    return body.dump();
+  const Result<Json> parsed = parse_json(*text);
+  return !parsed || (parsed->is_number() && parsed->dump() != *text) ? *text : body.dump();
+}
+
 }  // namespace
 
 int run_message_send(const Invocation& call) {
@@ -44,7 +54,7 @@ int print_messages(const Invocation&, const Arguments& reply) {
   std::string lines;
   for (const Arguments& message : items_of(reply, "messages")) {
     lines += fmt::format("{}\t{}\t{}\n", message.text("message_id"), message.text("from"),
-                         printable(message.text("body")));
+                         body_field(*message.find("body")));
   }
   if (lines.empty()) say("no messages");
   return print(lines) ? kExitDone : kExitFailure;

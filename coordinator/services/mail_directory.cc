@@ -4,11 +4,13 @@
 #include <utility>
 
 #include "features/mail/limits.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
 namespace {
 
 constexpr Millis kAbsenceMax{std::int64_t{24} * 3600 * 1000};
+constexpr Millis kShortAbsenceMax{600'000};
 constexpr Millis kScanInterval{60'000};
 
 Register directory_value(bool member) {
@@ -17,11 +19,34 @@ Register directory_value(bool member) {
 
 }  // namespace
 
+bool MailDirectory::has_left(const AgentId& agent) const {
+  const auto entry = entries_.find(agent);
+  return is_instance(agent) && (entry == entries_.end() || !entry->second.member) &&
+         !is_connected(agent);
+}
+
+bool MailDirectory::is_present(const AgentId& agent) const {
+  const auto entry = entries_.find(agent);
+  const std::optional<Instant> at =
+      entry == entries_.end() ? std::nullopt : entry->second.last_received;
+  return (at && step_.now() - *at <= kShortAbsenceMax) || is_connected(agent);
+}
+
+std::vector<AgentId> MailDirectory::with_instances(const AgentId& agent) const {
+  std::vector<AgentId> agents;
+  for (auto next = entries_.lower_bound(agent);
+       next != entries_.end() && next->first.value().starts_with(agent.value()); ++next)
+    if (next->first == agent || owner_of_instance(next->first) == agent)
+      agents.push_back(next->first);
+  return agents;
+}
+
 std::vector<AgentId> MailDirectory::audience(const std::string& capability) const {
   std::vector<AgentId> agents;
   for (const auto& [agent, known] : entries_)
-    if (capability.empty() ? known.member || known.capabilities
-                           : known.capabilities && known.capabilities->contains(capability))
+    if ((capability.empty() ? known.member || known.capabilities
+                            : known.capabilities && known.capabilities->contains(capability)) &&
+        (known.member || !has_left(agent)))
       agents.push_back(agent);
   return agents;
 }
@@ -37,6 +62,16 @@ bool MailDirectory::note(const AgentId& agent, std::optional<bool> member) {
   if (added || (member && *member != known.member)) changed_.insert(agent);
   known.member = member.value_or(known.member);
   if (member) known.last_present = step_.now();
+  return true;
+}
+
+bool MailDirectory::note_active(const AgentId& agent) {
+  return note(agent, is_instance(agent) ? std::optional(true) : std::nullopt);
+}
+
+bool MailDirectory::note_receiver(const AgentId& agent) {
+  if (!note(agent, is_reserved_agent(agent) ? std::nullopt : std::optional(true))) return false;
+  entries_.at(agent).last_received = step_.now();
   return true;
 }
 
@@ -61,7 +96,8 @@ void MailDirectory::expire_members() {
   for (auto& [agent, known] : entries_) {
     if (!known.member) continue;
     if (is_connected(agent)) known.last_present = step_.now();
-    if (step_.now() - known.last_present <= kAbsenceMax) continue;
+    if (step_.now() - known.last_present <= (is_instance(agent) ? kShortAbsenceMax : kAbsenceMax))
+      continue;
     known.member = false;
     changed_.insert(agent);
   }

@@ -1,6 +1,8 @@
 #include "coordinator/services/mail_service.h"
 
 #include <algorithm>
+#include <memory>
+#include <span>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -14,8 +16,12 @@ namespace waggle::coord {
 namespace {
 
 constexpr std::size_t kMailPageBytes = std::size_t{1} << 20;
-// All mail together may take this fraction of limits.state_bytes_max.
-constexpr std::uint64_t kMailQuotaDivisor = 4;
+// This fraction of the quota is kept for agents that are present, so that mail which nobody reads
+// cannot block theirs.
+constexpr std::uint64_t kMailReserveDivisor = 4;
+// Each forwarded message takes a commit. The next sweep continues with the rest.
+constexpr std::size_t kForwardedPerStep = 1'024;
+constexpr std::size_t kNamedIdsMax = 10;
 // What a message counts for its key and metadata.
 constexpr std::size_t kMessageOverheadBytes = 256;
 
@@ -47,6 +53,14 @@ std::string message_fingerprint(const StoredMessage& message, const std::string&
   bytes.text(message.from.value());
   bytes.text(message.reply_to);
   bytes.text(body);
+  return to_hex(bytes.hash().low);
+}
+
+// For a forwarded message whose id is taken by another one.
+std::string substitute_id(const AgentId& instance, const std::string& id) {
+  CanonicalBytes bytes(256);
+  bytes.text(instance.value());
+  bytes.text(id);
   return to_hex(bytes.hash().low);
 }
 
@@ -107,10 +121,17 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
     return *std::move(outcome);
   if (std::optional<Outcome> full = check_room(entry, 1)) return *std::move(full);
-  directory_.note(message.from);
+  directory_.note_active(message.from);
   directory_.start_storing();
-  ledger_.commit({deliver(to, entry, message)}, author);
-  return ledger_.committed();
+  ledger_.commit({deliver(to, body_of(entry), message)}, author);
+  Outcome outcome = ledger_.committed();
+  if (!directory_.has_left(to)) return outcome;
+  // It passes through the instance's mailbox, which keeps the order and recognizes repetitions.
+  forward(to);
+  report_delivery(
+      outcome, 1,
+      fmt::format("'{}' has left, so it goes to '{}'", to.value(), owner_of_instance(to).value()));
+  return outcome;
 }
 
 Outcome MailService::broadcast(const Session& session, const Entry& entry,
@@ -138,7 +159,8 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   std::vector<std::string> skipped;
   Outcome last_refusal;
   for (AgentId& agent : audience) {
-    std::optional<Outcome> outcome = check_delivery(session, entry, agent, message);
+    std::optional<Outcome> outcome =
+        check_delivery(session, entry, agent, message, recipients.size());
     if (!outcome) {
       recipients.push_back(std::move(agent));
     } else if (outcome->code == Code::kCommitted) {
@@ -152,7 +174,7 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
 
   if (!recipients.empty()) {
     if (std::optional<Outcome> full = check_room(entry, recipients.size())) return *std::move(full);
-    directory_.note(message.from);
+    directory_.note_active(message.from);
     directory_.start_storing();
   }
   // The commits of one mutation become durable together.
@@ -161,7 +183,7 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   std::vector<Change> changes;
   for (const AgentId& agent : recipients) {
     if (changes.size() == per_commit) ledger_.commit_for_session(std::exchange(changes, {}));
-    changes.push_back(deliver(agent, entry, message));
+    changes.push_back(deliver(agent, body_of(entry), message));
   }
   if (!changes.empty()) ledger_.commit(std::move(changes), author);
   Outcome outcome = recipients.empty() ? ledger_.unchanged() : ledger_.committed();
@@ -174,6 +196,10 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
 bool MailService::is_known_writer(const AgentId& agent) const {
   const RecordPtr profile = ledger_.find(profile_key(agent));
   return (!profile || profile->live()) && !ledger_.writers().through(agent).empty();
+}
+
+bool MailService::find_recipient(const AgentId& agent) {
+  return directory_.knows(agent) || (is_known_writer(agent) && directory_.note(agent));
 }
 
 // The sender repeats a write that gets this code.
@@ -192,13 +218,12 @@ Outcome MailService::unknown_recipient(const Entry& entry, const AgentId& agent)
 }
 
 std::optional<Outcome> MailService::check_delivery(const Session& session, const Entry& entry,
-                                                   const AgentId& to,
-                                                   const StoredMessage& message) {
+                                                   const AgentId& to, const StoredMessage& message,
+                                                   std::size_t earlier_copies) {
   const Key key = message_key(to, message.id);
   if (Violation text = access_.check(session, Act::kWrite, key.value()))
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
-  if (!directory_.knows(to) &&
-      (!(to == message.from || is_known_writer(to)) || !directory_.note(to)))
+  if (to == message.from ? !directory_.note_active(to) : !find_recipient(to))
     return unknown_recipient(entry, to);
   if (const RecordPtr earlier = ledger_.find(key)) {
     const StoredMessage stored = stored_message(key, *earlier);
@@ -216,7 +241,31 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                       "different id",
                       to.value(), message.id));
   }
-  const auto found = mailboxes_.find(to);
+  if (!directory_.has_left(to)) return check_mailbox(entry, to, earlier_copies);
+  if (!directory_.was_restored())
+    if (std::optional<Outcome> later = check_rejoined(entry)) return later;
+  const AgentId owner = owner_of_instance(to);
+  if (find_recipient(owner)) return check_mailbox(entry, owner, earlier_copies);
+  return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
+                         fmt::format("'{}' has left, and there is no agent '{}' to take its "
+                                     "messages",
+                                     to.value(), owner.value()));
+}
+
+std::optional<Outcome> MailService::check_mailbox(const Entry& entry, const AgentId& reader,
+                                                  std::size_t earlier_copies) const {
+  const std::uint64_t quota = limits::mail_quota(step_.options().state_bytes_max);
+  const std::uint64_t open_to_all = quota - quota / kMailReserveDivisor;
+  const std::uint64_t needed =
+      (earlier_copies + 1) * (body_of(entry).size() + kMessageOverheadBytes);
+  if (quota_used_ + needed > open_to_all && !directory_.is_present(reader))
+    return ledger_.refusal(
+        entry.key, Code::kRejected, Reason::kMailboxFull,
+        fmt::format("'{}' is absent, and the swarm's unacknowledged messages would use {} bytes; "
+                    "above {} only agents that are present get mail. Remove departed agents with "
+                    "`waggle agent rm`",
+                    reader.value(), quota_used_ + needed, open_to_all));
+  const auto found = mailboxes_.find(reader);
   if (found == mailboxes_.end()) return std::nullopt;
   const Mailbox& mailbox = found->second;
   if (mailbox.ids.size() < limits::kMailboxMessages &&
@@ -225,14 +274,14 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
                          fmt::format("the mailbox of '{}' is full: it has {} unacknowledged "
                                      "messages with {} bytes",
-                                     to.value(), mailbox.ids.size(), mailbox.bytes));
+                                     reader.value(), mailbox.ids.size(), mailbox.bytes));
 }
 
 std::optional<Outcome> MailService::check_room(const Entry& entry, std::size_t copies) const {
   if (ledger_.full())
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
                            ledger_.state_full_text());
-  const std::uint64_t quota = step_.options().state_bytes_max / kMailQuotaDivisor;
+  const std::uint64_t quota = limits::mail_quota(step_.options().state_bytes_max);
   const std::uint64_t needed = copies * (body_of(entry).size() + kMessageOverheadBytes);
   if (quota_used_ + needed <= quota) return std::nullopt;
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
@@ -242,22 +291,64 @@ std::optional<Outcome> MailService::check_room(const Entry& entry, std::size_t c
                                      quota_used_, needed, quota));
 }
 
-Change MailService::deliver(const AgentId& to, const Entry& entry, const StoredMessage& message) {
+Change MailService::deliver(const AgentId& to, std::string body, const StoredMessage& message) {
   Change change{
       message_key(to, message.id),
-      ledger_.system_record(Register{ContentType::kJson, body_of(entry)}, to_metadata(message))};
+      ledger_.system_record(Register{ContentType::kJson, std::move(body)}, to_metadata(message))};
   index(change.key, *change.record, message);
-  step_.count("messages_delivered");
+  step_.count(message.sent_to.empty() ? "messages_delivered" : "messages_forwarded");
   return change;
 }
 
 void MailService::index(const Key& key, const Record& record, const StoredMessage& message) {
-  Mailbox& mailbox = mailboxes_[address_of(key).agent];
+  const AgentId agent = address_of(key).agent;
+  Mailbox& mailbox = mailboxes_[agent];
+  if (is_instance(agent)) instances_.insert(agent);
   mailbox.ids.emplace_hint(mailbox.ids.end(), record.version, message.id);
   mailbox.bytes += size_of(*record.value);
   quota_used_ += size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.emplace(message.reply_to, record.version);
   if (message.expires_wall_millis != 0) expiring_.emplace(message.expires_wall_millis, key);
+}
+
+// ---- instances that have left ------------------------------------------------------------------
+
+void MailService::forward(const AgentId& instance) {
+  const AgentId owner = owner_of_instance(instance);
+  if (!mailboxes_.contains(instance) || !directory_.has_left(instance) || !step_.writable() ||
+      !find_recipient(owner))
+    return;
+  directory_.store();
+  for (std::size_t moved = 0; moved < kForwardedPerStep && mailboxes_.contains(instance); ++moved) {
+    const Key key = message_key(instance, mailboxes_.at(instance).ids.begin()->second);
+    const RecordPtr record = ledger_.find(key);
+    StoredMessage message = stored_message(key, *record);
+    const Key target = message_key(owner, message.id);
+    const RecordPtr earlier = ledger_.find(target);
+    // The agent needs neither a second copy of a broadcast nor one that it sent itself.
+    const bool redundant =
+        (earlier && stored_message(target, *earlier).fingerprint == message.fingerprint) ||
+        (message.broadcast && message.from == owner);
+    std::vector<Change> changes = {remove(key, *record, true)};
+    if (!redundant) {
+      while (ledger_.find(message_key(owner, message.id)))
+        message.id = substitute_id(instance, message.id);
+      message.sent_to = instance;
+      changes.push_back(deliver(owner, register_of(record.get())->bytes, message));
+    }
+    ledger_.commit(std::move(changes));
+  }
+}
+
+std::optional<Key> MailService::forwarded_copy(const AgentId& instance,
+                                               const std::string& id) const {
+  if (!is_instance(instance)) return std::nullopt;
+  for (const std::string& name : {id, substitute_id(instance, id)}) {
+    Key key = message_key(owner_of_instance(instance), name);
+    const RecordPtr copy = ledger_.find(key);
+    if (copy && copy->live() && stored_message(key, *copy).sent_to == instance) return key;
+  }
+  return std::nullopt;
 }
 
 // ---- receiving ---------------------------------------------------------------------------------
@@ -272,31 +363,30 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   }
   expire();
   if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
-  // An agent that only runs CLI commands has no session, so it joins by receiving.
-  const bool joins = session.role == Role::kClient && !is_reserved_agent(agent);
-  if (!directory_.note(agent, joins ? std::optional(true) : std::nullopt))
+  if (session.role == Role::kClient ? !directory_.note_receiver(agent) : !directory_.note(agent))
     return failed(Code::kRejected, directory_full_text());
   directory_.start_storing();
   return agent;
 }
 
-void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) const {
+void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) {
   const auto found = mailboxes_.find(agent);
   result.counters = {{"unread", found == mailboxes_.end() ? 0 : found->second.ids.size()}};
   if (found == mailboxes_.end() || query.subject != AwaitSubject::kMessages) return;
-  const Mailbox& mailbox = found->second;
+  Mailbox& mailbox = found->second;
   const std::size_t limit = std::clamp<std::size_t>(query.limit, 1, limits::kMessagesPerCall);
   std::size_t bytes = 0;
   const auto add = [&](const std::string& id) {
     result.more = result.changes.size() == limit || bytes >= kMailPageBytes;
     if (result.more) return;
     Key key = message_key(agent, id);
-    RecordPtr record = ledger_.find(key);
+    auto record = std::make_shared<Record>(*ledger_.find(key));
+    StoredMessage message = stored_message(key, *record);
     // An expired message is still here while the disk is full.
-    if (!expiring_.empty() && expiring_.begin()->first <= step_.wall_millis())
-      if (const std::int64_t at = stored_message(key, *record).expires_wall_millis;
-          at != 0 && at <= step_.wall_millis())
-        return;
+    if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
+      return;
+    message.deliveries = ++mailbox.deliveries[record->version];
+    record->metadata = to_metadata(message);
     bytes += size_of(*record->value);
     result.changes.push_back({std::move(key), std::move(record)});
   };
@@ -328,22 +418,38 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   if (denial)
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
 
-  std::vector<Change> changes;
+  // A tombstone makes a repeated acknowledgement succeed.
+  std::set<Key> keys;
   std::vector<std::string_view> unknown;
   for (const std::string& id : ids) {
     const Key key = message_key(agent, id);
     const RecordPtr record = ledger_.find(key);
-    if (!record) unknown.push_back(id);
-    if (record && record->live()) changes.push_back(remove(key, *record, true));
+    if (record && record->live()) {
+      keys.insert(key);
+    } else if (const std::optional<Key> copy = forwarded_copy(agent, id)) {
+      keys.insert(*copy);
+    } else if (!record) {
+      unknown.push_back(id);
+    }
   }
+  std::vector<Change> changes;
+  changes.reserve(keys.size());
+  for (const Key& key : keys) changes.push_back(remove(key, *ledger_.find(key), true));
   step_.count("messages_acknowledged", changes.size());
-  const bool changed = !changes.empty();
-  if (changed) ledger_.commit(std::move(changes), author);
-  Outcome outcome = changed ? ledger_.committed() : ledger_.unchanged();
-  if (!unknown.empty())
-    outcome.text = fmt::format("the mailbox of '{}' has no message {}", agent.value(),
-                               fmt::join(unknown, ", "));
-  return outcome;
+  if (unknown.empty()) {
+    if (keys.empty()) return ledger_.unchanged();
+    ledger_.commit(std::move(changes), author);
+    return ledger_.committed();
+  }
+  // One wrong id must not cause the handled messages to be delivered again.
+  if (!keys.empty()) ledger_.commit_for_session(std::move(changes));
+  const std::size_t named = std::min(unknown.size(), kNamedIdsMax);
+  return ledger_.refusal(
+      entry.key, Code::kNotFound, Reason::kNone,
+      fmt::format("the mailbox of '{}' has no message {}{}{}", agent.value(),
+                  fmt::join(std::span(unknown).first(named), ", "),
+                  named < unknown.size() ? fmt::format(" and {} more", unknown.size() - named) : "",
+                  unknown.size() < ids.size() ? "; the others are acknowledged" : ""));
 }
 
 // A tombstone can still route a reply. That of an acknowledged message also recognizes a
@@ -353,12 +459,16 @@ Change MailService::remove(const Key& key, const Record& record, bool acknowledg
   const auto found = mailboxes_.find(address_of(key).agent);
   Mailbox& mailbox = found->second;
   mailbox.ids.erase(record.version);
+  mailbox.deliveries.erase(record.version);
   mailbox.bytes -= size_of(*record.value);
   quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
   if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
   if (acknowledged) mailbox.acknowledged_wall_millis = step_.wall_millis();
-  if (mailbox.ids.empty()) mailboxes_.erase(found);
+  if (mailbox.ids.empty()) {
+    instances_.erase(found->first);
+    mailboxes_.erase(found);
+  }
   Metadata kept = to_metadata(
       {.id = {}, .from = message.from, .fingerprint = acknowledged ? message.fingerprint : ""});
   return {key, ledger_.system_record(std::nullopt, std::move(kept))};
@@ -406,7 +516,7 @@ Outcome MailService::describe(const Session& session, const Entry& entry, const 
     return refused(Code::kRejected, Reason::kInvalid, std::move(valid.error().text));
   Register value{ContentType::kJson, to_json(profile)};
   if (value == register_of(before.get())) return ledger_.unchanged();
-  if (!directory_.note(agent))
+  if (!directory_.note_active(agent))
     return refused(Code::kRejected, Reason::kTooMany, directory_full_text());
   directory_.set_capabilities(agent, std::move(profile.capabilities));
   directory_.start_storing();
@@ -427,15 +537,21 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
     denial = access_.check(session, Act::kWrite, key.value());
   if (denial)
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
-  if (!(directory_.knows(agent) || is_known_writer(agent)) || !address_of(entry.key).id.empty())
+  std::vector<AgentId> removed = directory_.with_instances(agent);
+  if ((removed.empty() && !is_known_writer(agent)) || !address_of(entry.key).id.empty())
     return ledger_.unchanged();
 
   std::vector<Key> messages;
-  if (const auto found = mailboxes_.find(agent); found != mailboxes_.end())
-    for (const auto& [version, id] : found->second.ids) messages.push_back(message_key(agent, id));
+  for (const AgentId& one : removed)
+    if (const auto found = mailboxes_.find(one); found != mailboxes_.end())
+      for (const auto& [version, id] : found->second.ids) messages.push_back(message_key(one, id));
   discard(messages);
-  directory_.forget(agent);
+  for (const AgentId& one : removed) directory_.forget(one);
   directory_.store();
+  std::erase(removed, agent);
+  ledger_.commit_in_chunks(removed, [this](const AgentId& instance) {
+    return Change{profile_key(instance), ledger_.system_record(std::nullopt, {})};
+  });
   ledger_.commit({{key, ledger_.system_record(std::nullopt, {})}}, author);
   Outcome outcome = ledger_.committed();
   if (!messages.empty())
@@ -467,6 +583,8 @@ void MailService::sweep() {
   expire();
   directory_.expire_members();
   directory_.store();
+  // A copy, because forwarding empties mailboxes.
+  for (const AgentId& instance : std::set(instances_)) forward(instance);
 }
 
 void MailService::on_session_opened(const Session& session) {
@@ -474,15 +592,17 @@ void MailService::on_session_opened(const Session& session) {
   directory_.store();
 }
 
-// A member that was lost receives broadcasts for another day, because it is expected back.
+// A member that was lost stays one until MailDirectory::expire_members(), as it is expected back.
 void MailService::on_session_ended(const Session& ended, const Session* successor) {
   if (ended.role != Role::kMember || successor != nullptr || !(ended.left || ended.revoked)) return;
   directory_.note(ended.agent, false);
   directory_.store();
+  forward(ended.agent);
 }
 
 void MailService::on_clear() {
   mailboxes_.clear();
+  instances_.clear();
   expiring_.clear();
   quota_used_ = 0;
   directory_.on_clear();
@@ -498,6 +618,7 @@ void MailService::check_invariants() const {
       bytes += size_of(*record->value);
     }
     WAGGLE_CHECK(!mailbox.ids.empty() && bytes == mailbox.bytes);
+    WAGGLE_CHECK(instances_.contains(agent) == is_instance(agent));
     used += bytes + mailbox.ids.size() * kMessageOverheadBytes;
   }
   WAGGLE_CHECK(used == quota_used_);

@@ -3,6 +3,7 @@
 // The bounds of messages.
 
 #include <cstddef>
+#include <cstdint>
 
 #include "base/limits.h"
 
@@ -16,5 +17,10 @@ inline constexpr std::size_t kBroadcastBytes = std::size_t{32} << 20;  // all co
 inline constexpr std::size_t kMailboxes = 2 * kSessions;               // per swarm
 inline constexpr std::size_t kMessagesPerCall = 1'000;                 // received or acknowledged
 inline constexpr std::size_t kProfileStatusBytes = 1'024;
+
+// What all of a swarm's mail may take of its state.
+[[nodiscard]] constexpr std::uint64_t mail_quota(std::uint64_t state_bytes_max) {
+  return state_bytes_max / 4;
+}
 
 }  // namespace waggle::limits

@@ -136,8 +136,8 @@ Result<Envelope> read_envelope(const Entry& entry) {
 Result<Entry> ack_entry(const AgentId& agent, std::vector<std::string> ids) {
   const Result<AgentId> name = writer_or(agent);
   if (!name) return std::unexpected(name.error());
-  if (ids.empty() || ids.size() > limits::kMessagesPerCall)
-    return failed(Code::kRejected, fmt::format("expected 1 to {} message ids, got {}",
+  if (ids.size() > limits::kMessagesPerCall)
+    return failed(Code::kRejected, fmt::format("expected at most {} message ids, got {}",
                                                limits::kMessagesPerCall, ids.size()));
   for (const std::string& id : ids)
     if (Status valid = check_message_id(id); !valid) return std::unexpected(valid.error());
@@ -188,6 +188,8 @@ Metadata to_metadata(const StoredMessage& message) {
   if (message.expires_wall_millis != 0)
     metadata["expires_at"] = fmt::to_string(message.expires_wall_millis);
   if (message.broadcast) metadata["broadcast"] = "true";
+  if (!message.sent_to.empty()) metadata["sent_to"] = message.sent_to.value();
+  if (message.deliveries != 0) metadata["deliveries"] = fmt::to_string(message.deliveries);
   return metadata;
 }
 
@@ -198,7 +200,10 @@ StoredMessage stored_message(const Key& key, const Record& record) {
           metadata_text(metadata, "reply_to"),
           metadata_number(metadata, "expires_at"),
           metadata.contains("broadcast"),
-          metadata_text(metadata, "hash")};
+          metadata_text(metadata, "hash"),
+          AgentId(metadata_text(metadata, "sent_to")),
+          static_cast<std::uint64_t>(
+              std::max<std::int64_t>(metadata_number(metadata, "deliveries"), 0))};
 }
 
 Status update_profile(Profile& profile, std::string_view json) {

@@ -81,7 +81,9 @@ struct StoredMessage {
   std::string reply_to{};
   std::int64_t expires_wall_millis = 0;  // 0: never
   bool broadcast = false;
-  std::string fingerprint{};  // recognizes a repetition
+  std::string fingerprint{};     // recognizes a repetition
+  AgentId sent_to{};             // the instance that left, if it was forwarded from one
+  std::uint64_t deliveries = 0;  // only in the answer to a receive; never stored
 };
 [[nodiscard]] Metadata to_metadata(const StoredMessage& message);
 // Also reads the tombstone of an acknowledged message, which keeps `from` and `fingerprint`.

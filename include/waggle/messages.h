@@ -45,6 +45,8 @@ struct ReceivedMessage {
   bool broadcast = false;
   std::uint64_t revision = 0;
   std::int64_t sent_millis = 0;  // since 1970-01-01 UTC
+  std::uint64_t deliveries = 0;  // since the coordinator started, including this one
+  std::string sent_to = {};      // the instance that it was sent to, if that has left
 };
 // What is not set stays as it is.
 struct ProfileChange {
@@ -66,6 +68,7 @@ class Mailbox {
   Expected<WriteTicket> post(const MessageDraft& message);
   // The oldest unacknowledged messages. Empty if none arrived in time.
   [[nodiscard]] Expected<std::vector<ReceivedMessage>> receive(const ReceiveOptions& options = {});
+  // The write settles with kNotFound if the mailbox never had one of the ids.
   Expected<WriteTicket> acknowledge(std::vector<std::string> ids);
   Expected<WriteTicket> describe(const ProfileChange& change);
 

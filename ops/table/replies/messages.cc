@@ -10,6 +10,8 @@ Message: A message that has not been acknowledged
   body any: Its content
   reply_to? string: Id of the message that it answers
   broadcast? boolean: True if it was sent to several agents
+  sent_to? string: The instance that it was sent to, if that has left
+  deliveries? integer: How many receives have returned it since the coordinator started; 1 at first
   revision integer: Revision at which it arrived
   sent_at string: Timestamp of that commit
   expires_at? string: Timestamp at which it expires
