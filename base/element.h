@@ -8,7 +8,8 @@
 #include "base/limits.h"
 
 // An element of a set or list is a string of bytes. A JSON object is stored as its canonical text
-// behind a tag that is not valid UTF-8, so that no reader takes it for a string.
+// behind a tag that is not valid UTF-8, so that no reader takes it for a string. So is a
+// string of more than limits::kElementBytes, because released peers accept only tagged long ones.
 namespace waggle {
 
 inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
@@ -20,8 +21,14 @@ inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
 // The JSON text of an element that holds an object.
 [[nodiscard]] inline std::optional<std::string_view> object_in(std::string_view element) {
   if (!element.starts_with(kObjectElementTag)) return std::nullopt;
-  return element.substr(kObjectElementTag.size());
+  element.remove_prefix(kObjectElementTag.size());
+  return element.starts_with('"') ? std::nullopt : std::optional(element);
 }
+
+// The element for a string of any length.
+[[nodiscard]] std::string string_element(std::string text);
+// The inverse. Any other element is returned unchanged.
+[[nodiscard]] std::string string_in(std::string element);
 
 // The size limit for an element of this kind.
 [[nodiscard]] inline std::size_t element_limit(std::string_view element) {

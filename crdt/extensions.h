@@ -22,4 +22,9 @@ namespace waggle {
 [[nodiscard]] bool excludes_older_agents(const Value& value);
 [[nodiscard]] bool excludes_older_agents(const Op& op);
 
+// True if it has no elements, or is one edit that neither inserts nor removes. A coordinator
+// without kFeatureEmptyWrites takes such an operation for a malformed message.
+[[nodiscard]] bool is_empty_write(const Op& op);
+[[nodiscard]] bool is_empty_edit(const EditOp& op);
+
 }  // namespace waggle

@@ -47,6 +47,13 @@ Json as_integer(Json value) {
   return whole ? Json(static_cast<std::int64_t>(real)) : std::move(value);
 }
 
+// A number may have been computed in floating point. The digits of a string are exact.
+Json as_amount(Json value) {
+  if (value.is_number()) return without_rounding_error(std::move(value));
+  value = as_number(std::move(value));
+  return value.is_number() ? Json(Json::Number{value.number()->text}) : std::move(value);
+}
+
 Json as_flag(Json value) {
   return unquoted(std::move(value), [](const Json& inner) { return inner.boolean() != nullptr; });
 }
@@ -108,8 +115,9 @@ Json convert_typed(const Parameter& parameter, Json value) {
     case kCursor:
       return value.is_number() ? as_integer(std::move(value)) : std::move(value);
     case kNumber:
-    case kAmount:
       return as_number(std::move(value));
+    case kAmount:
+      return as_amount(std::move(value));
     case kDuration:
       return as_duration(std::move(value));
     case kNumbers:

@@ -14,7 +14,7 @@ namespace waggle::cli {
 namespace {
 
 Result<std::string> element_of(const Json& item) {
-  if (item.text() != nullptr) return *item.text();
+  if (item.text() != nullptr) return string_element(*item.text());
   if (item.object() == nullptr) return wrong_type("elements", "strings or objects", item);
   if (!is_binary_element(item)) return object_element(item.canonical());
   return from_base64(*item.find("base64")->text());
@@ -42,8 +42,8 @@ Result<std::string> text_of(const Json& object, std::string_view name) {
 Result<std::vector<std::string>> elements_of(const Json& object) {
   const Json* field = object.find("elements");
   if (field == nullptr) return wrong("the field \"elements\" is missing");
-  if (field->array() == nullptr || field->array()->empty())
-    return wrong_type("elements", "a list of one or more strings or objects", *field);
+  if (field->array() == nullptr)
+    return wrong_type("elements", "a list of strings or objects", *field);
   std::vector<std::string> elements;
   for (const Json& item : *field->array()) {
     auto element = element_of(item);

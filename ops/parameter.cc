@@ -121,8 +121,8 @@ TypeRule rule_for(ParameterType type) {
     case kDocument:
       return {is_object, "an object", R"({"type":"object"})"};
     case kElements:
-      return {is_one_or_more<is_element>, "a list of one or more strings or objects",
-              R"({"type":"array","minItems":1,"items":{"type":["string","object"]}})"};
+      return {is_list_of<is_element>, "a list of strings or objects",
+              R"({"type":"array","items":{"type":["string","object"]}})"};
     case kNames:
     case kFieldPath:
       return {is_string_or<is_one_or_more<is_string>>, "a name, or a list of one or more names",
@@ -198,6 +198,7 @@ Status Parameter::check(const Json& value) const {
   if (type == ParameterType::kDuration && value.is_number())
     return wrong(fmt::format(R"(expected {0}, found {1}; add a unit: "{1}s" or "{1}ms")",
                              type_text(), printable(value.dump(), 64)));
+  if (type == ParameterType::kNames && allows_empty && value == Json(Json::Array())) return {};
   if (!rule_for(type).accepts(value))
     return wrong(fmt::format("expected {}, found {}", type_text(), printable(value.dump(), 64)));
   if (type == ParameterType::kKey) return check_key(*value.text());
@@ -217,6 +218,7 @@ Status Parameter::check(const Json& value) const {
 
 Json Parameter::schema() const {
   Json out = *parse_json(rule_for(type).schema);
+  if (allows_empty) out.erase("minItems");
   out.set("description", help);
   if (!choices.empty()) out.set("enum", Json::Array(choices.begin(), choices.end()));
   if (!default_value.is_null()) out.set("default", default_value);

@@ -57,7 +57,7 @@ struct Parameter {
   bool is_required = false;
   bool is_required_on_cli = false;
   bool is_cli_only = false;   // handled by the command; never reaches the operation
-  bool allows_empty = false;  // CLI: '' is a value, not an unset shell variable
+  bool allows_empty = false;  // [] for kNames; on the CLI, '' is not an unset shell variable
   Json default_value{};
   std::vector<std::string> choices{};
 

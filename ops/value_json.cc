@@ -129,7 +129,7 @@ struct AddValue {
 };
 
 std::string element_text(const std::string& element) {
-  return std::string(object_in(element).value_or(element));
+  return string_in(std::string(object_in(element).value_or(element)));
 }
 
 std::string joined(const std::vector<std::string>& elements, std::size_t bytes_max) {
@@ -200,7 +200,7 @@ bool is_binary_element(const Json& element) {
 }
 
 Json element_json(const std::string& element) {
-  if (is_utf8(element)) return element;
+  if (std::string text = string_in(element); is_utf8(text)) return text;
   // Other bytes may begin with the tag too, and must come back unchanged.
   if (const std::optional<std::string_view> text = object_in(element)) {
     Result<Json> object = parse_json(*text);

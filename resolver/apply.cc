@@ -25,6 +25,22 @@ bool has_expired(const Record* record) {
 
 using Kind = Verdict::Kind;
 
+// A register that holds [] or "" counts as an empty list or text, so an edit can start from it.
+bool starts_sequence(const Op& op, const Value& value) {
+  const auto* edit = std::get_if<EditOp>(&op);
+  const auto* held = std::get_if<Register>(&value);
+  if (edit == nullptr || held == nullptr) return false;
+  const bool json = held->content == ContentType::kJson;
+  if (!json && held->content != ContentType::kText) return false;
+  if (edit->type == ValueType::kList) return held->bytes == "[]";
+  return held->bytes == (json ? R"("")" : "");
+}
+
+// The value that a typed operation merges into; null if it starts from an empty one.
+const Value* merge_target(const Op& op, const std::optional<Value>& value) {
+  return value && !starts_sequence(op, *value) ? &*value : nullptr;
+}
+
 struct Situation {
   const Entry& entry;
   const Standing& standing;
@@ -98,7 +114,8 @@ std::optional<Verdict> check_expected(const Situation& s) {
 std::optional<Verdict> check_type(const Situation& s) {
   const std::optional<ValueType> needed = type_needed(s.entry.op);
   if (!needed) return std::nullopt;
-  if (s.live() && type_of(*s.current()->value) != *needed)
+  const Value* held = s.live() ? merge_target(s.entry.op, s.current()->value) : nullptr;
+  if (held != nullptr && type_of(*held) != *needed)
     return Verdict::rejects(
         Reason::kTypeMismatch,
         fmt::format("'{0}' is of type {1}, the write is for {2}; write it as {1}, or delete the "
@@ -177,7 +194,8 @@ Verdict judge_op(const Situation& s, bool expected) {
   const auto* put = std::get_if<PutOp>(&s.entry.op);
   if (put != nullptr && put->type == ValueType::kRegister) return judge_put(s, *put, expected);
   if (std::holds_alternative<DeleteOp>(s.entry.op)) return judge_delete(s, expected);
-  Verdict verdict = merge_op(s.entry.op, s.live() ? &*s.current()->value : nullptr, s.merging());
+  const Value* held = s.live() ? merge_target(s.entry.op, s.current()->value) : nullptr;
+  Verdict verdict = merge_op(s.entry.op, held, s.merging());
   if (!verdict.text.empty())
     verdict.text = fmt::format("'{}': {}", s.entry.key.value(), verdict.text);
   return verdict;
@@ -231,9 +249,10 @@ std::optional<Value> apply_locally(const Op& op, std::optional<Value> value, con
                                    std::uint32_t place) {
   if (std::holds_alternative<DeleteOp>(op)) return std::nullopt;
   const std::optional<ValueType> needed = type_needed(op);
-  if (!needed || (value && type_of(*value) != *needed)) return value;
+  const Value* held = merge_target(op, value);
+  if (!needed || (held != nullptr && type_of(*held) != *needed)) return value;
   const Dot dot{Revision(limits::kNumberMax), place, author.writer()};
-  Verdict verdict = merge_op(op, value ? &*value : nullptr, {author, dot, {}, true, true});
+  Verdict verdict = merge_op(op, held, {author, dot, {}, true, true});
   return verdict.kind == Kind::kApply ? std::move(verdict.value) : std::move(value);
 }
 

@@ -2,6 +2,8 @@
 
 #include "base/json/json_document.h"
 
+#include <charconv>
+#include <cmath>
 #include <utility>
 
 #include <fmt/format.h>
@@ -117,6 +119,18 @@ Json json_or_text(std::string_view text) {
   const bool exact = number->is_real || number->text.find_first_of(".eE") == std::string::npos;
   const bool unchanged = text.substr(0, text.find_last_not_of("\r\n") + 1) == number->text;
   return exact && unchanged ? *std::move(parsed) : Json(text);
+}
+
+Json without_rounding_error(Json number) {
+  if (!number.is_number() || !number.number()->is_real) return number;
+  const auto read = [](std::string_view text) {
+    double value = 0;
+    std::from_chars(text.data(), text.data() + text.size(), value);
+    return value;
+  };
+  const double given = read(number.number()->text);
+  const double rounded = read(fmt::format("{:.18f}", read(fmt::format("{:.15g}", given))));
+  return rounded == 0 || std::abs(given) >= 1e13 ? std::move(number) : Json(rounded);
 }
 
 Result<std::string> canonical_json(std::string_view key, std::string_view text) {

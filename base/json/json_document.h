@@ -120,6 +120,11 @@ class Json {
 // break, so that a version (1.10) or a commit id (4071e23) stays text.
 [[nodiscard]] Json json_or_text(std::string_view text);
 
+// For a counter's amount. A double holds 15 decimal digits, so a fraction that is the shortest form
+// of one is rounded to 15 digits and 18 places: 0.1 + 0.2 becomes 0.3. Anything else is returned
+// unchanged, and so is a number that would become 0 or keep fewer than two places.
+[[nodiscard]] Json without_rounding_error(Json number);
+
 // What it counts against the byte limit of a queue: its strings, and a fixed cost for each value.
 [[nodiscard]] std::size_t json_bytes(const Json& json);
 

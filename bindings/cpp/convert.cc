@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/time.h"
 #include "bindings/cpp/offers.h"
 #include "crdt/extensions.h"
@@ -42,6 +43,9 @@ std::vector<std::string> names(const std::vector<AgentId>& agents) {
 struct FillItem {
   StateItem& item;
 
+  void add_element(std::string element) const {
+    item.elements.push_back(string_in(std::move(element)));
+  }
   void set_total(Amount total) const {
     item.number = std::min(total, Amount(INT64_MAX)).whole();
     if (!total.is_whole()) item.decimal = DecimalAmounts{Decimal(to_text(total))};
@@ -56,7 +60,7 @@ struct FillItem {
   }
   void operator()(const Counter& value) const { set_total(value.total); }
   void operator()(const OrSet& value) const {
-    for (const auto& [element, dots] : value.elements) item.elements.push_back(element);
+    for (const auto& [element, dots] : value.elements) add_element(element);
   }
   void operator()(const MaxValue& value) const { item.comparable = value.value; }
   void operator()(const MinValue& value) const { item.comparable = value.value; }
@@ -76,11 +80,11 @@ struct FillItem {
   void operator()(const EnableFlag& value) const { item.on = value.on(); }
   void operator()(const DisableFlag& value) const { item.on = value.on(); }
   void operator()(const GrowSet& value) const {
-    for (const auto& [element, none] : value.elements) item.elements.push_back(element);
+    for (const auto& [element, none] : value.elements) add_element(element);
   }
   void operator()(const RemoveWinsSet& value) const {
     for (const auto& [element, dots] : value.elements)
-      if (dots.present()) item.elements.push_back(element);
+      if (dots.present()) add_element(element);
   }
   void operator()(const MultiRegister& value) const {
     for (const Sibling& sibling : value.siblings)
@@ -97,7 +101,9 @@ struct FillItem {
       std::visit(FillItem{one}, field.value->value);
     }
   }
-  void operator()(const List& value) const { item.elements = value.sequence.elements(); }
+  void operator()(const List& value) const {
+    for (std::string& element : value.sequence.elements()) add_element(std::move(element));
+  }
   void operator()(const Text& value) const { item.bytes = value.sequence.text(); }
 };
 

@@ -3,6 +3,7 @@
 
 #include <waggle/group.h>
 
+#include "base/element.h"
 #include "base/json/json_document.h"
 #include "bindings/cpp/convert.h"
 #include "ops/builders.h"
@@ -30,8 +31,8 @@ WriteGroup& join(WriteGroup& group, std::string_view key, std::string_view eleme
     return entry.key.value() == key && op != nullptr && op->type == to_type(type);
   });
   if (same == parts.entries.end())
-    return append(group, key, SetOp{{std::string(element)}, to_type(type)});
-  std::get<SetOp>(same->op).elements.emplace_back(element);
+    return append(group, key, SetOp{{string_element(std::string(element))}, to_type(type)});
+  std::get<SetOp>(same->op).elements.push_back(string_element(std::string(element)));
   std::rotate(same, same + 1, parts.entries.end());
   return group;
 }
@@ -153,6 +154,7 @@ WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at, std::stri
 }
 WriteGroup& WriteGroup::insert(std::string_view key, std::uint64_t at,
                                std::vector<std::string> elements) {
+  for (std::string& element : elements) element = string_element(std::move(element));
   return append(*this, key, cli::insertion(at, std::move(elements), ValueType::kList));
 }
 WriteGroup& WriteGroup::erase(std::string_view key, std::uint64_t at, std::uint64_t count,

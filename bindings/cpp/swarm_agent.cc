@@ -6,6 +6,7 @@
 #include <waggle/agent.h>
 
 #include "agent/answer_time.h"
+#include "base/element.h"
 #include "base/limits.h"
 #include "bindings/cpp/agent_desk.h"
 #include "bindings/cpp/convert.h"
@@ -380,7 +381,10 @@ Expected<WriteTicket> SwarmAgent::append(const std::string& key, std::vector<std
                                          std::vector<std::string> inserted, ItemType type) {
   if (const Status shape = check_key(key); !shape) return failure_of(shape);
   std::size_t bytes = 0;
-  for (const std::string& element : inserted) bytes += element.size();
+  for (std::string& element : inserted) {
+    if (type == ItemType::kList) element = string_element(std::move(element));
+    bytes += element.size();
+  }
   return parts_->post_write(
       UpdateCommand{{},
                     Key(key),

@@ -12,10 +12,10 @@
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "crdt/amount.h"
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
-#include "ops/value_json.h"
 
 namespace waggle::cli {
 namespace {
@@ -132,8 +132,11 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
       return integer_word(word, 1, limits::kNumberMax);
     case kAmount: {
       const Result<Amount> amount = parse_amount(word);
-      if (!amount) return std::unexpected(amount.error());
-      return amount_json(*amount);
+      // Typed digits are exact, unless a counter cannot hold them because a script computed them.
+      if (amount) return Json(Json::Number{to_text(*amount)});
+      if (const Result<Json> number = parse_json(word); number && number->is_number())
+        return without_rounding_error(*number);
+      return std::unexpected(amount.error());
     }
     case kFlag:
     case kNumber:

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "crdt/extensions.h"
 #include "crdt/limits.h"
 #include "crdt/rules/merge_map.h"
 #include "crdt/rules/merge_small.h"
@@ -202,12 +203,14 @@ struct Merge {
       case ValueType::kGrowSet:
         return add(op, copy_of<GrowSet>(current), current != nullptr);
       case ValueType::kRemoveWinsSet:
+        if (op.elements.empty() && current != nullptr) return Verdict::nothing();
         return change(op.elements, true, copy_of<RemoveWinsSet>(current), s);
       default:
         return add(op, copy_of<OrSet>(current), current != nullptr, s);
     }
   }
   Verdict operator()(const SetRemoveOp& op) const {
+    if (op.elements.empty()) return Verdict::nothing();
     // Nothing is known of it, so nothing was added that a removal could be against: but of a
     // remove-wins set an addition may be on its way.
     if (op.type == ValueType::kRemoveWinsSet)
@@ -216,6 +219,7 @@ struct Merge {
     return remove(op, std::get<OrSet>(*current), s);
   }
   Verdict operator()(const EditOp& op) const {
+    if (is_empty_edit(op)) return Verdict::nothing();
     if (op.type == ValueType::kList) return edit(op, copy_of<List>(current), s);
     return edit(op, copy_of<Text>(current), s);
   }

@@ -36,7 +36,7 @@ Result<FoundProposal> find_proposal_with_votes(RequestClient& client, const std:
     const std::optional<Register> vote = register_of(change.record.get());
     if (!vote) return;
     const std::string voter(parts_of_vote(change.key.value()).second);
-    votes.set(voter, parse_json(vote->bytes).value_or(vote->bytes));
+    votes.set(voter, json_or_text(vote->bytes));
     const Metadata& metadata = change.record->metadata;
     if (const auto reason = metadata.find("reason"); reason != metadata.end())
       reasons.set(voter, reason->second);

@@ -26,7 +26,7 @@ Result<Json> draft_document(Arguments& arguments, const std::string& kind,
   }
   Json document;
   document.set("title", arguments.text("title"));
-  if (!arguments.text("body").empty()) document.set("body", *arguments.find("body"));
+  if (const Json* body = arguments.find("body")) document.set("body", *body);
   for (const std::string_view name : copied)
     if (const Json* value = arguments.find(name)) document.set(std::string(name), *value);
   return document;

@@ -218,7 +218,9 @@ Status build_add(Request& request) {
 Status build_remove(Request& request) {
   auto elements = elements_of(request.arguments.json());
   if (!elements) return std::unexpected(elements.error());
-  request.not_found = fmt::format("the set '{}' holds none of these elements", shown_key(request));
+  if (!elements->empty())
+    request.not_found =
+        fmt::format("the set '{}' holds none of these elements", shown_key(request));
   return set_write(request, SetRemoveOp{sorted_unique(*std::move(elements)), chosen_type(request)});
 }
 

@@ -69,7 +69,7 @@ Register register_from(const Json& json) {
 // As in an `add`, {"base64": TEXT} stands for bytes.
 Result<std::string> set_element(const Json& item) {
   const Json::Object* const object = item.object();
-  if (object == nullptr) return register_from(item).bytes;
+  if (object == nullptr) return string_element(register_from(item).bytes);
   if (const auto encoded = object->find("base64");
       object->size() == 1 && encoded != object->end() && encoded->second.text() != nullptr)
     return from_base64(*encoded->second.text());
@@ -159,7 +159,8 @@ class OfferJoiner {
 
   Outcome join_counter(const Target& target, const Json& json) {
     if (json.number() == nullptr) return mismatch(target, "a number", json);
-    const Result<Amount> total = parse_amount(json.number()->text);
+    Result<Amount> total = parse_amount(json.number()->text);
+    if (!total) total = parse_amount(without_rounding_error(json).dump());
     if (!total) return mismatch(target, "a 64-bit number with at most 18 decimal places", json);
     const Amount previous = join_.state.share_of(target.path, author_.agent);
     const Amount step = *total - previous;
@@ -255,7 +256,9 @@ class OfferJoiner {
 
   Outcome join_sequence(const Target& target, const Json& json) {
     const auto bytes_of = [](const Json& item) { return register_from(item).bytes; };
-    const auto untagged = [](const std::string& one) { return object_in(one).value_or(one); };
+    const auto untagged = [](const std::string& one) {
+      return string_in(std::string(object_in(one).value_or(one)));
+    };
     const auto* text = std::get_if<Text>(target.value);
     const auto* list = std::get_if<List>(target.value);
     if (text != nullptr && text->sequence.text() == bytes_of(json)) return {};

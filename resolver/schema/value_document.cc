@@ -77,7 +77,7 @@ class DocumentWriter {
     items.reserve(list.size());
     for (const std::string& element : list) {
       const std::optional<std::string_view> object = object_in(element);
-      Document item = object ? parse_json_document(*object) : text(element);
+      Document item = object ? parse_json_document(*object) : text(string_in(element));
       if (!item) return below(std::to_string(items.size())).unfit("is binary");
       items.push_back(*std::move(item));
     }

@@ -235,7 +235,6 @@ class Types(program.Case):
         self.refused(2, "insert", "t", "0", "two", "texts", says="expected one TEXT")
         self.refused(2, "insert", "t", "zero", "text", says="expected a whole number")
         self.refused(2, "erase", "t", "0", "0", says="expected a whole number from 1")
-        self.refused(1, "insert", "t", "0", "", says="text to insert is empty")
         self.write("incr", "n")
         self.refused(1, "append", "n", "x", says="'n' is of type counter")
 

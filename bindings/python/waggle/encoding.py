@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 from uuid import UUID
 
 T = TypeVar("T")
+_SCALARS = (str, int, float, type(None))
 
 
 def is_record(value: object) -> bool:
@@ -29,6 +30,28 @@ def encode(value: Any) -> object:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     return value.model_dump(mode="json") if hasattr(value, "model_dump") else value.dict()
+
+
+def _json_key(key: object) -> object:
+    if isinstance(key, _SCALARS):
+        return key
+    if not isinstance(key, tuple) and isinstance(encoded := with_json_keys(key), _SCALARS):
+        return encoded
+    raise TypeError(f"a {type(key).__name__} cannot be a key in JSON")
+
+
+def with_json_keys(value: object) -> object:
+    """Converts a whole value, including keys such as enums, dates and UUIDs."""
+    if isinstance(value, _SCALARS):
+        return value
+    if isinstance(value, (list, tuple)):
+        return [with_json_keys(item) for item in value]
+    if not isinstance(value, dict):
+        return with_json_keys(encode(value))
+    converted = {_json_key(key): with_json_keys(item) for key, item in value.items()}
+    if len(converted) < len(value):
+        raise ValueError("two keys of a dict are equal in JSON")
+    return converted
 
 
 def register_encoder(kind: type[T], encoder: Callable[[T], object]) -> None:

@@ -10,7 +10,7 @@ from os import PathLike
 from typing import Any, TypeAlias
 
 from . import _native
-from .encoding import encode, is_record
+from .encoding import encode, is_record, with_json_keys
 from .errors import Denied, Rejected, error_from
 
 Duration: TypeAlias = float | timedelta | str  # seconds, or text such as "250ms"
@@ -50,8 +50,11 @@ _ENCODER = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=enco
 
 def to_json(value: object) -> str:
     try:
-        return _ENCODER.encode(value)
-    except (TypeError, ValueError) as error:
+        try:
+            return _ENCODER.encode(value)
+        except TypeError:  # the encoder has no hook for keys, and copying every value is slow
+            return _ENCODER.encode(with_json_keys(value))
+    except (TypeError, ValueError, RecursionError) as error:
         raise Rejected(f"cannot encode the value: {error}") from None
 
 
@@ -67,8 +70,6 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
         elif name == "entries":
             call[name] = [make_call(entry.get("op"), entry) for entry in call[name]]
-        elif name == "amount" and isinstance(call[name], float):
-            call[name] = _without_rounding_error(call[name])
         elif name == "not_before":
             call[name] = _start_time(call[name])
         elif name in ("privacy", "timetable"):
