@@ -1,10 +1,12 @@
 // `waggle claim take|renew|release|handover|ls|run`: who may write which keys for a time.
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "cli/args/operation_request.h"
 #include "cli/commands/claimed_run.h"
 #include "cli/commands/operation_command.h"
@@ -77,6 +79,9 @@ int with_claim_request(const CommandLine& line, const Config& config, const Requ
         label_of(is_path_claim(claim.pattern) ? file_holder_name(given) : given);
     if (!label) return fail_usage(label.error().text, line.json);
     claim.label = *label;
+    // Tells the coordinator which claim's command is asking, so that it can find deadlocks.
+    if (const char* enclosing = std::getenv("WAGGLE_FENCE_TOKEN"))
+      claim.token = FenceToken(parse_number<std::uint64_t>(enclosing).value_or(0));
   }
   return run_it(line, config, std::move(claim));
 }

@@ -31,6 +31,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   // Open and dead tasks by id, without their bodies.
   [[nodiscard]] const std::map<std::string, Task, std::less<>>& active() const { return active_; }
+  [[nodiscard]] const TaskQueue& queue() const { return queue_; }
 
   // KeyspaceHandler
   [[nodiscard]] bool owns(std::string_view key) const override { return is_task_key(key); }

@@ -62,6 +62,7 @@ Result<std::size_t> ClaimLine::wait(WaitingClaim waiting) {
         fmt::format("the limit of {} waiting claim requests in this swarm is reached; retry later",
                     line_.size()));
   Place place{std::move(waiting)};
+  place.since = place.waiting.heard;
   while (taken_.test(place.number)) ++place.number;
   taken_.set(place.number);
   for (const Place& one : line_)

@@ -78,6 +78,7 @@ class ClaimLine {
     std::size_t number = 0;               // among those in line, of no order
     Numbers earlier{};                    // who share a key with it
     std::optional<std::size_t> in_way{};  // claims held that do; nothing: nobody counted yet
+    Instant since{};                      // when it joined the line
   };
   // The first for whom `may(place, there)` is true, who leaves the line; `there`: the numbers of
   // those who came before it. Nothing: none.

@@ -135,6 +135,19 @@ std::size_t Claims::count_overlapping(std::string_view pattern) const {
   return count;
 }
 
+std::vector<const Claim*> Claims::all_overlapping(std::string_view pattern) const {
+  std::vector<const Claim*> claims;
+  (void)find_overlapping(pattern, [&](const Claim& claim) {
+    claims.push_back(&claim);
+    return false;
+  });
+  return claims;
+}
+
+std::vector<const Claim*> Claims::all() const {
+  return those(held_, [](const Claim&) { return true; });
+}
+
 std::vector<const Claim*> Claims::held_by(const Claimant& holder) const {
   return those(held_, [&](const Claim& claim) { return claim.holder == holder; });
 }

@@ -47,6 +47,8 @@ class Claims {
   [[nodiscard]] const Claim* over(std::string_view key) const;  // at most one
   // One that shares a key with the pattern.
   [[nodiscard]] const Claim* overlapping(std::string_view pattern) const;
+  [[nodiscard]] std::vector<const Claim*> all_overlapping(std::string_view pattern) const;
+  [[nodiscard]] std::vector<const Claim*> all() const;
   [[nodiscard]] std::size_t size() const { return held_.size(); }
   [[nodiscard]] std::vector<const Claim*> held_by(const Claimant& holder) const;
   // By any of its processes.
@@ -69,6 +71,7 @@ class Claims {
   [[nodiscard]] Status room_for(std::string_view pattern) const;
 
   [[nodiscard]] ClaimLine& line() { return line_; }
+  [[nodiscard]] const ClaimLine& line() const { return line_; }
   // Nothing: nobody can be granted a claim now. The one whose turn it is leaves the line.
   [[nodiscard]] std::optional<WaitingClaim> next_in_line(Instant now);
   // Of a claim's end or of the patience of somebody in line; never: neither.

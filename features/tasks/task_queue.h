@@ -42,6 +42,25 @@ struct QueuedTask {
 
 class TaskQueue {
  public:
+  struct Slot {
+    QueuedTask task;
+    Instant not_before;
+    bool held = false;
+    std::set<std::string> waits_for;
+    std::set<std::string> waited_for_by;
+    bool aside = false;
+  };
+  // The lowest limit that one of its tasks states applies to the whole group.
+  struct Group {
+    std::multiset<std::uint32_t> limits;
+    std::size_t held = 0;
+    [[nodiscard]] bool full() const { return held >= *limits.begin(); }
+  };
+  using Slots = std::map<std::string, Slot, std::less<>>;
+
+  [[nodiscard]] const Slots& slots() const { return tasks_; }
+  [[nodiscard]] const std::map<std::string, Group>& groups() const { return groups_; }
+
   // Not ready before `not_before`, nor before all that it comes after is done.
   // REQUIRES: it is not in the queue.
   void add(QueuedTask task, Instant not_before);
@@ -82,22 +101,7 @@ class TaskQueue {
 
  private:
   using Place = ReadyTasks::Place;
-  struct Slot {
-    QueuedTask task;
-    Instant not_before;
-    bool held = false;
-    std::set<std::string> waits_for;
-    std::set<std::string> waited_for_by;
-    bool aside = false;
-  };
-  // The lowest limit that one of its tasks states applies to the whole group.
-  struct Group {
-    std::multiset<std::uint32_t> limits;
-    std::size_t held = 0;
-    [[nodiscard]] bool full() const { return held >= *limits.begin(); }
-  };
   using Kind = std::pair<std::set<std::string>, std::string>;  // needs and group
-  using Slots = std::map<std::string, Slot, std::less<>>;
   using Ready = std::map<Kind, ReadyTasks>;
 
   [[nodiscard]] static Place place_of(const Slot& slot);

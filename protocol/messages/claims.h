@@ -27,7 +27,7 @@ struct ClaimRequest {
   ClaimVerb verb = ClaimVerb::kTake;
   std::string pattern;
   std::string label;                   // to take: what the holder calls itself
-  FenceToken token;                    // else: of the claim
+  FenceToken token;                    // of the claim; to take: of one that the asker runs under
   std::int64_t ttl_millis = 0;         // to take; else 0: as it was
   std::int64_t wait_millis = 0;        // to take: in line, if need be
   AgentId to;                          // to hand over
