@@ -54,7 +54,8 @@ class WriteGroup {
   WriteGroup& release(std::string_view key, const Decimal& amount);
   WriteGroup& hand_over(std::string_view key, const Decimal& amount, std::string_view to_agent);
   WriteGroup& reclaim(std::string_view key, const Decimal& amount, std::string_view from_agent);
-  // Sets: 1..1024 bytes an element. A remove takes away what its writer had seen. Several adds, or
+  // An element has 1 to 1,024 bytes, or up to 64 KiB (escaped as in JSON) if it is UTF-8.
+  // Sets: a remove takes away what its writer had seen. Several adds, or
   // several removes, of one key join. Types: kSet, kGrowSet (add only), kRemoveWinsSet.
   WriteGroup& add(std::string_view key, std::string_view element, ItemType type = ItemType::kSet);
   WriteGroup& remove(std::string_view key, std::string_view element,

@@ -31,7 +31,8 @@ class Messages(ReplyCase):
         sent = call(ada, "message_send", to="bob", body={"n": 1})
         [message] = bob.wait_for("messages", id="waiting")["messages"]
         self.assertEqual((message["message_id"], message["from"]), (sent["message_id"], "ada"))
-        self.assertEqual(call(bob, "message_receive")["messages"], [message])
+        self.assertEqual(call(bob, "message_receive")["messages"], [{**message, "deliveries": 2}])
+        self.assertEqual(message["deliveries"], 1)
         call(bob, "message_ack", message_id=message["message_id"])
         self.assertEqual(bodies(call(bob, "message_receive")), [])
         call(ada, "message_send", to="bob", body={"n": 1}, message_id=sent["message_id"])
@@ -244,6 +245,101 @@ class Messages(ReplyCase):
         self.assertIn("~mailbox/~client/m", self.out("log", "--prefix", "~mailbox/~client/"))
         self.assertIn("~mailbox/~client/m", self.out("log", "~mailbox/~client/m"))
         self.assertNotIn("bob/m", self.out("log", "--prefix", "~mailbox/"))
+
+    def leave(self, agent: program.Process) -> None:
+        agent.send({"op": "leave"})
+        agent.wait()
+
+    def test_mail_for_an_instance_that_has_left_goes_to_its_agent(self) -> None:
+        coordinator = self.serve()
+        coder, second = self.attached_agent("coder"), self.attached_agent("coder~2")
+        call(second, "agent_describe", capabilities=["go"])
+        self.out("message", "send", "coder", "own", "--id", "taken")
+        for body, message_id in ("unread", "m1"), ("other", "taken"):
+            self.out("message", "send", "coder~2", body, "--id", message_id, "--as", "lead")
+        self.out("message", "send", "--all", "everyone")
+        self.leave(second)
+        self.until(lambda: call(coder, "inbox")["unread"] == 4, "the messages have moved")
+        sent = self.json("message", "send", "coder~2", "late", "--id", "m2")
+        self.assertIn("goes to 'coder'", sent["text"])
+        self.out("message", "send", "coder~2", "late", "--id", "m2")
+        self.assertEqual(self.json("message", "send", "--all", "last")["recipients"], 1)
+        self.expect(1, "message", "send", "--capability", "go", "nobody")
+
+        coordinator.signal(signal.SIGKILL)
+        coordinator.wait()
+        self.serve(listen=self.endpoint)
+        messages = self.json("message", "receive", "--as", "coder")["messages"]
+        self.assertEqual([(one["body"], one.get("sent_to")) for one in messages],
+                         [("own", None), ("everyone", None), ("unread", "coder~2"),
+                          ("other", "coder~2"), ("late", "coder~2"), ("last", None)])
+        self.out("message", "send", "--reply-to", "m1", "done", "--as", "coder")
+        self.assertEqual(bodies(self.json("message", "receive", "--as", "lead")), ["done"])
+        self.out("message", "ack", "m1", "taken", "--as", "coder~2")
+        self.assertEqual(bodies(self.json("message", "receive", "--as", "coder")),
+                         ["own", "everyone", "late", "last"])
+
+    def test_mail_for_a_departed_instance_without_an_agent_is_refused(self) -> None:
+        self.serve("--memory")
+        self.leave(self.attached_agent("worker~1"))
+        self.until(lambda: "worker" not in self.out("agent", "ls"), "it has left")
+        self.assertIn("has left", self.expect(1, "message", "send", "worker~1", "x").stderr)
+
+    def test_removing_an_agent_removes_its_instances(self) -> None:
+        self.serve("--memory")
+        for name in ("coder", "coder~2", "coder2"):
+            self.out("agent", "describe", "--as", name, "--role", "tester")
+            self.out("message", "send", name, "hello")
+        self.assertIn("deleted: 2", self.expect(0, "agent", "rm", "coder").stderr)
+        self.assertNotIn("coder~2", self.out("agent", "ls"))
+        self.expect(1, "message", "send", "coder~2", "x")
+        for name, unread in ("coder~2", 0), ("coder2", 1):
+            self.assertEqual(self.json("message", "inbox", "--as", name)["unread"], unread)
+
+    def test_departed_agents_cannot_block_mail_and_health_warns(self) -> None:
+        def health() -> str:
+            return str({one["name"]: one["status"]
+                        for one in self.json("health")["checks"]}.get("mail"))
+
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "400KiB"\n')
+        ada, gone = self.attached_agent("ada"), ["a", "b", "c", "d"]
+        self.until(lambda: health() == "ok", "the first sample")
+        for name in gone:
+            self.out("agent", "describe", "--as", name, "--role", "tester")
+        sent = [call(ada, "message_send", to=name, body="x" * 5_000) for name in gone * 6]
+        self.assertIn("'d' is absent", sent[-1]["text"])
+        self.attached_agent("bob")
+        self.assertEqual(call(ada, "message_send", all=True, body="x" * 5_000)["recipients"], 1)
+        self.until(lambda: health() == "warning", "the warning")
+        for name in gone:
+            self.out("agent", "rm", name)
+        self.until(lambda: health() == "ok", "the warning ends")
+
+    def test_only_a_known_id_can_be_acknowledged(self) -> None:
+        self.serve_http("--memory")
+        bob, web = self.lines_agent("bob", "default"), self.member("web", "default")
+        self.out("message", "send", "--all", "hello", "--id", "m")
+        self.assertIn("'eve' has no message m",
+                      self.expect(3, "message", "ack", "m", "--as", "eve").stderr)
+        for caller in (bob, web):
+            self.assertTrue(caller.ask({"op": "message_ack", "message_id": []})["ok"])
+            mistyped = caller.ask({"op": "message_ack", "message_id": ["m", "typo"]})
+            self.assertEqual(mistyped["code"], "not_found")
+            self.assertEqual(caller.ask({"op": "inbox"})["unread"], 0)
+            self.assertTrue(caller.ask({"op": "message_ack", "message_id": "m"})["ok"])
+
+    def test_a_printed_body_is_read_back_as_the_same_body(self) -> None:
+        self.serve("--memory")
+        ada = self.attached_agent("ada")
+        sent = ["a b", "1.10", 4, "4", "", None, "null", "a\tb\n", "a\\tb\\n", " a", '"a"', "[]", []]
+        for body in sent:
+            call(ada, "message_send", to="ada", body=body)
+        lines = self.out("message", "receive", "--as", "ada").splitlines()
+        printed = [line.split("\t")[2] for line in lines]
+        self.assertEqual(printed[:4], ["a b", "1.10", "4", '"4"'])
+        for body in printed:
+            self.out("message", "send", "ada", body)
+        self.assertEqual(bodies(call(ada, "message_receive")), sent * 2)
 
     def test_a_message_cannot_be_purged(self) -> None:
         self.serve("--memory")

@@ -59,6 +59,71 @@ class OrdinaryInput(program.Case):
         self.do("max", key="best", value="7")
         self.assertEqual(self.value("best"), 7)
 
+    def test_a_computed_amount_is_rounded_and_typed_digits_are_exact(self):
+        for amount in 3 * 2.5e-6, 0.1 + 0.2, "0.10000000000000002":
+            self.do("incr", key="cost", amount=amount)
+        for amount in "7.500000000000001e-06", "0.10000000000000002":
+            self.out("state", "incr", "cost", amount)
+        self.assertEqual(self.json("state", "get", "cost")["decimal"], "0.50001500000000004")
+        self.do("offer", key="total", value=7.500000000000001e-06, crdt="counter")
+        self.do("sync", keys=["total"])
+        self.assertEqual(self.json("state", "get", "total")["decimal"], "0.0000075")
+
+    def test_an_empty_write_changes_nothing(self):
+        self.do("append", key="text", text="a")
+        self.do("append", key="list", elements=["a"])
+        self.do("add", key="set", elements=["a"])
+        for op, arguments in (("append", {"key": "text", "text": ""}),
+                              ("insert", {"key": "text", "at": 1, "text": ""}),
+                              ("append", {"key": "list", "elements": []}),
+                              ("append", {"key": "absent", "field": "f", "text": ""}),
+                              ("add", {"key": "set", "elements": []}),
+                              ("remove", {"key": "set", "elements": []})):
+            self.assertFalse(self.do(op, **arguments)["changed"], (op, arguments))
+        self.out("state", "append", "text", "")
+        self.do("append", key="text", text="b")
+        self.assertEqual(self.value("text"), "ab")
+
+    def test_an_empty_register_becomes_a_list_or_a_text(self):
+        bob = self.attached_agent("bob")
+        self.do("put", key="list", value=[])
+        self.do("put", key="text", value="")
+        for agent, word in (self.ada, "a"), (bob, "b"):
+            self.do("get", agent, key="list", at_least=self.json("state", "get", "text")["version"])
+            self.do("append", agent, key="list", elements=[word])
+            self.do("append", agent, key="text", text=word)
+        self.assertEqual([self.do("get", bob, key=key)["value"] for key in ("list", "text")],
+                         [["a", "b"], "ab"])
+        self.out("state", "put", "typed", "[]")
+        self.out("state", "append", "typed", "a")
+        self.assertEqual(self.value("typed"), ["a"])
+        self.do("put", key="full", value=[1])
+        self.assertIn("type register", self.refusal("append", key="full", elements=["a"]))
+
+    def test_a_long_string_is_an_element(self):
+        long = 'line "é"\n' * 2_000
+        self.do("append", key="list", elements=["short", long])
+        self.do("add", key="set", elements=[long])
+        exported = self.out("state", "export")
+        self.out("state", "import", "--swarm", "copy", input=exported)
+        for swarm in "default", "copy":
+            self.assertEqual([self.json("state", "get", key, "--swarm", swarm)["value"]
+                              for key in ("list", "set")], [["short", long], [long]])
+        self.assertEqual(self.out("state", "get", "set"), long + "\n")
+        self.assertTrue(self.do("remove", key="set", elements=[long])["changed"])
+        self.assertIn("65536", self.refusal("append", key="list", elements=["x" * 70_000]))
+
+    def test_a_size_refusal_names_the_limit_that_applied(self):
+        self.do("append", key="log", text="x" * 900_000)
+        self.assertIn("the limit is 983040", self.refusal("append", key="log", text="x" * 90_000))
+
+    def test_a_body_keeps_its_text(self):
+        for number, body in enumerate(("", "1.10", "4071e23")):
+            self.out("task", "add", "t", "--id", f"t{number}", "--body", body)
+            self.assertEqual(self.do("task_claim", task_id=f"t{number}")["task"]["body"], body)
+        self.do("propose", proposal_id="p", title="t", body="")
+        self.assertEqual(self.json("proposal", "show", "p")["body"], "")
+
     def test_json_in_a_string_is_parsed_only_where_a_string_cannot_be_meant(self):
         self.do("put", key="text", value='{"a":1}')
         self.assertEqual(self.value("text"), '{"a":1}')

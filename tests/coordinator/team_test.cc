@@ -71,6 +71,16 @@ BOOST_AUTO_TEST_CASE(a_lost_member_gets_broadcasts_for_a_day) {
   BOOST_TEST(!bench.exists("~mailbox/b/late"));
 }
 
+BOOST_AUTO_TEST_CASE(the_mail_of_a_lost_instance_moves_after_ten_minutes) {
+  WriteBench bench;
+  for (const char* agent : {"a", "a~2"}) bench.enter(agent);
+  send_message(bench, "a~2", "m");
+  bench.wait_with(540'000, {"a"});
+  BOOST_TEST((bench.exists("~mailbox/a~2/m") && !bench.exists("~mailbox/a/m")));
+  bench.wait_with(180'000, {"a"});
+  BOOST_TEST((!bench.exists("~mailbox/a~2/m") && bench.exists("~mailbox/a/m")));
+}
+
 BOOST_AUTO_TEST_CASE(an_older_client_is_refused_what_it_would_misread) {
   WriteBench bench;
   bench.connect("a");

@@ -25,6 +25,8 @@ BOOST_AUTO_TEST_CASE(a_message_is_answered_and_acknowledged) {
   BOOST_TEST(sent.recipients == 1U);
   const ReceivedMessage question = take(answers.receive({.wait = kPatience})).at(0);
   BOOST_TEST((question.from == "ada" && question.body_json == R"({"n":1})"));
+  BOOST_TEST((question.deliveries == 1U && take(answers.receive()).at(0).deliveries == 2U));
+  BOOST_TEST(take(bob->wait(take(answers.acknowledge({})), kPatience)).ok());
   (void)take(answers.acknowledge({question.id}));
   (void)take(answers.post({.body_json = "2", .reply_to = question.id}));
   BOOST_TEST(take(answers.receive()).empty());
@@ -61,6 +63,17 @@ BOOST_AUTO_TEST_CASE(a_claim_on_a_directory_covers_its_files) {
   BOOST_TEST((bob->claim("~path/src/a.c").error().code == StatusCode::kConflict));
   BOOST_TEST(ada->release_claim("~path/src/**").has_value());
   BOOST_TEST(bob->claim("~path/src/a.c").has_value());
+}
+
+BOOST_AUTO_TEST_CASE(handles_take_long_strings_and_empty_chunks) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  const std::string text(5'000, 'x');
+  for (const auto& write : {ada->list_of("l").append({text}), ada->list_of("l").insert(0, {text}),
+                            ada->list_of("l").append({}), ada->write(WriteGroup().add("s", text))})
+    BOOST_TEST(take(ada->wait(take(write), kPatience)).ok());
+  BOOST_TEST((take(ada->list_of("l").elements()) == std::vector{text, text}));
+  BOOST_TEST((take(ada->set_of("s").elements()) == std::vector{text}));
 }
 
 BOOST_AUTO_TEST_CASE(handles_take_decimals_and_objects) {

@@ -3,11 +3,13 @@
 import asyncio
 import dataclasses
 import datetime
+import enum
 import importlib.util
 import pathlib
 import subprocess
 import sys
 import unittest
+import uuid
 from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 
@@ -109,6 +111,16 @@ class TeamTest(program.Case):
         model = pydantic.create_model("Plan", day=(datetime.date, ...))
         self.ada.put("plan", model(day="2030-01-31"))
         self.assertEqual(self.ada.get("plan"), {"day": "2030-01-31"})
+
+    def test_keys_of_dicts_are_encoded_like_values(self) -> None:
+        color = enum.Enum("color", {"RED": "red"})
+        day, one = datetime.date(2030, 1, 31), uuid.UUID(int=1)
+        self.ada.put("k", [{color.RED: {day: Turn("ada", day)}, one: 1, 2: None}])
+        self.assertEqual(self.ada.get("k"), [
+            {"red": {"2030-01-31": {"speaker": "ada", "at": "2030-01-31"}}, str(one): 1, "2": None}])
+        for value in ({color.RED: 1, "red": 2}, {(1, 2): 3}):
+            with self.assertRaisesRegex(waggle.Rejected, "key"):
+                self.ada.put("k", value)
 
     def test_amounts_add_up_exactly(self) -> None:
         for amount in (0.1 + 0.2, Decimal("0.000000000000000001"), -0.27):
