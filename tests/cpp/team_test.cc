@@ -73,7 +73,7 @@ BOOST_AUTO_TEST_CASE(handles_take_long_strings_and_empty_chunks) {
                             ada->list_of("l").append({}), ada->write(WriteGroup().add("s", text))})
     BOOST_TEST(take(ada->wait(take(write), kPatience)).ok());
   BOOST_TEST((take(ada->list_of("l").elements()) == std::vector{text, text}));
-  BOOST_TEST((take(ada->set_of("s").elements()) == std::vector{text}));
+  BOOST_TEST((take(ada->set("s").elements()) == std::vector{text}));
 }
 
 BOOST_AUTO_TEST_CASE(handles_take_decimals_and_objects) {
