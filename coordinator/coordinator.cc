@@ -28,7 +28,8 @@ Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered)
       swarms_(std::make_unique<coord::SwarmMap>(*step_, *access_)),
       rounds_(std::make_unique<coord::RoundService>(*step_, *access_, *swarms_)),
       status_(std::make_unique<coord::StatusReporter>(*step_, *access_, *swarms_, *rounds_)),
-      reads_(std::make_unique<coord::Reads>(*step_, *access_, *limiter_, *swarms_, *status_)),
+      reads_(std::make_unique<coord::Reads>(*step_, *access_, *limiter_, *swarms_, *rounds_,
+                                            *status_)),
       membership_(std::make_unique<coord::Membership>(*step_, *access_, *swarms_)),
       admin_(
           std::make_unique<coord::SwarmAdmin>(*step_, *access_, *swarms_, *rounds_, *membership_)),

@@ -432,6 +432,7 @@ void Membership::on_bye(Session& session) {
 void Membership::on_peer_lost(const PeerId& peer) {
   if (const Session* session = step_.sessions().by_peer(peer)) {
     step_.count("peers_lost");
+    if (Swarm* swarm = swarms_.find(session->swarm)) swarm->claimants.on_connection_lost(*session);
     step_.sessions().close(session->id);
   }
   contested_.erase(peer);

@@ -16,8 +16,13 @@ namespace waggle::coord {
 class Reads {
  public:
   Reads(StepContext& step, AccessControl& access, RateLimiter& limiter, const SwarmMap& swarms,
-        const StatusReporter& status)
-      : step_(step), access_(access), limiter_(limiter), swarms_(swarms), status_(status) {}
+        const RoundService& rounds, const StatusReporter& status)
+      : step_(step),
+        access_(access),
+        limiter_(limiter),
+        swarms_(swarms),
+        rounds_(rounds),
+        status_(status) {}
 
   void on_delta_request(const Session& session, const DeltaRequest& request);
   void on_ephemeral_request(const Session& session, const EphemeralRequest& request);
@@ -35,6 +40,7 @@ class Reads {
   AccessControl& access_;
   RateLimiter& limiter_;
   const SwarmMap& swarms_;
+  const RoundService& rounds_;
   const StatusReporter& status_;
 };
 

@@ -45,8 +45,10 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       },
       [&](const ClaimRequest& request) {
         rounds_.note_write();
-        swarms_.write(session, {},
-                      [&](Swarm& swarm) { swarm.claims.on_request(session, request); });
+        swarms_.write(session, {}, [&](Swarm& swarm) {
+          swarm.claimants.on_request(session, request);
+          swarm.claims.on_request(session, request);
+        });
       },
       [&](const PresenceRequest& request) {
         with_swarm(session, request.request, request.writes > 0, [&](Swarm& swarm) {

@@ -30,10 +30,11 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       dry_runs(step, ledger, gate, presence),
       writes(step, ledger, access, filter, rules, key_writer, dry_runs),
       committer(step, ledger, gate, conflicts),
-      lost_agents(step, ledger.id()) {
+      lost_agents(step, ledger.id()),
+      claimants(step, claims.table()) {
   services = {&claims,   &proposals,     &waits,     &tasks,       &retention, &ephemeral,
               &presence, &subscriptions, &conflicts, &expiry,      &publisher, &journal,
-              &realtime, &trees,         &ancestors, &lost_agents, &mail};
+              &realtime, &trees,         &ancestors, &lost_agents, &mail,      &claimants};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);

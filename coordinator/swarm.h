@@ -14,6 +14,7 @@
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
 #include "coordinator/services/claim_service.h"
+#include "coordinator/services/claimants.h"
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
 #include "coordinator/services/lost_agents.h"
@@ -69,6 +70,7 @@ struct Swarm {
   RoundCommitter committer;
   RoundJournal journal;
   LostAgents lost_agents;
+  Claimants claimants;
 };
 
 }  // namespace waggle::coord

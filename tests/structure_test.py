@@ -64,14 +64,16 @@ COORDINATOR_ORDER = """
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run
     services/write_pipeline services/key_stream services/subscription_service
-    services/lost_agents rounds/key_answers rounds/answer_list rounds/answer_intake
+    services/lost_agents services/claimants
+    rounds/key_answers rounds/answer_list rounds/answer_intake
     rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
     rounds/share_handover
     rounds/round_settlement rounds/round_amendment rounds/joined_offers rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
-    inspection/tree_views
+    inspection/tree_views inspection/diagnosis inspection/task_findings
+    inspection/claim_findings inspection/team_findings
     swarm_map rounds/round_service rounds/round_answers rounds/round_conclusion
     gauges status_reporter reads membership swarm_admin
     router coordinator

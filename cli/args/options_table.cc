@@ -41,6 +41,7 @@ constexpr TopLevelCommand kTopLevel[] = {
     {"Coordinate work", "claim", "Hold exclusive write access to keys or files"},
     {"Coordinate work", "guard", "Keep commits and edits away from claimed files"},
     {"Coordinate work", "task", "Distribute work through a queue"},
+    {"Coordinate work", "why"},
     {"Coordinate work", "propose"},
     {"Coordinate work", "vote"},
     {"Coordinate work", "proposal", "Inspect and cancel proposals"},

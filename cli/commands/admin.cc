@@ -87,6 +87,14 @@ int print_agents(const Invocation& call, const Arguments& reply) {
       reply.has("offline") ||
       std::ranges::any_of(agents, [](const Arguments& agent) { return agent.has("profile"); });
   TableRows rows = {{"AGENT", "ROLE", "HEALTH", "ATTACHED", "REVISION", "HEARD", "OVER LIMIT"}};
+  const std::vector<Arguments> offline = items_of(reply, "offline");
+  const auto has_mail = [](const Arguments& agent) { return agent.has("unread"); };
+  const bool mail = std::ranges::any_of(agents, has_mail) || std::ranges::any_of(offline, has_mail);
+  if (mail) rows.front().emplace_back("UNREAD");
+  const auto add_details = [&](const Arguments& agent) {
+    if (mail) rows.back().push_back(has_mail(agent) ? agent.text("unread") : "-");
+    if (described) add_profile_cells(rows.back(), agent);
+  };
   if (described) rows.front().insert(rows.front().end(), {"TEAM ROLE", "CAPABILITIES", "STATUS"});
   for (const Arguments& agent : agents) {
     const std::string cursor = agent.text("cursor");
@@ -94,11 +102,11 @@ int print_agents(const Invocation& call, const Arguments& reply) {
                     agent.flag("attached") ? "yes" : "no", cursor.substr(cursor.find('@') + 1),
                     duration_text(agent.integer("heard_ms_ago")) + " ago",
                     agent.natural("over_limit") == 0 ? "-" : agent.text("over_limit")});
-    if (described) add_profile_cells(rows.back(), agent);
+    add_details(agent);
   }
-  for (const Arguments& agent : items_of(reply, "offline")) {
+  for (const Arguments& agent : offline) {
     rows.push_back({agent.text("agent"), "-", "-", "no", "-", "-", "-"});
-    add_profile_cells(rows.back(), agent);
+    add_details(agent);
   }
   return print_table(rows, fmt::format("no agents in swarm '{}'", call.options.swarm));
 }

@@ -116,6 +116,7 @@ CommandFunctions functions_of(const Operation& operation) {
       {"inbox", {.print = print_fields}},
       {"agent_describe", {.print = print_remark}},
       {"agent_forget", {.print = print_remark}},
+      {"why", {.run = run_why}},
       {"agent_list", {.print = print_agents}},
       {"agent_page", {.print = print_agent_health}},
       {"propose", {.run = run_propose}},

@@ -33,6 +33,8 @@ int print_reply(const Result<Reply>& reply, bool json);
 [[nodiscard]] std::string register_cell(const Json& fields, std::size_t bytes_max);
 // Prints a table, or says `if_empty` if it has only its heading.
 int print_table(const TableRows& rows, std::string_view if_empty);
+// Prints the "waiters" of a claim listing, if it has any.
+int print_claim_waiters(const Arguments& reply);
 
 // Text output of a successful reply.
 int print_compaction(const Invocation& call, const Arguments& reply);
@@ -73,6 +75,7 @@ int run_delta(const Invocation& call);
 int run_propose(const Invocation& call);
 int run_task_wait(const Invocation& call);
 int run_message_send(const Invocation& call);
+int run_why(const Invocation& call);
 int run_log(const Invocation& call);
 int run_export(const Invocation& call);
 int run_import(const Invocation& call);

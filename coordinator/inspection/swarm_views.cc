@@ -17,15 +17,30 @@ std::vector<AgentCondition> swarm_agents(Context& context) {
   return agents;
 }
 
+// The agent's own status and the size of its mailbox, as far as the reader may see them.
+Document agent_extras(const Context& context, const AgentId& agent) {
+  Document extras;
+  if (const auto profile = readable_profile(context, agent); profile && !profile->status.empty())
+    extras["status"] = text(profile->status);
+  if (may_open_mailbox(context.reader, agent)) {
+    const auto& mailboxes = context.swarm.mail.mailboxes();
+    const auto found = mailboxes.find(agent);
+    extras["unread"] = count(found == mailboxes.end() ? 0 : found->second.ids.size());
+  }
+  return extras;
+}
+
 Document agent_item(const Context& context, const AgentCondition& agent) {
-  return {{"agent", text(agent.agent.value())},
-          {"role", text(to_text(agent.role))},
-          {"health", text(to_text(agent.health))},
-          {"connected", {agent.connected}},
-          {"attached", {agent.attached}},
-          {"lag", count(agent.lag)},
-          {"heard_ms_ago", json_number((context.step.now() - agent.heard).count)},
-          {"over_limit", count(agent.over_limit)}};
+  Document item{{"agent", text(agent.agent.value())},
+                {"role", text(to_text(agent.role))},
+                {"health", text(to_text(agent.health))},
+                {"connected", {agent.connected}},
+                {"attached", {agent.attached}},
+                {"lag", count(agent.lag)},
+                {"heard_ms_ago", json_number((context.step.now() - agent.heard).count)},
+                {"over_limit", count(agent.over_limit)}};
+  item.merge(agent_extras(context, agent.agent));
+  return item;
 }
 
 std::string_view system_name(presence::System system) {
@@ -34,6 +49,12 @@ std::string_view system_name(presence::System system) {
 }
 
 }  // namespace
+
+std::optional<Profile> readable_profile(const Context& context, const AgentId& agent) {
+  const Key key = profile_key(agent);
+  if (!context.reader.rights->allows(Act::kRead, key.value())) return std::nullopt;
+  return profile_of(context.swarm.ledger.find(key).get());
+}
 
 Result<Document> swarm_summary(Context& context) {
   std::map<Health, std::uint64_t> by_health;
@@ -89,8 +110,25 @@ Result<Document> agent_show(Context& context) {
   const auto found = std::ranges::find(agents, name, &AgentCondition::agent);
   Document document{{"agent", text(name.value())}, {"connected", {false}}};
   if (found != agents.end()) document = agent_item(context, *found);
+  document.merge(agent_extras(context, name));
   document.merge(claims_of_agent(context, name));
   return document;
+}
+
+// Those that are not empty, and that the reader may open.
+Result<Document> mailbox_sizes(Context& context) {
+  const auto& mailboxes = context.swarm.mail.mailboxes();
+  Json::Array items;
+  std::string last;
+  for (auto next = mailboxes.upper_bound(AgentId(context.query.after)); next != mailboxes.end();
+       ++next) {
+    ++context.scanned;
+    if (!may_open_mailbox(context.reader, next->first)) continue;
+    if (items.size() == context.limit()) return page(std::move(items), last);
+    last = next->first.value();
+    append(items, {{"agent", text(last)}, {"unread", count(next->second.ids.size())}});
+  }
+  return page(std::move(items), "");
 }
 
 Result<Document> presence_spaces(Context& context) {

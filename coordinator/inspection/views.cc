@@ -19,7 +19,8 @@ Result<Document> render_view(Context& context) {
       {"conflict_page", conflict_page}, {"task_page", task_page},
       {"task_links", task_links},       {"claim_page", claim_page},
       {"proposal_page", proposal_page}, {"tree_page", tree_page},
-      {"node_page", node_page},
+      {"node_page", node_page},         {"claim_waiters", claim_waiters},
+      {"mailbox_sizes", mailbox_sizes}, {"why", why},
   };
   const auto view = kViews.find(context.query.view);
   if (view == kViews.end())

@@ -5,6 +5,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "coordinator/swarm.h"
 
@@ -14,6 +17,7 @@ struct Context {
   StepContext& step;
   AccessControl& access;
   const Swarm& swarm;
+  const Rounds& rounds;
   const Session& reader;
   const InspectQuery& query;
   std::size_t scanned = 0;  // items examined, for the rate limiter
@@ -45,6 +49,15 @@ using Document = Json::Object;
 [[nodiscard]] Result<Document> proposal_page(Context& context);
 [[nodiscard]] Result<Document> tree_page(Context& context);
 [[nodiscard]] Result<Document> node_page(Context& context);
+[[nodiscard]] Result<Document> claim_waiters(Context& context);
+[[nodiscard]] Result<Document> mailbox_sizes(Context& context);
+[[nodiscard]] Result<Document> why(Context& context);
+
+// An anonymous client has no lasting id, so it goes by the label of its claim.
+[[nodiscard]] std::string holding_agent(const Claim& claim);
+// True if the reader may read the claim's record, and a key or task that it covers.
+[[nodiscard]] bool may_see_claim(const Context& context, std::string_view pattern);
+[[nodiscard]] std::optional<Profile> readable_profile(const Context& context, const AgentId& agent);
 
 // The first of the agent's claims as "claims", and their number as "claim_count".
 [[nodiscard]] Document claims_of_agent(Context& context, const AgentId& agent);

@@ -7,10 +7,13 @@
 
 #include <fmt/format.h>
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "coordinator/inspection/views.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/path_pattern.h"
+#include "features/presence/region.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
@@ -59,12 +62,6 @@ std::optional<Document> stored_fields(const std::string& id, const Change& chang
 Json holder_name(const Claim& claim) {
   const AgentId& agent = claim.holder.agent;
   return text(claim.label.empty() || is_named_client(agent) ? shown_name(agent) : claim.label);
-}
-
-// An anonymous client has no lasting id, so it goes by the label of its claim.
-std::string holding_agent(const Claim& claim) {
-  const AgentId& agent = claim.holder.agent;
-  return is_anonymous(agent) && !claim.label.empty() ? claim.label : actor_name(agent).value();
 }
 
 bool is_readable(const Context& context, const Key& key) {
@@ -126,6 +123,19 @@ std::optional<Document> proposal_item(const Context& context, const std::string&
 }
 
 }  // namespace
+
+std::string holding_agent(const Claim& claim) {
+  const AgentId& agent = claim.holder.agent;
+  return is_anonymous(agent) && !claim.label.empty() ? claim.label : actor_name(agent).value();
+}
+
+bool may_see_claim(const Context& context, std::string_view pattern) {
+  const Rights& rights = *context.reader.rights;
+  if (rights.everything(Act::kRead)) return true;
+  const bool covers_keys = !is_path_claim(pattern) && !presence::is_region_name(pattern);
+  return rights.allows(Act::kRead, claim_key(pattern).value()) &&
+         (!covers_keys || rights.allows_some(Act::kRead, pattern));
+}
 
 Result<Document> conflict_page(Context& context) {
   const Result<std::uint64_t> after = context.after_number();
@@ -198,6 +208,26 @@ Document claims_of_agent(Context& context, const AgentId& agent) {
 
 Result<Document> claim_page(Context& context) {
   return record_page(context, kClaimKeys, claim_item);
+}
+
+// `match` is a glob. The line is short enough for one page.
+Result<Document> claim_waiters(Context& context) {
+  Json::Array items;
+  for (const ClaimLine::Place& place : context.swarm.claims.table().line().places()) {
+    ++context.scanned;
+    const Claim& wanted = place.waiting.wanted;
+    const auto matches = [&](const std::string& name) {
+      return !name.empty() && glob_match(context.query.match, name) && may_see_claim(context, name);
+    };
+    if (!may_see_claim(context, wanted.pattern) ||
+        !(matches(wanted.pattern) || matches(place.waiting.told_of)))
+      continue;
+    append(items, {{"pattern", text(wanted.pattern)},
+                   {"agent", text(holding_agent(wanted))},
+                   {"place", count(place.earlier.count() + 1)},
+                   {"waited_ms", json_number((context.step.now() - place.since).count)}});
+  }
+  return page(std::move(items), "");
 }
 
 Result<Document> proposal_page(Context& context) {

@@ -93,8 +93,16 @@ void RoundJournal::record(Round& round, const SyncReport& report, std::int64_t w
                       .expected = report.expected,
                       .key_count = std::max(round.reports.size(), round.key_answers.size()),
                       .keys = std::exchange(round.key_answers, {})});
-  for (const AgentId& agent : report.missing) rounds_.front().missing.add(agent);
-  for (const KeyAnswers& key : rounds_.front().keys) keys_.insert(key.report.key);
+  FinishedRound& finished = rounds_.front();
+  for (const AgentId& agent : report.missing) finished.missing.add(agent);
+  const std::vector<Key>& asked = round.all ? round.patterns : round.wanted;
+  finished.scope = round.scope;
+  finished.first_asked.assign(asked.data(), asked.data() + std::min(asked.size(), kJournalKeys));
+  finished.lacked_offers = round.lacks_offers();
+  finished.timed_out =
+      finished.lacked_offers ||
+      (!report.missing.empty() && report.elapsed_millis >= (round.deadline - round.started).count);
+  for (const KeyAnswers& key : finished.keys) keys_.insert(key.report.key);
   if (rounds_.size() <= kJournalRounds) return;
   for (const KeyAnswers& key : rounds_.back().keys) keys_.erase(keys_.find(key.report.key));
   rounds_.pop_back();

@@ -25,7 +25,11 @@ struct FinishedRound {
   std::size_t expected = 0;
   AgentSample missing{};
   std::size_t key_count = 0;
-  std::vector<KeyAnswers> keys;  // may be fewer than key_count
+  std::vector<KeyAnswers> keys;    // may be fewer than key_count
+  std::uint64_t scope = 0;         // equal for rounds on the same keys
+  std::vector<Key> first_asked{};  // of its keys or globs; empty: all keys
+  bool lacked_offers = false;
+  bool timed_out = false;  // for lack of offers or answers
 };
 
 // Adds a decided key to Round::key_answers if there is room.

@@ -41,6 +41,7 @@ class RoundService {
     return std::min(rounds_.next_wake(step_.now()),
                     std::max(scheduler_.next_wake(), step_.rejoin_ends()));
   }
+  [[nodiscard]] const Rounds& rounds() const { return rounds_; }
   [[nodiscard]] const Scheduler& scheduler() const { return scheduler_; }
   [[nodiscard]] std::size_t open_rounds(const SwarmId& swarm) const { return rounds_.open(swarm); }
 

@@ -241,6 +241,15 @@ std::size_t Rounds::open(const SwarmId& swarm) const {
       open_.begin(), open_.end(), [&](const auto& entry) { return entry.second.swarm == swarm; }));
 }
 
+std::vector<const Round*> Rounds::unfinished(const SwarmId& swarm) const {
+  std::vector<const Round*> rounds;
+  for (const auto& [id, round] : open_)
+    if (round.swarm == swarm) rounds.push_back(&round);
+  for (const Round& round : waiting_)
+    if (round.swarm == swarm) rounds.push_back(&round);
+  return rounds;
+}
+
 std::set<SwarmId> Rounds::swarms_with_rounds() const {
   std::set<SwarmId> swarms;
   for (const auto& [id, round] : open_) swarms.insert(round.swarm);

@@ -264,6 +264,8 @@ class Rounds {
   // Now, where a round that is over has keys left.
   [[nodiscard]] Instant next_wake(Instant now) const;
   [[nodiscard]] std::size_t open(const SwarmId& swarm) const;
+  // The open rounds, and those that wait to be asked.
+  [[nodiscard]] std::vector<const Round*> unfinished(const SwarmId& swarm) const;
   [[nodiscard]] std::set<SwarmId> swarms_with_rounds() const;
 
  private:

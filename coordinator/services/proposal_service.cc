@@ -353,15 +353,24 @@ void ProposalService::record_late_vote(const AgentId& agent, const Record& close
                                                 closed.metadata, &closed)}});
 }
 
+bool awaits_vote(const Proposal& proposal, const AgentId& voter) {
+  return proposal.electorate.contains(voter) && !proposal.votes.contains(voter) &&
+         !proposal.choices.contains(voter) && !proposal.equivocators.contains(voter);
+}
+
+std::vector<const Proposal*> ProposalService::open_proposals() const {
+  std::vector<const Proposal*> proposals;
+  for (const auto& [id, open] : open_) proposals.push_back(&open.proposal);
+  return proposals;
+}
+
 std::vector<Key> ProposalService::awaiting_vote_of(const AgentId& agent) const {
   std::vector<Key> keys;
   for (const auto& [id, open] : open_) {
     const Proposal& proposal = open.proposal;
     const bool for_owner = !proposal.electorate.contains(agent) && !proposal.rule.faults;
     const AgentId voter = for_owner ? owner_of_instance(agent) : agent;
-    if (proposal.electorate.contains(voter) && !proposal.votes.contains(voter) &&
-        !proposal.choices.contains(voter) && !proposal.equivocators.contains(voter))
-      keys.push_back(proposal_key(id));
+    if (awaits_vote(proposal, voter)) keys.push_back(proposal_key(id));
   }
   return keys;
 }

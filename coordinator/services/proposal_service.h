@@ -20,6 +20,9 @@
 
 namespace waggle::coord {
 
+// True if the voter is in the electorate and has not voted.
+[[nodiscard]] bool awaits_vote(const Proposal& proposal, const AgentId& voter);
+
 class ProposalService final : public SwarmService, public KeyspaceHandler {
  public:
   ProposalService(StepContext& step, Ledger& ledger, AccessControl& access,
@@ -34,6 +37,7 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
 
   [[nodiscard]] std::size_t open_count() const { return open_.size(); }
   [[nodiscard]] bool is_open(const std::string& id) const { return open_.contains(id); }
+  [[nodiscard]] std::vector<const Proposal*> open_proposals() const;
   // The keys of the open proposals on which the agent may vote and has not voted.
   [[nodiscard]] std::vector<Key> awaiting_vote_of(const AgentId& agent) const;
 

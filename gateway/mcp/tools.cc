@@ -28,8 +28,8 @@ std::vector<Tool> everyday_tools() {
               "Follow what other agents write. Without `since` it starts with the current state; "
               "then pass each result's `to`.",
               {"changes"}),
-      grouped("swarm", "See who is in the swarm and what they have claimed.",
-              {"agent_list", "claim_list"}),
+      grouped("swarm", "See who is in the swarm, what they have claimed and what is stuck.",
+              {"agent_list", "claim_list", "why"}),
       grouped("claim",
               "Lock keys or files. Your claims are renewed until you release them, and your writes "
               "carry "

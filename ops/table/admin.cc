@@ -9,6 +9,7 @@
 #include "ops/client_executor.h"
 #include "ops/health.h"
 #include "ops/op_fields.h"
+#include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/shard_status.h"
@@ -90,6 +91,16 @@ Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
   if (!found) return std::unexpected(found.error());
   auto profiles = list_profiles(executor.client(), executor.options());
   if (!profiles) return std::unexpected(profiles.error());
+  const auto mailboxes = optional_view_items(executor, {.view = "mailbox_sizes"});
+  if (!mailboxes) return std::unexpected(mailboxes.error());
+  // What is known about each agent apart from its session.
+  std::map<std::string, Json> details;
+  for (const auto& [agent, profile] : *profiles)
+    details[agent.value()].set("profile", profile_json(profile));
+  for (const Json& item : *mailboxes) {
+    const Arguments mailbox(item);
+    details[mailbox.text("agent")].set("unread", mailbox.natural("unread"));
+  }
   Json agents{Json::Array{}};
   for (const AgentInfo& agent : found->agents) {
     Json one;
@@ -97,13 +108,17 @@ Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
     one.set("health", to_text(agent.health)).set("attached", agent.attached);
     one.set("cursor", to_text(agent.cursor)).set("heard_ms_ago", agent.heard_millis_ago);
     one.set("over_limit", agent.over_limit);
-    if (const auto own = profiles->extract(agent.agent))
-      one.set("profile", profile_json(own.mapped()));
+    if (const auto own = details.extract(agent.agent.value())) one.add_all(own.mapped());
     agents.push(one.set("session", to_hex(agent.session.value())));
   }
   Json::Array offline;
-  for (const auto& [agent, profile] : *profiles)
-    offline.push_back(Json::object({{"agent", agent.value()}, {"profile", profile_json(profile)}}));
+  for (const auto& [agent, known] : details) {
+    // Older clients expect a profile here.
+    Json one = Json::object({{"agent", agent}});
+    if (known.find("profile") == nullptr) one.set("profile", profile_json({}));
+    one.add_all(known);
+    offline.push_back(std::move(one));
+  }
   Json out;
   out.set("swarm", executor.options().swarm).set("cursor", to_text(found->at));
   out.set("agents", std::move(agents));
@@ -159,7 +174,7 @@ std::vector<Operation> admin_rows() {
        .touches = touches::nothing},
       {.name = "agent_list",
        .command = "agent ls",
-       .summary = "List the swarm's agents, their health and their profiles",
+       .summary = "List the swarm's agents, their health, profiles and mail",
        .call = call_agent_list,
        .touches = touches::summary,
        .lists_agents = true,

@@ -1,5 +1,7 @@
 // Summaries and pages whose size does not grow with the swarm. The dashboard is built on them.
 
+#include "ops/queries/inspection.h"
+
 #include <utility>
 
 #include <fmt/format.h>
@@ -19,7 +21,7 @@ namespace {
 Status check_inspection(Request& request) {
   if (request.arguments.natural("limit") > kMaxInspectionItems)
     return wrong(fmt::format(R"("limit": expected at most {})", kMaxInspectionItems));
-  for (const char* name : {"match", "after", "round", "prefix", "receipt"})
+  for (const char* name : {"match", "after", "round", "prefix", "receipt", "subject"})
     if (const std::string text = request.arguments.text(name);
         text.size() > limits::kKeyBytes || !is_utf8(text))
       return wrong(
@@ -27,17 +29,6 @@ Status check_inspection(Request& request) {
   if (request.arguments.has("task_id")) return check_task_id(request.arguments.text("task_id"));
   return request.arguments.has("agent") ? check_agent_id(request.arguments.text("agent"))
                                         : Status();
-}
-
-Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) {
-  if ((executor.client().welcome().features & kFeatureInspection) == 0)
-    return failed(Code::kUnsupported,
-                  fmt::format("this coordinator does not support '{}'; upgrade it", query.view));
-  const Result<QueryResult> result = executor.query(query);
-  if (!result) return std::unexpected(result.error());
-  Result<Json> document = parse_json(result->document);
-  if (document && document->object() != nullptr) return document;
-  return failed(Code::kInternal, "the coordinator's reply is not a JSON object");
 }
 
 // The view receives the name of its subject, if it has one, as `match`.
@@ -74,6 +65,18 @@ Result<Reply> call_paged_view(ClientExecutor& executor, const Request& request) 
   reply.body.set("items", std::move(items));
   if (!query.after.empty()) reply.body.set("next", query.after);
   return reply;
+}
+
+Result<Reply> call_why(ClientExecutor& executor, const Request& request) {
+  constexpr std::int64_t kSwarmMinAgeMillis = 30'000;
+  const Arguments& arguments = request.arguments;
+  std::int64_t min_age = arguments.has("subject") ? 0 : kSwarmMinAgeMillis;
+  if (arguments.has("min_age")) min_age = arguments.millis("min_age");
+  auto document = inspect_swarm(
+      executor,
+      {.view = "why", .match = arguments.text("subject"), .after = std::to_string(min_age)});
+  if (!document) return std::unexpected(document.error());
+  return Reply{*std::move(document)};
 }
 
 Parameter page_start_parameter() {
@@ -122,6 +125,18 @@ std::vector<Operation> inspection_rows() {
       {.name = "swarm_summary",
        .summary = "Count the swarm's keys, agents, conflicts and open work",
        .call = call_view,
+       .touches = touches::summary},
+      {.name = "why",
+       .command = "why",
+       .summary = "Explain what is stuck, and what to do",
+       .parameters = {{"subject", kString, "TASK|KEY|AGENT", "Only this task, key or agent"},
+                      {"min_age", kDuration, "--min-age TIME",
+                       "Skip shorter waits; 30s without a subject"}},
+       .cli_example = "publish",
+       .cli_help = "Each finding says what is blocked, on whom, since when, and what to do.\n"
+                   "Exit codes: 0 with or without findings, 3 no such task, key or agent.",
+       .build = check_inspection,
+       .call = call_why,
        .touches = touches::summary},
       agent_page_row(),
       {.name = "agent_show",

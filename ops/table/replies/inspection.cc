@@ -26,6 +26,34 @@ SwarmSummaryReply: The size of a swarm. The optional counts need permission to r
   claims? integer: Number of held claims
   proposals? integer: Number of open proposals
 
+Thing: Something that a finding is about
+  type 'task'|'agent'|'claim'|'key'|'mailbox'|'conflict'|'proposal'|'round'|'capability': What it is
+  name string: Its id, key or pattern
+
+FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait': Why something is blocked
+
+Finding: Something that is blocked
+  cause FindingCause: Why it is blocked
+  text string: The finding in words
+  blocked Thing[]: The first 8 things that are blocked
+  blocked_count integer: Number of blocked things; a lower bound for over 2,000 dependents
+  on Thing[]: The first 8 things that they wait for
+  since_ms integer: When it began, in Unix milliseconds
+  age_ms integer: How long it has lasted
+  advice string: What to do
+  commands string[]: Shell commands for the advice
+
+SubjectState: One fact about the subject of `why`
+  type 'task'|'agent'|'claim'|'key': What the name stands for
+  text string: Its state in words
+
+WhyReply: What is stuck
+  @reply result why
+  findings Finding[]: At most 5 of each cause, and 32 KiB in all
+  omitted integer: Number of further findings
+  short_waits integer: Number of waits that are shorter than `min_age`
+  subject? SubjectState[]: The state of the subject
+
 Page: A page of a listing
   @base
   next? string: The `after` of the next page; omitted on the last one
@@ -43,6 +71,8 @@ AgentItem: An agent on a page
   ...AgentState
   lag integer: Number of revisions that it lags by
   connected boolean: False if it disappeared without leaving
+  status? string: The status in its profile
+  unread? integer: Number of its unacknowledged messages; omitted if the caller may not open its mailbox
 
 AgentPageReply: A page of agents
   @reply result agent_page
@@ -107,6 +137,12 @@ ClaimItem: A held claim on a page
   token integer: Fencing token
   ttl_ms integer: Time to live
   since_ms integer: When it last changed, in Unix milliseconds
+
+ClaimWaiter: A queued request for a claim
+  pattern string: The pattern that it asks for
+  agent string: Who asks
+  place integer: Its place among the overlapping requests, from 1
+  waited_ms integer: How long it has waited
 
 ClaimPageReply: A page of held claims
   @reply result claim_page
@@ -295,22 +331,24 @@ AgentProfile: How an agent describes itself
   capabilities string[]: What it can do
   status string: What it is doing now
 
-OfflineAgent: An agent that has a profile but no session, such as one that only runs CLI commands
+OfflineAgent: An agent that has a profile or mail but no session, such as one that only runs CLI commands
   agent string: Agent id
-  profile AgentProfile: Its profile
+  profile AgentProfile: Its profile; its fields are empty if it has none
+  unread? integer: Number of its unacknowledged messages, if it has any and the caller may open its mailbox
 
 AgentInfo: An agent and its session
   ...AgentState
   cursor string: Cursor of its replica
   session string: Session id
   profile? AgentProfile: Its profile
+  unread? integer: Number of its unacknowledged messages, if it has any and the caller may open its mailbox
 
 AgentListReply: The agents of a swarm
   @reply result agent_list
   swarm string: Swarm name
   cursor string: The swarm's latest cursor
   agents AgentInfo[]: The agents
-  offline? OfflineAgent[]: The other agents that have a profile
+  offline? OfflineAgent[]: The other agents that have a profile or mail
 
 CompactReply: What a compaction did
   @reply result compact

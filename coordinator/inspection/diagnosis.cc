@@ -1,0 +1,194 @@
+#include "coordinator/inspection/diagnosis.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/shell_word.h"
+#include "base/text.h"
+#include "features/mail/mail.h"
+
+namespace waggle::coord::inspection {
+namespace {
+
+constexpr std::size_t kFindingsBytes = std::size_t{32} << 10;
+constexpr std::size_t kNamesInSentence = 3;
+
+constexpr std::array kCauseNames = {
+    "deadlock",       "crashed_worker", "frozen_worker",   "dead_dependency", "missing_capability",
+    "no_worker",      "full_group",     "parked_conflict", "missing_voters",  "missing_offers",
+    "round_timeouts", "unread_mail",    "dead_task",       "claim_wait",      "task_wait"};
+static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kTaskWait) + 1);
+
+Json things_json(const Things& things) {
+  Json::Array items;
+  for (const Things::Thing& thing : things.named)
+    append(items, {{"type", text(thing.type)}, {"name", text(thing.name)}});
+  return {std::move(items)};
+}
+
+Json finding_json(const Finding& finding, std::int64_t wall_millis) {
+  const std::int64_t since = std::min(finding.since_wall_millis, wall_millis);
+  return {Document{{"cause", text(kCauseNames.at(static_cast<std::size_t>(finding.cause)))},
+                   {"text", text(finding.text)},
+                   {"blocked", things_json(finding.blocked)},
+                   {"blocked_count", count(finding.blocked.count)},
+                   {"on", things_json(finding.on)},
+                   {"since_ms", json_number(since)},
+                   {"age_ms", json_number(wall_millis - since)},
+                   {"advice", text(finding.advice)},
+                   {"commands", json_texts(finding.commands)}}};
+}
+
+void describe_key(Diagnosis& diagnosis) {
+  const Swarm& swarm = diagnosis.context.swarm;
+  const Key key(diagnosis.subject);
+  const RecordPtr record = swarm.ledger.find(key);
+  if (record && record->live() && !is_task_key(key.value()) &&
+      swarm.filter.may_read(*diagnosis.context.reader.rights, key, record.get()))
+    diagnosis.describe("key", fmt::format("Key {} is at version {}.", quoted_name(key.value()),
+                                          record->version.value()));
+}
+
+void describe_agent(Diagnosis& diagnosis) {
+  const AgentId name(diagnosis.subject);
+  const std::vector<AgentCondition> agents = diagnosis.context.swarm.lost_agents.with_connected();
+  const auto found = std::ranges::find(agents, name, &AgentCondition::agent);
+  const bool has_profile =
+      check_agent_id(name.value()) && readable_profile(diagnosis.context, name);
+  if (found == agents.end() && !has_profile) return;
+  std::string state = "is not connected";
+  if (found != agents.end())
+    state = found->connected ? fmt::format("is connected and {}", to_text(found->health))
+                             : "disappeared without leaving";
+  diagnosis.describe("agent", fmt::format("Agent {} {}.", quoted_name(name.value()), state));
+}
+
+}  // namespace
+
+void Things::add(std::string_view type, std::string_view name) {
+  const auto same = [&](const Thing& thing) { return thing.type == type && thing.name == name; };
+  if (named.size() < kNamed && std::ranges::any_of(named, same)) return;
+  if (++count <= kNamed) named.push_back({type, std::string(name)});
+}
+
+void Things::add_claimed(std::string_view pattern) {
+  if (is_task_key(pattern)) return add("task", task_id_of(pattern));
+  add("claim", pattern);
+}
+
+std::string Things::listed() const {
+  const std::size_t shown = std::min(named.size(), kNamesInSentence);
+  std::string list;
+  for (std::size_t i = 0; i < shown; ++i) {
+    if (i > 0) list += i + 1 == count ? " and " : ", ";
+    list += quoted_name(named[i].name);
+  }
+  return count > shown ? fmt::format("{} and {} more", list, count - shown) : list;
+}
+
+bool Diagnosis::has_lasted(std::int64_t since_wall_millis, std::int64_t enough) {
+  const std::int64_t age =
+      std::max<std::int64_t>(context.step.wall_millis() - since_wall_millis, 0);
+  if (age >= std::min(min_age_millis_, enough)) return true;
+  ++short_waits_;
+  return false;
+}
+
+bool Diagnosis::admit(Cause cause) {
+  if (findings_[cause].size() < kPerCause) return true;
+  ++omitted_;
+  return false;
+}
+
+void Diagnosis::add(Finding finding) {
+  // No shell can pass a NUL byte.
+  std::erase_if(finding.commands, [](const std::string& one) { return one.contains("\\000"); });
+  if (admit(finding.cause)) findings_[finding.cause].push_back(std::move(finding));
+}
+
+void Diagnosis::describe(std::string_view type, std::string sentence) {
+  append(descriptions_, {{"type", text(type)}, {"text", text(sentence)}});
+}
+
+std::int64_t Diagnosis::changed_at(const Key& key) const {
+  const RecordPtr record = context.swarm.ledger.find(key);
+  return record ? record->commit_wall_millis : 0;
+}
+
+std::string Diagnosis::command(std::string_view verb, std::string_view operand,
+                               std::string_view options) const {
+  std::string line = "waggle ";
+  if (const std::string& swarm = context.reader.swarm.value(); swarm != "default")
+    line += shell_option("--swarm", swarm) + ' ';
+  line += verb;
+  const bool like_option = operand.starts_with('-');
+  if (!operand.empty() && !like_option) line += ' ' + shell_word(operand);
+  if (!options.empty()) line += fmt::format(" {}", options);
+  return like_option ? line + " -- " + shell_word(operand) : line;
+}
+
+Result<Document> Diagnosis::answer() const {
+  // Every cause gets its first finding before any gets its second.
+  std::map<Cause, Json::Array> kept;
+  std::size_t bytes = 0;
+  std::size_t omitted = omitted_;
+  for (std::size_t rank = 0; rank < kPerCause; ++rank) {
+    for (const auto& [cause, findings] : findings_) {
+      if (rank >= findings.size()) continue;
+      Json item = finding_json(findings[rank], context.step.wall_millis());
+      if (const std::size_t size = to_json(item).size(); bytes + size <= kFindingsBytes) {
+        bytes += size;
+        kept[cause].push_back(std::move(item));
+      } else {
+        ++omitted;
+      }
+    }
+  }
+  Json::Array items;
+  for (const auto& [cause, some] : kept) items.insert(items.end(), some.begin(), some.end());
+  // What the reader may not see gets the same answer as what does not exist.
+  if (!subject.empty() && descriptions_.empty() && items.empty() && omitted + short_waits_ == 0)
+    return failed(Code::kNotFound, fmt::format("there is no task, key or agent {} in swarm '{}'",
+                                               quoted_name(subject), context.reader.swarm.value()));
+  Document document{{"findings", {std::move(items)}},
+                    {"omitted", count(omitted)},
+                    {"short_waits", count(short_waits_)}};
+  if (!subject.empty()) document["subject"] = {descriptions_};
+  return document;
+}
+
+std::string quoted_name(std::string_view name) {
+  return fmt::format("'{}'", printable(name, 80));
+}
+
+std::string shell_option(std::string_view flag, std::string_view value) {
+  return fmt::format("{}{}{}", flag, value.starts_with('-') ? '=' : ' ', shell_word(value));
+}
+
+std::string seconds_text(std::int64_t millis) {
+  return fmt::format("{} s", (std::max<std::int64_t>(millis, 0) + 999) / 1000);
+}
+
+// `match` is the subject, and `after` the minimum age in milliseconds.
+Result<Document> why(Context& context) {
+  const Result<std::uint64_t> min_age = context.after_number();
+  if (!min_age) return std::unexpected(min_age.error());
+  Diagnosis diagnosis(context,
+                      static_cast<std::int64_t>(std::min<std::uint64_t>(*min_age, INT64_MAX)));
+  if (!diagnosis.subject.empty()) {
+    describe_key(diagnosis);
+    describe_agent(diagnosis);
+  }
+  find_blocked_tasks(diagnosis);
+  find_blocked_claims(diagnosis);
+  find_unread_mail(diagnosis);
+  find_parked_conflicts(diagnosis);
+  find_missing_voters(diagnosis);
+  find_blocked_rounds(diagnosis);
+  return diagnosis.answer();
+}
+
+}  // namespace waggle::coord::inspection

@@ -1,0 +1,130 @@
+#pragma once
+
+// Collects the findings of the view "why": what is blocked, on whom, since when, and what to do.
+// Each find_*() function looks only at what the reader may see, and concerns the subject if the
+// query has one.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "coordinator/inspection/views.h"
+
+namespace waggle::coord::inspection {
+
+// In the order of the answer.
+enum class Cause : std::uint8_t {
+  kDeadlock,
+  kCrashedWorker,
+  kFrozenWorker,
+  kDeadDependency,
+  kMissingCapability,
+  kNoWorker,
+  kFullGroup,
+  kParkedConflict,
+  kMissingVoters,
+  kMissingOffers,
+  kRoundTimeouts,
+  kUnreadMail,
+  kDeadTask,
+  // These are normal, so they are reported only for a subject.
+  kClaimWait,
+  kTaskWait,
+};
+
+// Counts things and names the first few.
+struct Things {
+  static constexpr std::size_t kNamed = 8;
+  struct Thing {
+    std::string_view type;
+    std::string name;
+  };
+
+  void add(std::string_view type, std::string_view name);
+  // Adds a task or a claim, by the name of the claim.
+  void add_claimed(std::string_view pattern);
+  // "'a', 'b', 'c' and 4 more"
+  [[nodiscard]] std::string listed() const;
+
+  std::vector<Thing> named;
+  std::size_t count = 0;
+};
+
+struct Finding {
+  Cause cause = Cause::kDeadlock;
+  std::int64_t since_wall_millis = 0;
+  Things blocked{};
+  Things on{};
+  std::string text{};
+  std::string advice{};
+  std::vector<std::string> commands{};
+};
+
+class Diagnosis {
+ public:
+  // Of each cause, the answer has at most this many findings.
+  static constexpr std::size_t kPerCause = 5;
+
+  Diagnosis(Context& query_context, std::int64_t min_age_millis)
+      : context(query_context), subject(context.query.match), min_age_millis_(min_age_millis) {}
+
+  // False for a wait that is too short to be reported. `enough` lowers the minimum age.
+  [[nodiscard]] bool has_lasted(std::int64_t since_wall_millis, std::int64_t enough = INT64_MAX);
+  // False if the cause has its share of findings; the next one then counts as omitted.
+  [[nodiscard]] bool admit(Cause cause);
+  void add(Finding finding);
+  // Says what the subject is.
+  void describe(std::string_view type, std::string sentence);
+
+  [[nodiscard]] bool is_subject(std::string_view name) const {
+    return !subject.empty() && subject == name;
+  }
+  [[nodiscard]] bool concerns(std::string_view name) const {
+    return subject.empty() || subject == name;
+  }
+  [[nodiscard]] bool may(Act act, std::string_view key) const {
+    return context.reader.rights->allows(act, key);
+  }
+  [[nodiscard]] std::int64_t wall_millis_at(Instant instant) const {
+    return context.step.wall_millis() - (context.step.now() - instant).count;
+  }
+  // When the key was last written or deleted; 0 if that is not known.
+  [[nodiscard]] std::int64_t changed_at(const Key& key) const;
+  // "waggle VERB OPERAND OPTIONS" for this swarm. `options` are quoted already.
+  [[nodiscard]] std::string command(std::string_view verb, std::string_view operand = {},
+                                    std::string_view options = {}) const;
+
+  [[nodiscard]] Result<Document> answer() const;
+
+  Context& context;
+  const std::string subject;          // empty: the whole swarm
+  std::set<const Claim*> in_the_way;  // held claims on which the subject depends
+
+ private:
+  std::int64_t min_age_millis_;
+  std::map<Cause, std::vector<Finding>> findings_;
+  Json::Array descriptions_;
+  std::size_t omitted_ = 0;
+  std::size_t short_waits_ = 0;
+};
+
+// A name inside a sentence.
+[[nodiscard]] std::string quoted_name(std::string_view name);
+// "FLAG VALUE", quoted for the shell.
+[[nodiscard]] std::string shell_option(std::string_view flag, std::string_view value);
+// Rounded up, as in "12 s".
+[[nodiscard]] std::string seconds_text(std::int64_t millis);
+
+void find_blocked_tasks(Diagnosis& diagnosis);
+// Call it after find_blocked_tasks(), which adds to `in_the_way`.
+void find_blocked_claims(Diagnosis& diagnosis);
+void find_unread_mail(Diagnosis& diagnosis);
+void find_parked_conflicts(Diagnosis& diagnosis);
+void find_missing_voters(Diagnosis& diagnosis);
+void find_blocked_rounds(Diagnosis& diagnosis);
+
+}  // namespace waggle::coord::inspection

@@ -1,0 +1,374 @@
+// Finds tasks that cannot start: dead dependencies, missing workers and full groups.
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/glob.h"
+#include "base/text.h"
+#include "coordinator/inspection/diagnosis.h"
+#include "features/claims/claim_record.h"
+
+namespace waggle::coord::inspection {
+namespace {
+
+using TaskSlot = TaskQueue::Slot;
+using Capabilities = std::set<std::string>;
+
+// These bound the work for one answer.
+constexpr std::size_t kMaxDependencySteps = 10'000;
+constexpr std::size_t kMaxNeedSets = 1'000;
+constexpr std::size_t kMaxWorkerPatterns = 8;
+// A scanned task costs far less than a record that is sent.
+constexpr std::size_t kTasksPerScannedItem = 32;
+// After a restart, waiting workers need this long to ask again.
+constexpr Millis kWorkerReturn{4'000};
+
+// Ready tasks that wait for the same reason.
+struct Backlog {
+  void add(const TaskSlot& slot) {
+    tasks.add("task", slot.task.id);
+    if (oldest == nullptr || slot.task.added < oldest->task.added) oldest = &slot;
+  }
+  Things tasks;
+  const TaskSlot* oldest = nullptr;
+};
+
+std::string tasks_text(const Things& tasks, std::string_view one, std::string_view many) {
+  return tasks.count == 1 ? fmt::format("Task {} {}", tasks.listed(), one)
+                          : fmt::format("Tasks {} {}", tasks.listed(), many);
+}
+
+class TaskSurvey {
+ public:
+  explicit TaskSurvey(Diagnosis& diagnosis)
+      : diagnosis_(diagnosis),
+        context_(diagnosis.context),
+        swarm_(context_.swarm),
+        slots_(swarm_.tasks.queue().slots()),
+        reads_all_(context_.reader.rights->covers(Act::kRead, std::string(kTaskKeys) + '*')) {}
+
+  void run() {
+    if (diagnosis_.subject.empty()) {
+      collect_demands();
+      for (const auto& [id, slot] : slots_) examine(slot);
+    } else {
+      examine_subject();
+    }
+    context_.scanned += slots_.size() / kTasksPerScannedItem;
+    report_dead();
+    if (!context_.step.is_rejoining(swarm_.ledger.id(), kWorkerReturn))
+      for (const auto& [needs, supply] : supplies_) report_unserved(needs, supply.unserved);
+    report_groups();
+  }
+
+ private:
+  // The workers that have one set of capabilities.
+  struct Supply {
+    bool takes_any = false;
+    std::vector<std::string_view> globs;  // of the ids that they take otherwise
+    Backlog unserved;
+  };
+  struct FullGroup {
+    Backlog waiting;
+    std::vector<const TaskSlot*> holders;
+  };
+
+  [[nodiscard]] bool is_visible(std::string_view id) {
+    if (reads_all_) return true;
+    key_.assign(kTaskKeys).append(id);
+    return diagnosis_.may(Act::kRead, key_);
+  }
+
+  [[nodiscard]] const Claim* visible_claim(std::string_view id) const {
+    const Claim* claim = swarm_.claims.table().find(task_key(id).value());
+    return claim != nullptr && may_see_claim(context_, claim->pattern) ? claim : nullptr;
+  }
+
+  void collect_demands() {
+    for (const auto& [claimant, notes] : swarm_.claimants.all())
+      if (!notes.lost || !notes.renews)
+        for (const TaskDemand& demand : notes.demands)
+          demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
+                           task_id_of(demand.pattern));
+    // After a restart or a handover, it is not known what a busy worker can do.
+    for (const Claim* claim : swarm_.claims.table().all()) {
+      if (!is_task_key(claim->pattern)) continue;
+      const ClaimantNotes* notes = swarm_.claimants.find(claim->holder);
+      if (notes == nullptr || notes->demands.empty()) has_unknown_worker_ = true;
+    }
+  }
+
+  [[nodiscard]] Supply* supply_for(const Capabilities& needs) {
+    if (const auto known = supplies_.find(needs); known != supplies_.end()) return &known->second;
+    if (supplies_.size() == kMaxNeedSets) return nullptr;
+    Supply& supply = supplies_[needs];
+    for (const auto& [can, glob] : demands_) {
+      if (!std::ranges::includes(can, needs)) continue;
+      supply.takes_any = glob == "*" || supply.globs.size() == kMaxWorkerPatterns;
+      if (supply.takes_any) break;
+      supply.globs.push_back(glob);
+    }
+    return &supply;
+  }
+
+  [[nodiscard]] bool is_full(const std::string& group) const {
+    return !group.empty() && swarm_.tasks.queue().groups().at(group).full();
+  }
+
+  void examine(const TaskSlot& slot) {
+    const QueuedTask& task = slot.task;
+    if (slot.aside) {
+      if (is_visible(task.id)) dead_.push_back(&slot);
+      return;
+    }
+    if (slot.held || !slot.waits_for.empty() || slot.not_before > context_.step.now() ||
+        !is_visible(task.id))
+      return;
+    if (is_full(task.group)) groups_[task.group].waiting.add(slot);
+    Supply* supply = has_unknown_worker_ ? nullptr : supply_for(task.needs);
+    const auto takes = [&](std::string_view glob) { return glob_match(glob, task.id); };
+    if (supply != nullptr && !supply->takes_any && std::ranges::none_of(supply->globs, takes))
+      supply->unserved.add(slot);
+  }
+
+  // Examines the subject, and the tasks that it waits for, directly or not.
+  void examine_subject() {
+    const std::string_view subject = diagnosis_.subject;
+    const std::string id(is_task_key(subject) ? task_id_of(subject) : subject);
+    if (!check_task_id(id) || !is_visible(id)) return;
+    const std::optional<Register> stored = register_of(swarm_.ledger.find(task_key(id)).get());
+    const Result<Task> task = recover_task(id, stored ? stored->bytes : "");
+    if (!task) return;
+    const auto found = slots_.find(id);
+    diagnosis_.describe("task", fmt::format("Task {} {}.", quoted_name(id),
+                                            task->state == TaskState::kOpen && found != slots_.end()
+                                                ? stage_text(found->second)
+                                                : fmt::format("is {}", to_text(task->state))));
+    if (found == slots_.end()) return;
+    collect_demands();
+    subject_ = &found->second;
+    std::vector<const TaskSlot*> reached{subject_};
+    std::set<std::string_view> seen;
+    for (std::size_t next = 0; next < reached.size(); ++next) {
+      const TaskSlot& slot = *reached[next];
+      if (next == kMaxDependencySteps) return report_wait(slot);
+      examine(slot);
+      if (const Claim* claim = visible_claim(slot.task.id)) diagnosis_.in_the_way.insert(claim);
+      const bool runs_or_rests = slot.held || slot.not_before > context_.step.now();
+      if (next > 0 && !slot.aside && runs_or_rests) report_wait(slot);
+      for (const std::string& other : slot.waits_for)
+        if (reached.size() <= kMaxDependencySteps && is_visible(other) && seen.insert(other).second)
+          reached.push_back(&slots_.find(other)->second);
+    }
+  }
+
+  [[nodiscard]] std::string stage_text(const TaskSlot& slot) {
+    if (const Claim* claim = visible_claim(slot.task.id))
+      return "is held by " + quoted_name(holding_agent(*claim));
+    if (slot.held) return "is held by a worker";
+    if (!slot.waits_for.empty()) {
+      Things others;
+      for (const std::string& other : slot.waits_for)
+        if (is_visible(other)) others.add("task", other);
+      return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");
+    }
+    if (slot.not_before <= context_.step.now()) return "is ready for a worker";
+    return "may start in " + seconds_text((slot.not_before - context_.step.now()).count);
+  }
+
+  void report_wait(const TaskSlot& dependency) {
+    if (!diagnosis_.admit(Cause::kTaskWait)) return;
+    const std::string& id = dependency.task.id;
+    Finding finding{Cause::kTaskWait, diagnosis_.changed_at(task_key(subject_->task.id))};
+    finding.blocked.add("task", subject_->task.id);
+    finding.on.add("task", id);
+    if (const Claim* claim = visible_claim(id)) finding.on.add("agent", holding_agent(*claim));
+    finding.text = fmt::format("Task {} depends on {}, which {}.", finding.blocked.listed(),
+                               quoted_name(id), stage_text(dependency));
+    finding.advice = "Wait for it, or look at it more closely.";
+    finding.commands = {diagnosis_.command("why", id)};
+    if (diagnosis_.has_lasted(finding.since_wall_millis)) diagnosis_.add(std::move(finding));
+  }
+
+  // Returns false if there may be more than it has counted.
+  bool add_dependents(const TaskSlot& dead, Things& dependents) {
+    std::vector<const TaskSlot*> reached{&dead};
+    std::set<std::string_view> seen;
+    std::size_t steps = 0;
+    for (std::size_t next = 0; next < reached.size(); ++next) {
+      for (const std::string& other : reached[next]->waited_for_by) {
+        if (++steps > kMaxDependencySteps / Diagnosis::kPerCause) return false;
+        if (!is_visible(other) || !seen.insert(other).second) continue;
+        dependents.add("task", other);
+        reached.push_back(&slots_.find(other)->second);
+      }
+    }
+    return true;
+  }
+
+  [[nodiscard]] std::string last_failure_text(const std::string& id) const {
+    const auto task = swarm_.tasks.active().find(id);
+    if (task == swarm_.tasks.active().end() || task->second.failures.empty()) return {};
+    const TaskFailure& last = task->second.failures.back();
+    return fmt::format(" The last attempt at {}, by {}, failed: {}", quoted_name(id),
+                       quoted_name(last.by.value()), printable(last.why, 200));
+  }
+
+  void report_dead() {
+    for (const TaskSlot* slot : dead_) {
+      const std::string& id = slot->task.id;
+      const bool blocks = std::ranges::any_of(
+          slot->waited_for_by, [&](const std::string& other) { return is_visible(other); });
+      const Cause cause = blocks ? Cause::kDeadDependency : Cause::kDeadTask;
+      if (!diagnosis_.admit(cause)) continue;
+      Finding finding{cause, diagnosis_.changed_at(task_key(id))};
+      finding.on.add("task", id);
+      if (blocks) {
+        const bool complete = add_dependents(*slot, finding.blocked);
+        finding.text = fmt::format("Task {} is dead, so {}{} cannot start.", quoted_name(id),
+                                   complete ? "" : "at least ", finding.blocked.listed());
+      } else {
+        finding.blocked.add("task", id);
+        finding.text = fmt::format("Task {} is dead.", quoted_name(id));
+      }
+      finding.text += last_failure_text(id);
+      finding.advice = blocks ? "Fix the cause and retry it, or cancel it with its dependents."
+                              : "Fix the cause and retry it, or cancel it.";
+      if (diagnosis_.may(Act::kWrite, task_key(id).value()))
+        finding.commands = {diagnosis_.command("task retry", id)};
+      diagnosis_.add(std::move(finding));
+    }
+  }
+
+  [[nodiscard]] std::int64_t ready_since(const TaskSlot& slot) const {
+    const Key key = task_key(slot.task.id);
+    std::int64_t since =
+        std::max(diagnosis_.changed_at(key), diagnosis_.changed_at(claim_key(key.value())));
+    if (slot.not_before > Instant{0})
+      since = std::max(since, diagnosis_.wall_millis_at(slot.not_before));
+    if (const auto task = swarm_.tasks.active().find(slot.task.id);
+        task != swarm_.tasks.active().end())
+      since = std::max(since, task->second.retry_wall_millis);
+    for (const std::string& other : slot.task.after)
+      since = std::max(since, diagnosis_.changed_at(task_key(other)));
+    return since;
+  }
+
+  // The connected members whose profiles declare the capabilities.
+  [[nodiscard]] Things members_with(const Capabilities& needs) {
+    if (!profiles_) {
+      profiles_.emplace();
+      for (const Session* session : context_.step.sessions().of_swarm(swarm_.ledger.id()))
+        if (std::optional<Profile> profile = readable_profile(context_, session->agent))
+          profiles_->emplace(session->agent, std::move(profile->capabilities));
+    }
+    Things members;
+    for (const auto& [agent, can] : *profiles_)
+      if (std::ranges::includes(can, needs)) members.add("agent", agent.value());
+    return members;
+  }
+
+  void report_unserved(const Capabilities& needs, const Backlog& backlog) {
+    if (backlog.oldest == nullptr) return;
+    Finding finding{Cause::kNoWorker, ready_since(*backlog.oldest), backlog.tasks};
+    if (!needs.empty()) finding.on = members_with(needs);
+    const auto has_needs = [&](const auto& demand) {
+      return std::ranges::includes(demand.first, needs);
+    };
+    if (!needs.empty() && finding.on.count == 0 && std::ranges::none_of(demands_, has_needs)) {
+      finding.cause = Cause::kMissingCapability;
+      for (const std::string& need : needs) finding.on.add("capability", need);
+      finding.text = fmt::format("{} {}, which no worker or connected member has{}.",
+                                 tasks_text(backlog.tasks, "needs", "need"), finding.on.listed(),
+                                 needs.size() > 1 ? " together" : "");
+    } else {
+      if (!diagnosis_.has_lasted(finding.since_wall_millis)) return;
+      finding.text = tasks_text(backlog.tasks, "is ready, but no worker asks for it.",
+                                "are ready, but no worker asks for them.");
+      if (finding.on.count > 0)
+        finding.text += fmt::format(" {} could do the work.", finding.on.listed());
+    }
+    finding.text += last_failure_text(backlog.oldest->task.id);
+    finding.advice = "Start a worker";
+    if (!needs.empty())
+      finding.advice += fmt::format(" with --can {}", fmt::join(needs, " --can "));
+    finding.advice += ", or cancel the work.";
+    finding.commands = {diagnosis_.command("task show", backlog.oldest->task.id)};
+    diagnosis_.add(std::move(finding));
+  }
+
+  void report_groups() {
+    if (groups_.empty()) return;
+    for (const Claim* claim : swarm_.claims.table().all()) {
+      if (!is_task_key(claim->pattern)) continue;
+      const auto slot = slots_.find(task_id_of(claim->pattern));
+      if (slot == slots_.end()) continue;
+      if (const auto group = groups_.find(slot->second.task.group); group != groups_.end())
+        group->second.holders.push_back(&slot->second);
+    }
+    for (const auto& [name, group] : groups_) report_group(name, group);
+  }
+
+  void report_group(const std::string& name, const FullGroup& group) {
+    // A group whose places change hands, or whose holders store checkpoints, is only busy.
+    Finding finding{Cause::kFullGroup, ready_since(*group.waiting.oldest), group.waiting.tasks};
+    for (const TaskSlot* holder : group.holders)
+      finding.since_wall_millis =
+          std::max(finding.since_wall_millis,
+                   diagnosis_.changed_at(claim_key(task_key(holder->task.id).value())));
+    const TaskQueue::Group& places = swarm_.tasks.queue().groups().at(name);
+    // A place without a claim belongs to work that is being stopped, and is free in seconds.
+    const bool frees_soon = group.holders.size() < *places.limits.begin();
+    if (frees_soon) finding.since_wall_millis = context_.step.wall_millis();
+    if (!diagnosis_.has_lasted(finding.since_wall_millis) || !diagnosis_.admit(finding.cause))
+      return;
+    std::vector<std::string> holders;
+    for (const TaskSlot* holder : group.holders) {
+      const std::string& id = holder->task.id;
+      if (!is_visible(id)) continue;
+      const Claim* claim = visible_claim(id);
+      if (claim != nullptr) diagnosis_.in_the_way.insert(claim);
+      if (holders.size() == Things::kNamed / 2) continue;
+      finding.on.add("task", id);
+      holders.push_back(quoted_name(id));
+      if (claim == nullptr) continue;
+      finding.on.add("agent", holding_agent(*claim));
+      holders.back() += fmt::format(" (worker {})", quoted_name(holding_agent(*claim)));
+    }
+    const std::size_t others = places.held - holders.size();
+    if (others > 0) holders.push_back(fmt::format("{} not shown", others));
+    finding.text = fmt::format("{} for a place in group {}, whose limit is {}. It is taken by {}.",
+                               tasks_text(finding.blocked, "waits", "wait"), quoted_name(name),
+                               *places.limits.begin(), fmt::join(holders, ", "));
+    finding.advice = "Wait for a holder to finish, or cancel one that hangs.";
+    if (finding.on.count > 0)
+      finding.commands = {diagnosis_.command("task show", finding.on.named.front().name)};
+    diagnosis_.add(std::move(finding));
+  }
+
+  Diagnosis& diagnosis_;
+  Context& context_;
+  const Swarm& swarm_;
+  const TaskQueue::Slots& slots_;
+  const bool reads_all_;
+  std::string key_;  // reused, so that an access check does not allocate
+  const TaskSlot* subject_ = nullptr;
+  std::set<std::pair<Capabilities, std::string_view>> demands_;  // with the glob of the ids
+  bool has_unknown_worker_ = false;
+  std::optional<std::map<AgentId, Capabilities>> profiles_;
+  std::map<Capabilities, Supply> supplies_;
+  std::map<std::string, FullGroup> groups_;
+  std::vector<const TaskSlot*> dead_;
+};
+
+}  // namespace
+
+void find_blocked_tasks(Diagnosis& diagnosis) {
+  TaskSurvey(diagnosis).run();
+}
+
+}  // namespace waggle::coord::inspection

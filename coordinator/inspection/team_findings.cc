@@ -1,0 +1,200 @@
+// Finds what waits for an agent's attention: mail, parked conflicts, proposals and rounds.
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "coordinator/inspection/diagnosis.h"
+#include "protocol/actor.h"
+
+namespace waggle::coord::inspection {
+namespace {
+
+constexpr std::size_t kTimeoutsInARow = 2;
+// A failed round that nobody repeats stops being a finding after this time.
+constexpr std::int64_t kRecentRoundMillis = 300'000;
+
+// Returns false if the reader may not see all of the keys. No keys stand for all.
+bool add_round_keys(const Diagnosis& diagnosis, const std::vector<Key>& keys, Things& things) {
+  const Rights& rights = *diagnosis.context.reader.rights;
+  if (keys.empty()) {
+    things.add("round", "*");
+    return rights.everything(Act::kRead);
+  }
+  for (const Key& key : keys) {
+    if (!rights.covers(Act::kRead, key.value())) return false;
+    things.add(is_plain_key(key.value()) ? "key" : "round", key.value());
+  }
+  return true;
+}
+
+bool covers_subject(const Diagnosis& diagnosis, const std::vector<Key>& keys) {
+  // A round over all keys does not make a key of every name.
+  if (keys.empty()) return diagnosis.context.swarm.ledger.find(Key(diagnosis.subject)) != nullptr;
+  return std::ranges::any_of(
+      keys, [&](const Key& key) { return glob_match(key.value(), diagnosis.subject); });
+}
+
+void find_missing_offers(Diagnosis& diagnosis, const Round& round) {
+  if (!round.poll_at || !round.lacks_offers()) return;
+  const std::vector<Key>& keys = round.all ? round.patterns : round.wanted;
+  Finding finding{Cause::kMissingOffers, diagnosis.wall_millis_at(round.started)};
+  if (!add_round_keys(diagnosis, keys, finding.blocked)) return;
+  bool concerned = diagnosis.subject.empty() || covers_subject(diagnosis, keys);
+  for (const AgentId& member : round.roster) {
+    if (round.offering.contains(member)) continue;
+    finding.on.add("agent", member.value());
+    concerned = concerned || diagnosis.is_subject(member.value());
+  }
+  if (!concerned ||
+      !diagnosis.has_lasted(finding.since_wall_millis, (round.deadline - round.started).count / 2))
+    return;
+  finding.text =
+      fmt::format("The round on {} has offers from {} of the {} members that it needs. {}",
+                  finding.blocked.listed(), round.voters_offering(), round.min_offers,
+                  finding.on.count > 0 ? fmt::format("There is none from {}.", finding.on.listed())
+                                       : std::string("No other member is connected."));
+  finding.advice = fmt::format(
+      "Start the missing members and let them offer. Otherwise the round ends in {} "
+      "without a decision.",
+      seconds_text((round.deadline - diagnosis.context.step.now()).count));
+  finding.commands = {diagnosis.command("agent ls")};
+  diagnosis.add(std::move(finding));
+}
+
+// `failures` are the latest rounds on the same keys, newest first.
+void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound*>& failures) {
+  StepContext& step = diagnosis.context.step;
+  const FinishedRound& last = *failures.front();
+  Finding finding{Cause::kRoundTimeouts,
+                  failures.back()->wall_millis - failures.back()->elapsed_millis};
+  if (!add_round_keys(diagnosis, last.first_asked, finding.blocked)) return;
+  if (!last.scheduled && step.wall_millis() - last.wall_millis > kRecentRoundMillis) return;
+  bool concerned = diagnosis.subject.empty() || covers_subject(diagnosis, last.first_asked);
+  for (const std::string& member : last.missing.names) {
+    // The next round does not wait for a member that has gone.
+    if (step.sessions().holder(diagnosis.context.reader.swarm, AgentId(member)) == nullptr)
+      continue;
+    finding.on.add("agent", member);
+    concerned = concerned || diagnosis.is_subject(member);
+  }
+  if (!concerned || (finding.on.count == 0 && !last.lacked_offers)) return;
+  finding.text = fmt::format(
+      "The last {} rounds on {} timed out {}.", failures.size(), finding.blocked.listed(),
+      last.lacked_offers ? "with too few offers" : "without an answer from " + finding.on.listed());
+  finding.advice = last.lacked_offers
+                       ? "Let more members offer, or require fewer offers. Then run it again."
+                       : "Resume or stop those members, or allow more time. Then run it again.";
+  finding.commands = {diagnosis.command("agent health")};
+  diagnosis.add(std::move(finding));
+}
+
+}  // namespace
+
+void find_unread_mail(Diagnosis& diagnosis) {
+  Context& context = diagnosis.context;
+  context.scanned += context.swarm.mail.mailboxes().size();
+  for (const auto& [agent, mailbox] : context.swarm.mail.mailboxes()) {
+    if (!diagnosis.concerns(agent.value()) || !may_open_mailbox(context.reader, agent)) continue;
+    Finding finding{Cause::kUnreadMail,
+                    diagnosis.changed_at(message_key(agent, mailbox.ids.begin()->second))};
+    // A recipient that is working through a backlog is only busy.
+    if (!diagnosis.has_lasted(
+            std::max(finding.since_wall_millis, mailbox.acknowledged_wall_millis)) ||
+        !diagnosis.admit(finding.cause))
+      continue;
+    const bool connected = context.step.sessions().holder(context.reader.swarm, agent) != nullptr;
+    const std::size_t size = mailbox.ids.size();
+    finding.blocked.add("mailbox", agent.value());
+    finding.on.add("agent", agent.value());
+    finding.text = fmt::format("{} has {} unacknowledged message{}{}.", finding.on.listed(), size,
+                               size == 1 ? "" : "s", connected ? "" : " and is not connected");
+    finding.advice = "Let it receive and acknowledge its mail.";
+    const bool named = !is_reserved_agent(agent);
+    finding.commands = {
+        diagnosis.command("message receive", {}, named ? shell_option("--as", agent.value()) : "")};
+    if (named && !connected && diagnosis.may(Act::kWrite, profile_key(agent).value())) {
+      finding.advice += " If it is gone for good, remove it with its mailbox.";
+      finding.commands.push_back(diagnosis.command("agent rm", agent.value()));
+    }
+    diagnosis.add(std::move(finding));
+  }
+}
+
+void find_parked_conflicts(Diagnosis& diagnosis) {
+  Context& context = diagnosis.context;
+  const SwarmState::Shown visible = context.swarm.filter.visible_to(*context.reader.rights);
+  for (const ParkedConflict* conflict : context.swarm.conflicts.inbox().list({}, {})) {
+    ++context.scanned;
+    const std::string& key = conflict->key.value();
+    const auto is_subjects = [&](const ConflictSide& side) {
+      return diagnosis.is_subject(shown_name(side.agent));
+    };
+    if (!visible(conflict->key) ||
+        !(diagnosis.concerns(key) || std::ranges::any_of(conflict->sides, is_subjects)) ||
+        !diagnosis.admit(Cause::kParkedConflict))
+      continue;
+    const std::string id = fmt::format("C{}", conflict->id.value());
+    Finding finding{Cause::kParkedConflict, conflict->parked_wall_millis};
+    finding.blocked.add("key", key);
+    finding.on.add("conflict", id);
+    finding.text = fmt::format("Key {} has {} competing values, parked as {} for a decision.",
+                               quoted_name(key), conflict->sides.size(), id);
+    finding.advice = "Compare the sides, and resolve the conflict with one of them.";
+    finding.commands = {diagnosis.command("conflict show", id)};
+    if (diagnosis.may(Act::kWrite, key) && context.swarm.claims.table().over(key) == nullptr)
+      finding.commands.push_back(diagnosis.command(
+          "conflict resolve", id, shell_option("--take", side_name(conflict->sides.size() - 1))));
+    diagnosis.add(std::move(finding));
+  }
+}
+
+void find_missing_voters(Diagnosis& diagnosis) {
+  Context& context = diagnosis.context;
+  const SwarmState::Shown visible = context.swarm.filter.visible_to(*context.reader.rights);
+  for (const Proposal* proposal : context.swarm.proposals.open_proposals()) {
+    ++context.scanned;
+    const Key key = proposal_key(proposal->id);
+    if (!visible(key)) continue;
+    bool concerned = diagnosis.concerns(proposal->id) || diagnosis.is_subject(key.value()) ||
+                     diagnosis.is_subject(proposal->by.value()) ||
+                     std::ranges::count(keys_written(*proposal), Key(diagnosis.subject)) > 0;
+    const AgentId subject(diagnosis.subject);
+    concerned = concerned || awaits_vote(*proposal, subject);
+    Finding finding{Cause::kMissingVoters, proposal->opened_wall_millis};
+    if (!concerned ||
+        !diagnosis.has_lasted(finding.since_wall_millis, proposal->timeout_millis / 2) ||
+        !diagnosis.admit(finding.cause))
+      continue;
+    for (const auto& [agent, voter] : proposal->electorate)
+      if (awaits_vote(*proposal, agent)) finding.on.add("agent", agent.value());
+    if (finding.on.count == 0) continue;
+    finding.blocked.add("proposal", proposal->id);
+    finding.text = fmt::format("Proposal {} waits for the vote{} of {}.", quoted_name(proposal->id),
+                               finding.on.count == 1 ? "" : "s", finding.on.listed());
+    finding.advice =
+        fmt::format("Ask for the missing votes, or cancel it. It closes in {}.",
+                    seconds_text(proposal->opened_wall_millis + proposal->timeout_millis -
+                                 context.step.wall_millis()));
+    finding.commands = {diagnosis.command("proposal show", proposal->id)};
+    diagnosis.add(std::move(finding));
+  }
+}
+
+void find_blocked_rounds(Diagnosis& diagnosis) {
+  const Context& context = diagnosis.context;
+  for (const Round* round : context.rounds.unfinished(context.reader.swarm))
+    find_missing_offers(diagnosis, *round);
+  std::map<std::uint64_t, std::vector<const FinishedRound*>> failures;
+  std::set<std::uint64_t> succeeded;
+  for (const FinishedRound& round : context.swarm.journal.rounds()) {
+    if (!round.timed_out) succeeded.insert(round.scope);
+    if (!succeeded.contains(round.scope)) failures[round.scope].push_back(&round);
+  }
+  for (const auto& [scope, rounds] : failures)
+    if (rounds.size() >= kTimeoutsInARow) report_timeouts(diagnosis, rounds);
+}
+
+}  // namespace waggle::coord::inspection

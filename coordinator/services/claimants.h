@@ -1,0 +1,54 @@
+#pragma once
+
+// Remembers what the senders of claim requests have said about themselves, for `waggle why`. A
+// sender is forgotten soon after it has stopped asking and holds no claim.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "coordinator/state/step_context.h"
+#include "coordinator/state/swarm_service.h"
+#include "features/claims/claims.h"
+#include "protocol/messages/claims.h"
+
+namespace waggle::coord {
+
+// The tasks that a worker has asked for.
+struct TaskDemand {
+  std::string pattern;
+  std::vector<std::string> can;
+  friend auto operator<=>(const TaskDemand&, const TaskDemand&) = default;
+};
+
+struct ClaimantNotes {
+  std::vector<TaskDemand> demands;  // the latest few
+  FenceToken enclosing;             // it runs as the command of this claim
+  bool renews = false;              // see ClaimRequest::renews
+  Instant asked;
+  Instant active;               // it last asked, or was seen holding a claim
+  std::optional<Instant> lost;  // its connection closed, and it has not asked since
+};
+
+class Claimants final : public SwarmService {
+ public:
+  Claimants(StepContext& step, const Claims& claims) : step_(step), claims_(claims) {}
+
+  void on_request(const Session& session, const ClaimRequest& request);
+  void on_connection_lost(const Session& session);
+
+  // Null if it has not asked since the coordinator started.
+  [[nodiscard]] const ClaimantNotes* find(const Claimant& claimant) const;
+  [[nodiscard]] const std::map<Claimant, ClaimantNotes>& all() const { return notes_; }
+
+  void sweep() override;
+
+ private:
+  StepContext& step_;
+  const Claims& claims_;
+  std::map<Claimant, ClaimantNotes> notes_;
+  Instant next_scan_;
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,21 @@
+#pragma once
+
+// Asks the coordinator for the views of coordinator/inspection/.
+
+#include <string>
+
+#include "ops/client_executor.h"
+#include "protocol/inspection.h"
+
+namespace waggle::cli {
+
+// Fails with kUnsupported if the coordinator is too old for the view.
+[[nodiscard]] Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query);
+// All items of a paged view that adds to a listing. There are none if the coordinator is too old.
+[[nodiscard]] Result<Json::Array> optional_view_items(ClientExecutor& executor, InspectQuery query);
+
+// Adds "waiters" to the reply, if any request waits for a pattern that matches.
+[[nodiscard]] Status add_claim_waiters(ClientExecutor& executor, const std::string& glob,
+                                       Json& reply);
+
+}  // namespace waggle::cli
