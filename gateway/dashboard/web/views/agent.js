@@ -10,10 +10,19 @@ import { CLAIM_COLUMNS } from "./claims.js";
 
 const HISTORY_PAGE = 20;
 
-/** @param {AgentDetail} agent */
-function condition({ agent, health, role, connected, attached, lag, heard_ms_ago, over_limit }) {
+/** @param {AgentDetail} detail */
+function condition(detail) {
+  const { agent, health, role, connected, attached, lag, heard_ms_ago, over_limit } = detail;
+  const own = {
+    Status: detail.status,
+    Mailbox: detail.unread !== undefined && plural(detail.unread, "unread message"),
+  };
   if (!health)
-    return card(agent, muted("Not connected. It has left, or it only makes single requests."));
+    return card(
+      agent,
+      muted("Not connected. It has left, or it only makes single requests."),
+      facts(own),
+    );
   return card(
     agent,
     !connected &&
@@ -25,6 +34,7 @@ function condition({ agent, health, role, connected, attached, lag, heard_ms_ago
     facts({
       Health: badge(health),
       Role: role,
+      ...own,
       Broadcasts: connected && (attached ? "attached" : "not attached"),
       "Lag at last heartbeat": plural(lag ?? 0, "revision"),
       "Last heard": ago(heard_ms_ago ?? 0),

@@ -34,6 +34,8 @@ export function agents(summary) {
         Health: (row) => badge(row.health),
         Role: (row) =>
           row.role + (row.attached ? "" : `, ${row.connected ? "not attached" : "disconnected"}`),
+        Status: (row) => row.status,
+        Unread: (row) => row.unread !== undefined && number(row.unread),
         "Lag at last heartbeat": (row) => [meter(row.lag / lagScale, "warn"), number(row.lag)],
         "Last heard": (row) => ago(row.heard_ms_ago),
         "Rate limited": (row) => number(row.over_limit),

@@ -1,4 +1,4 @@
-// Totals, live charts, health checks and the latest rounds.
+// What is stuck, totals, live charts, health checks and the latest rounds.
 
 import { h } from "../core/dom.js";
 import { bytes, compact, duration, number, plural, words } from "../core/format.js";
@@ -8,6 +8,7 @@ import { METRIC_NAMES, coordinatorSeries, swarmSeries } from "../core/series.js"
 import { chart } from "../ui/chart.js";
 import { badge, card, loaded, muted, prose } from "../ui/widgets.js";
 import { agentCount } from "./agents.js";
+import { findings } from "./findings.js";
 import { roundTable } from "./rounds.js";
 
 const SLOW = { every: 10_000 };
@@ -78,6 +79,7 @@ function healthChecks({ checks }) {
 export function overview(summary) {
   const denied = query("metrics", { names: METRIC_NAMES }).error?.status === 403;
   return [
+    findings(),
     tiles(summary),
     h(
       "div.columns",
