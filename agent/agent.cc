@@ -18,6 +18,7 @@
 #include "agent/waits/wait_client.h"
 #include "agent/writing/updater.h"
 #include "agent/writing/write_client.h"
+#include "protocol/calls/waits.h"
 
 namespace waggle {
 
@@ -164,6 +165,9 @@ void Agent::Parts::run(const Command& command) {
     rounds.note(*handed_over);
   } else if (const auto* claim = get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
+  } else if (const auto* withdrawal = get_if<WithdrawCommand>(&command)) {
+    claims.withdraw(withdrawal->request);
+    waits.withdraw(withdrawal->request);
   } else if (const auto* offer = get_if<OfferCommand>(&command)) {
     rounds.offer(*offer);
   } else if (const auto* reply = get_if<StateReplyCommand>(&command)) {

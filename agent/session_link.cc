@@ -132,6 +132,11 @@ void SessionLink::end(Code code, const std::string& why) {
 
 // The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
 // forgets this agent's sequence numbers.
+void SessionLink::withdraw(RequestId request) {
+  if (request && attached() && !lacks(kFeatureWorkerLifeCycle))
+    send(make_message(Withdraw{session(), request}));
+}
+
 void SessionLink::leave() {
   if (ended()) return;
   if (welcomed()) {

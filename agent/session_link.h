@@ -53,6 +53,8 @@ class SessionLink final : public Component {
   // Notifies the application of the link's state.
   void report(Link state, Code code, std::string text, bool current = false);
   void rejoin(Code code, std::string why);
+  // Tells the coordinator, if it can be told, that a request no longer waits.
+  void withdraw(RequestId request);
   void leave();
   // Makes the first heartbeat of the session leave now, so that listings show the new cursor.
   void hasten_first_heartbeat();

@@ -84,6 +84,7 @@ constexpr EnvelopeMember kEnvelopeMembers[] = {
     member_for<&In::getPresenceReply, &Out::initPresenceReply>(),
     member_for<&In::getPresenceAck, &Out::initPresenceAck>(From::kAgent),
     member_for<&In::getRealtimePacket, &Out::initRealtimePacket>(From::kAgent),
+    member_for<&In::getWithdraw, &Out::initWithdraw>(From::kAgent),
 };
 static_assert(std::ranges::equal(kEnvelopeMembers,
                                  std::views::iota(std::size_t{0}, Alternatives<Message>::kCount),

@@ -47,6 +47,8 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   if (!from.to.empty()) to.setTo(text_of(from.to));
   if (from.checkpoint) write(to.initCheckpoint(), *from.checkpoint);
   to.setOrder(from.order);
+  to.setAttended(from.attended);
+  to.setOutlivesSession(from.outlives_session);
   write_texts(from.can, [&](unsigned size) { return to.initCan(size); });
 }
 
@@ -62,7 +64,9 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .to = read_optional_agent(from.getTo()),
           .can = read_capabilities(from.getCan()),
           .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
-          .order = from.getOrder()};
+          .order = from.getOrder(),
+          .attended = from.getAttended(),
+          .outlives_session = from.getOutlivesSession()};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {

@@ -121,6 +121,15 @@ Fenced read(wire::Fenced::Reader from) {
   return {SessionId(from.getSession()), read_text(from.getText(), "text")};
 }
 
+void write(wire::Withdraw::Builder to, const Withdraw& from) {
+  to.setSession(from.session.value());
+  to.setRequest(from.request.value());
+}
+
+Withdraw read(wire::Withdraw::Reader from) {
+  return {SessionId(from.getSession()), RequestId(from.getRequest())};
+}
+
 void write(wire::Bye::Builder to, const Bye& from) {
   to.setSession(from.session.value());
 }

@@ -32,6 +32,8 @@ void write(wire::NoSession::Builder to, const NoSession& from);
 [[nodiscard]] NoSession read(wire::NoSession::Reader from);
 void write(wire::Fenced::Builder to, const Fenced& from);
 [[nodiscard]] Fenced read(wire::Fenced::Reader from);
+void write(wire::Withdraw::Builder to, const Withdraw& from);
+[[nodiscard]] Withdraw read(wire::Withdraw::Reader from);
 void write(wire::Bye::Builder to, const Bye& from);
 [[nodiscard]] Bye read(wire::Bye::Reader from);
 void write(wire::AgentHeartbeat::Builder to, const AgentHeartbeat& from);

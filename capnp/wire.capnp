@@ -75,6 +75,7 @@ struct Envelope {
     presenceReply @40 :PresenceReply;
     presenceAck @41 :PresenceAck;
     realtimePacket @42 :RealtimePacket;
+    withdraw @43 :Withdraw;
   }
 }
 
@@ -309,6 +310,11 @@ struct Fenced {
   text @1 :Text;
 }
 
+struct Withdraw {
+  session @0 :UInt64;
+  request @1 :UInt64;
+}
+
 struct Bye {
   session @0 :UInt64;
 }
@@ -496,6 +502,8 @@ struct ClaimRequest {
   checkpoint @9 :Value;  # a register; null: none
   can @10 :List(Text);   # to take a task: capabilities
   order @11 :UInt64;
+  attended @12 :Bool;
+  outlivesSession @13 :Bool;
 }
 
 struct ClaimResult {

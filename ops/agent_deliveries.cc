@@ -1,5 +1,6 @@
 // Turns an agent's deliveries into the replies and events of an AgentExecutor.
 
+#include <algorithm>
 #include <utility>
 
 #include "ops/agent_events.h"
@@ -7,6 +8,7 @@
 #include "ops/delivery_parameters.h"
 #include "ops/op_words.h"
 #include "ops/record_json.h"
+#include "protocol/claim_end.h"
 
 namespace waggle::cli {
 namespace {
@@ -82,8 +84,12 @@ Json claim_json(const Json& id, const ClaimDone& done) {
 }  // namespace
 
 void AgentExecutor::on(const WriteQueued& queued) {
-  const OpenRequest* const request = open_.find(queued.request);
+  OpenRequest* const request = open_.find(queued.request);
   if (request == nullptr) return;
+  // Finished work is worth waiting for as long as its claim can last.
+  if (queued.claim_millis > 0)
+    request->deadline =
+        std::max(request->deadline, Clock::now() + std::chrono::milliseconds(queued.claim_millis));
   if (request->is_offer) {
     const Key key(request->arguments.text("key"));
     take_offer_id(key);
@@ -239,6 +245,7 @@ void AgentExecutor::on(const ClaimGained& gained) {
 void AgentExecutor::on(const ClaimLost& lost) {
   Json out = event_json("claim_lost", {});
   out.set("pattern", lost.pattern).set("token", lost.token.value());
+  out.set("cause", to_text(claim_end_cause(lost.text)));
   emit(out.set("text", lost.text));
 }
 

@@ -122,12 +122,18 @@ void AgentExecutor::run(Json call, ReplyHandler on_reply) {
 }
 
 Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
-  if (closing_ || (leave_ && request.control))
+  if (closing_ || (leave_ && request.control && request.control != SessionControl::kStopWaiting))
     return failed(Code::kUnavailable, "the agent is leaving");
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
   if (request.control) {
-    control(*request.control, std::move(entry));
+    control(request, std::move(entry));
     return RequestId();
+  }
+  if (request.command) {
+    const auto* claim = get_if<ClaimCommand>(&*request.command);
+    if (claim != nullptr) entry.taker = claim->caller;
+    entry.waits = claim != nullptr ? claim->verb == ClaimVerb::kTake
+                                   : holds_alternative<AwaitCommand>(*request.command);
   }
   const bool direct = !request.command || (hosted_ && needs_missing_keys(*request.command));
   if (direct && options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
@@ -190,6 +196,7 @@ Status AgentExecutor::start(RequestId id, Request request, bool direct) {
 
 void AgentExecutor::start_due_calls() {
   if (closing_) return;
+  std::erase_if(withdrawals_, [this](RequestId id) { return runtime_->post(WithdrawCommand{id}); });
   if (unmarked_until_ && (!scheduler_.is_held(unmarked_call_) || !handlers_->any()))
     unmarked_until_.reset();
   if (unmarked_until_ && Clock::now() >= *unmarked_until_) {
@@ -230,13 +237,40 @@ void AgentExecutor::retry_as_call(RequestId request) {
       request, turn_of(request, std::move(*std::exchange(refused.as_call, nullptr)), true));
 }
 
-void AgentExecutor::control(SessionControl action, OpenRequest request) {
+void AgentExecutor::control(const Request& call, OpenRequest request) {
+  const SessionControl action = *call.control;
+  if (action == SessionControl::kStopWaiting) {
+    const std::uint64_t stopped = stop_waiting(call.arguments);
+    return request.on_reply({event_json("stopped_waiting", request.id).set("stopped", stopped)});
+  }
   if (action == SessionControl::kLeave) {
     leave_ = std::move(request);
     return;
   }
   watch(action == SessionControl::kWatch);
   request.on_reply({event_json("watching", request.id).set("on", watching_)});
+}
+
+std::size_t AgentExecutor::stop_waiting(const Arguments& arguments) {
+  const Json* const call = arguments.find("call");
+  const std::string caller = arguments.text("caller");
+  std::vector<RequestId> named;
+  for (const auto& [id, request] : open_)
+    if (request.waits && (call != nullptr ? request.id == *call : request.taker == caller))
+      named.push_back(id);
+  for (const RequestId id : named) withdraw(id);
+  return named.size();
+}
+
+void AgentExecutor::withdraw(RequestId request) {
+  auto* const found = open_.find(request);
+  if (found == nullptr || closing_ || !std::exchange(found->waits, false)) return;
+  if (scheduler_.is_held(request)) {
+    reply(request, error_reply(wait_withdrawn(), found->id));
+    wake();
+  } else if (!runtime_->post(WithdrawCommand{request})) {
+    withdrawals_.push_back(request);
+  }
 }
 
 Status AgentExecutor::start_command(RequestId id, Request request) {

@@ -93,6 +93,9 @@ class AgentExecutor {
   void note_received(ReceivedCommand command);
   // The round still runs, but no longer holds up other calls. Ignores any other request.
   void release_round(RequestId request);
+  // Ends a wait for a claim, task or message, also at the coordinator. Its reply is a timeout,
+  // unless it already has a result. Ignores any other request.
+  void withdraw(RequestId request);
   // Answers a StateRequested that was delivered. False if the agent is overloaded.
   [[nodiscard]] bool answer_round(StateReplyCommand reply);
   // The agent has caught up, or has found that it must work offline for now.
@@ -100,7 +103,7 @@ class AgentExecutor {
   // False at the limit of open requests; the caller should pause.
   [[nodiscard]] bool has_capacity() const;
   [[nodiscard]] bool idle() const { return open_.empty() && scheduler_.recovered_writes() == 0; }
-  // True while an open read, round, claim or query has time left.
+  // True while an open read, round, claim, query or task report has time left.
   [[nodiscard]] bool has_timed_request() const;
   // A "leave" operation arrived. The owner should wait for idle() and then call close().
   [[nodiscard]] bool leave_requested() const { return leave_.has_value(); }
@@ -118,6 +121,8 @@ class AgentExecutor {
     ReplyHandler on_reply;
     Arguments arguments{};  // those that the reply needs
     Clock::time_point deadline{};
+    bool waits = false;    // for a claim, task or message
+    std::string taker{};  // the caller that takes a claim
     bool is_offer = false;
     bool withdraws = false;                          // an offer without a value
     std::vector<Observed::Write> writes{};           // only if hosted
@@ -128,7 +133,9 @@ class AgentExecutor {
   AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks,
                 AgentHosting& hosting);
 
-  void control(SessionControl action, OpenRequest request);
+  void control(const Request& call, OpenRequest request);
+  // Returns how many waits the arguments name.
+  std::size_t stop_waiting(const Arguments& arguments);
   [[nodiscard]] CallScheduler::Hooks scheduler_hooks();
   [[nodiscard]] bool needs_missing_keys(const Command& command);
   [[nodiscard]] CallScheduler::Turn turn_of(RequestId id, Request request, bool direct);
@@ -210,6 +217,7 @@ class AgentExecutor {
   std::map<RequestId, Reply> call_results_;  // wait for the replica
   std::map<Key, Json> offer_ids_;            // of the offers that the agent core has
   std::size_t offer_id_bytes_ = 0;
+  std::vector<RequestId> withdrawals_;  // for which the agent core had no room yet
   std::optional<OpenRequest> leave_;
 
   Link link_ = Link::kJoining;

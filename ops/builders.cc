@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.h"
+#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 
 namespace waggle::cli {
@@ -13,6 +15,26 @@ Result<std::string> validated_report(Json::Object fields) {
   if (const auto report = read_task_report(document); !report)
     return std::unexpected(report.error());
   return document;
+}
+
+bool is_continuation_byte(char byte) {
+  return (static_cast<unsigned char>(byte) & 0xc0) == 0x80;
+}
+
+// These return valid UTF-8 of at most `most` bytes.
+std::string start_of_text(std::string_view bytes, std::size_t most) {
+  std::string text = to_utf8(std::string(bytes.substr(0, most + 4)));
+  if (text.size() <= most) return text;
+  while (is_continuation_byte(text[most])) --most;
+  return text.substr(0, most);
+}
+
+std::string end_of_text(std::string_view bytes, std::size_t most) {
+  if (bytes.size() > most + 4) bytes.remove_prefix(bytes.size() - most - 4);
+  const std::string text = to_utf8(std::string(bytes));
+  std::size_t start = text.size() - std::min(text.size(), most);
+  while (start < text.size() && is_continuation_byte(text[start])) ++start;
+  return text.substr(start);
 }
 
 }  // namespace
@@ -50,10 +72,12 @@ Result<std::string> task_done_report(std::string_view result_json, std::string_v
 }
 
 Result<std::string> task_failed_report(std::string_view why, bool retry,
-                                       std::optional<std::int64_t> retry_after_millis) {
+                                       std::optional<std::int64_t> retry_after_millis,
+                                       std::string_view output) {
   Json::Object fields;
   fields["state"] = "failed";
-  if (!why.empty()) fields["why"] = why;
+  if (!why.empty()) fields["why"] = start_of_text(why, limits::kTaskWhyBytes);
+  if (!output.empty()) fields["output"] = end_of_text(output, limits::kTaskOutputBytes);
   fields["retry"] = retry;
   if (retry_after_millis) fields["retry_after_ms"] = *retry_after_millis;
   return validated_report(std::move(fields));

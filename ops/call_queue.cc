@@ -2,12 +2,24 @@
 
 #include <algorithm>
 
+#include "protocol/calls/waits.h"
+
 namespace waggle::cli {
 namespace {
 
 bool is_event(const Json& body, const char* name) {
   const Json* event = body.find("event");
   return event != nullptr && *event->text() == name;
+}
+
+// A release without the checkpoint would discard it.
+Json release_call(const Arguments& grant) {
+  Json call = Json::object({{"op", "claim_release"},
+                            {"pattern", grant.text("pattern")},
+                            {"token", grant.natural("token")}});
+  if (const Json* checkpoint = grant.find("checkpoint"))
+    if (const Json* value = checkpoint->find("value")) call.set("checkpoint", *value);
+  return call;
 }
 
 }  // namespace
@@ -85,7 +97,8 @@ Status CallQueue::submit(CallId id, Json json) {
   if (executor_.failure()) return std::unexpected(*executor_.failure());
   Result<Request> request = make_request(std::move(json), agent_);
   if (!request) return std::unexpected(request.error());
-  if (request->control) return failed(Code::kRejected, "only waggle agent run has this operation");
+  if (request->control && request->control != SessionControl::kStopWaiting)
+    return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
   if (call.amend) std::exchange(call.amend, nullptr)(*request);
   call.changes_keys = !request->command && request->operation->effect != Effect::kRead;
@@ -99,16 +112,15 @@ Status CallQueue::submit(CallId id, Json json) {
     if (holds_alternative<SyncCommand>(*command))
       request->cancelled = call.abandoned =
           std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
-    if (auto* wait = get_if<AwaitCommand>(&*command)) {
-      call.abandoned = std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
-      wait->abandoned = [flag = call.abandoned] { return flag->load(); };
-    }
+    const bool waits = claiming_.contains(id) || holds_alternative<AwaitCommand>(*command);
+    if (waits && !call.on_result) return std::unexpected(wait_withdrawn());
   }
   if (call.changes_keys) ++open_writes_;
   const Result<RequestId> taken = executor_.submit(
       *std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); });
   if (!taken) return std::unexpected(taken.error());
-  call.request = *taken;
+  // A call that controls the agent has already been answered.
+  if (*taken) call.request = *taken;
   return {};
 }
 
@@ -145,7 +157,7 @@ void CallQueue::finish(CallId id, Json result) {
 bool CallQueue::note_grant(const std::string& caller, const Arguments& grant, bool wanted) {
   const Claimed claim{grant.text("pattern"), caller};
   if (wanted) return unwanted_claims_.erase(claim) > 0 || grant.flag("granted");
-  if (grant.flag("granted")) unwanted_claims_[claim] = grant.natural("token");
+  if (grant.flag("granted")) unwanted_claims_[claim] = release_call(grant);
   return false;
 }
 
@@ -154,10 +166,7 @@ void CallQueue::release_unwanted_claims() {
   std::erase_if(unwanted_claims_, [this](const auto& claim) {
     if (std::ranges::any_of(claiming_, [&](const auto& one) { return one.second == claim.first; }))
       return false;
-    executor_.run(
-        Json::object(
-            {{"op", "claim_release"}, {"pattern", claim.first.first}, {"token", claim.second}}),
-        [](const Reply&) {});
+    executor_.run(claim.second, [](const Reply&) {});
     return true;
   });
 }
@@ -167,14 +176,14 @@ void CallQueue::abandon(CallId id) {
   if (found == calls_.end()) return;
   found->second.on_result = nullptr;
   found->second.observe = nullptr;
-  if (!found->second.abandoned) return;
+  if (!found->second.abandoned) return executor_.withdraw(found->second.request);
   *found->second.abandoned = true;
   executor_.release_round(found->second.request);
 }
 
 void CallQueue::discard(const Json& result) {
   const Arguments grant(result);
-  if (grant.flag("granted")) unwanted_claims_[{grant.text("pattern"), {}}] = grant.natural("token");
+  if (grant.flag("granted")) unwanted_claims_[{grant.text("pattern"), {}}] = release_call(grant);
 }
 
 AgentExit CallQueue::close() {

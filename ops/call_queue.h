@@ -46,8 +46,8 @@ class CallQueue {
   void note_received(ReceivedCommand command);
   // In interval mode, the writes among these calls start a sync instead of waiting for one.
   void expedite(const std::vector<CallId>& ids);
-  // Discards the result. A wait ends. Any other call still runs, but a claim that it obtains is
-  // released, and what it reads does not count as received.
+  // Discards the result. A wait for a claim, task or message ends, and a claim that it has obtained
+  // is released. Any other call still runs, but what it reads does not count as received.
   void abandon(CallId id);
   // The same for a result that has arrived but was never passed on.
   void discard(const Json& result);
@@ -70,7 +70,7 @@ class CallQueue {
     bool changes_keys = false;  // counts in open_writes_
     bool queued = false;        // a write that has reached the outbox
     bool urgent = false;
-    std::shared_ptr<std::atomic<bool>> abandoned{};  // ends a wait, or the wait for a round
+    std::shared_ptr<std::atomic<bool>> abandoned{};  // ends the wait for a round
   };
 
   struct Waiting {
@@ -95,7 +95,7 @@ class CallQueue {
   std::deque<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
   std::map<CallId, Claimed> claiming_;
-  std::map<Claimed, std::uint64_t> unwanted_claims_;  // the tokens of abandoned calls
+  std::map<Claimed, Json> unwanted_claims_;  // the calls that release what abandoned calls got
   std::size_t open_writes_ = 0;
   bool flush_wanted_ = false;
 };

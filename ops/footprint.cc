@@ -110,6 +110,8 @@ void describe_command(Footprint& touched, const SyncCommand& sync) {
   if (sync.min_offers > 0) touched.kind = Footprint::Kind::kWaitingRound;
 }
 
+void describe_command(Footprint& /*touched*/, const WithdrawCommand& /*withdrawal*/) {}
+
 void describe_command(Footprint& touched, const AwaitCommand& wait) {
   touched.hold = Footprint::Hold::kUntilStarted;
   touched.add_prefix(wait.query.subject == AwaitSubject::kTasks ? kTaskKeys : kMailKeys);

@@ -32,7 +32,7 @@ class ClientExecutor;
 struct Operation;
 
 // Changes the state of an AgentExecutor itself.
-enum class SessionControl : std::uint8_t { kWatch, kUnwatch, kLeave };
+enum class SessionControl : std::uint8_t { kWatch, kUnwatch, kLeave, kStopWaiting };
 
 // A validated call of an operation.
 struct Request {

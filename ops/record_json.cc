@@ -8,6 +8,7 @@
 #include "ops/durations.h"
 #include "ops/field_values.h"
 #include "protocol/actor.h"
+#include "protocol/claim_end.h"
 
 namespace waggle::cli {
 namespace {
@@ -115,6 +116,7 @@ void add_claim_result(Json& out, const ClaimResult& result) {
   }
   out.set("code", to_text(result.code));
   if (result.reason != Reason::kNone) out.set("reason", to_text(result.reason));
+  if (result.reason == Reason::kStaleToken) out.set("cause", to_text(claim_end_cause(result.text)));
   if (result.token) out.set("token", result.token.value());
   if (result.ttl_millis != 0) out.set("ttl_ms", result.ttl_millis);
   if (result.checkpoint) out.set("checkpoint", value_json(*result.checkpoint));

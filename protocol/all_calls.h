@@ -24,7 +24,7 @@ struct Alternatives<Command>
     : AlternativeList<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand, OfferCommand,
                       ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
                       StateReplyCommand, SubscriptionCommand, PresenceCommand, RealtimeCommand,
-                      TreeCommand, ReceivedCommand, AwaitCommand> {};
+                      TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand> {};
 
 template <>
 struct Alternatives<Delivery>

@@ -26,6 +26,6 @@ struct Alternatives<Message>
                       EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState,
                       ClaimRequest, ClaimResult, DeleteSwarmRequest, DeleteSwarmResult,
                       RelayRequest, SubscriptionPoll, SubscriptionUpdate, PresenceRequest,
-                      PresenceReply, PresenceAck, RealtimePacket> {};
+                      PresenceReply, PresenceAck, RealtimePacket, Withdraw> {};
 
 }  // namespace waggle

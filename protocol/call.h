@@ -13,7 +13,7 @@
 namespace waggle {
 
 struct CommandFamily {
-  static constexpr std::size_t kBytes = 264;
+  static constexpr std::size_t kBytes = 272;
 };
 using Command = OpenVariant<CommandFamily>;
 using CommandKind = VariantKind<CommandFamily>;

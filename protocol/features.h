@@ -39,11 +39,13 @@ inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // 
 inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
 // Only in a Hello, and not part of kFeatures: the front end picked the first free instance.
 inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
+// Withdraw, notices of revoked claims, and the output of a failed task.
+inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
 inline constexpr std::uint64_t kFeatures =
     kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
     kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
     kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
     kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
-    kFeatureExtendedPresence | kFeatureOfferBases | kFeatureRebuilding;
+    kFeatureExtendedPresence | kFeatureOfferBases | kFeatureRebuilding | kFeatureWorkerLifeCycle;
 
 }  // namespace waggle

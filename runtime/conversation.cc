@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/patience.h"
+#include "protocol/messages/claims.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/polling/fiber.h"
 #include "runtime/io/sockets/handshake_watch.h"
@@ -37,7 +38,28 @@ Result<MessagePtr> Conversation::next(Instant until) {
   // A fiber is interrupted when it should stop, so it need not wake up to look.
   if (stop_ && Fiber::current() == nullptr) until = std::min(until, in(kStopMillis));
   const Millis left = until - monotonic_now();
-  return port_->receive(std::chrono::milliseconds(std::max<std::int64_t>(left.count, 0)));
+  Result<MessagePtr> message =
+      port_->receive(std::chrono::milliseconds(std::max<std::int64_t>(left.count, 0)));
+  if (const auto* notice = get_if<ClaimResult>(message ? message->get() : nullptr);
+      notice != nullptr && !notice->request)
+    revoked_ = {notice->token, notice->text};
+  return message;
+}
+
+void Conversation::withdraw_if_stopped(RequestId request) {
+  if (session_ && (welcome_.features & kFeatureWorkerLifeCycle) != 0 && stop_ && stop_())
+    static_cast<void>(port_->send(Withdraw{session_, request}));
+}
+
+// Any other message is late, or is sent again in answer to the next question.
+std::optional<std::string> Conversation::revocation(FenceToken token) {
+  for (Result<MessagePtr> message = next(in(0)); message && *message; message = next(in(0))) {
+    const auto* fenced = get_if<Fenced>(message->get());
+    if (fenced == nullptr || fenced->session != session_) continue;
+    session_ = {};
+    ended_ = Error{Code::kDenied, fenced->text};
+  }
+  return token && revoked_.first == token ? std::optional(revoked_.second) : std::nullopt;
 }
 
 bool Conversation::shut_out(const Error& error, Instant deadline) {

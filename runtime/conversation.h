@@ -71,6 +71,11 @@ class Conversation {
   // While `stop` says true, what waits ends with kUnavailable, "interrupted"; may be empty.
   void stop_when(std::function<bool()> stop) { stop_ = std::move(stop); }
 
+  // If `stop` says true, tells the coordinator that the request no longer waits.
+  void withdraw_if_stopped(RequestId request);
+  // Why the coordinator has revoked the claim with this token, if it has said so. Does not wait.
+  [[nodiscard]] std::optional<std::string> revocation(FenceToken token);
+
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }  // the newest
   [[nodiscard]] SessionId session() const { return session_; }
   // Of the coordinator, which hears this client no more.
@@ -89,6 +94,7 @@ class Conversation {
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
+  std::pair<FenceToken, std::string> revoked_;  // by the newest notice
   std::string outage_;  // why no cluster node serves the swarm; empty if none has said so
   Millis answer_took_;  // the last one
 };

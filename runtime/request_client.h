@@ -86,6 +86,7 @@ class RequestClient {
   [[nodiscard]] Result<std::optional<EphemeralRefusal>> write_ephemeral(
       EphemeralEntry entry, std::int64_t timeout_millis);
   // While `stop` says true, what waits ends with kUnavailable, "interrupted". Asked every 100 ms.
+  // An interrupted claim() or await() is withdrawn, and a claim that was granted to it returned.
   void stop_when(std::function<bool()> stop);
   // The newest state that this client was told of, which is what its writes have seen; another
   // client of the same caller may tell it more.
@@ -105,6 +106,9 @@ class RequestClient {
   [[nodiscard]] Result<ClaimResult> claim(
       ClaimRequest request, std::int64_t timeout_millis,
       const std::function<void(const ClaimResult&)>& waits = {});
+  // Why the coordinator has revoked the claim with this token, if it has said so. Does not wait.
+  // The notice needs a live session, so a holder must also renew its claim.
+  [[nodiscard]] std::optional<std::string> claim_ended(FenceToken token);
   // Waits for as long as the round may last.
   [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request);
   [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis);

@@ -54,6 +54,7 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   };
   Status asked = p.talk.ask(asking, p.until(timeout_millis) + Millis{wait});
   if (!answer) {
+    if (taking) p.talk.withdraw_if_stopped(request.request);
     if (asked.error().code == Code::kTimeout)
       return std::unexpected(p.talk.no_answer("the claim request"));
     return std::unexpected(std::move(asked.error()));
@@ -76,6 +77,7 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     confirm.pattern = (*answer)->pattern;
     confirm.token = (*answer)->token;
     Result<ClaimResult> confirmed = claim(std::move(confirm), timeout_millis);
+    if (!confirmed) p.talk.withdraw_if_stopped(request.request);
     // This process stood still for longer than the grant lasts. Asked again, under the same number:
     // it may have been granted once more meanwhile.
     if (confirmed && confirmed->reason == Reason::kStaleToken && left() > 0) return wait_again();
@@ -88,6 +90,10 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     return confirmed;
   }
   return *std::move(answer);
+}
+
+std::optional<std::string> RequestClient::claim_ended(FenceToken token) {
+  return parts_->talk.revocation(token);
 }
 
 }  // namespace waggle

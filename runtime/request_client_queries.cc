@@ -98,6 +98,7 @@ Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_
     return Heard::kAnswer;
   };
   const Status asked = p.talk.ask(asking, p.until(timeout_millis) + (progress.until() - start));
+  if (!answer) p.talk.withdraw_if_stopped(request);
   if (!answer)
     return std::unexpected(asked.error().code == Code::kTimeout ? p.talk.no_answer("the query")
                                                                 : asked.error());

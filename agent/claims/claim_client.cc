@@ -12,6 +12,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
+#include "protocol/calls/waits.h"
 #include "protocol/presence_keys.h"
 
 namespace waggle::agent_core {
@@ -87,6 +88,20 @@ void ClaimClient::request(const ClaimCommand& command) {
   const std::int64_t wait = call.takes() ? command.wait_millis : 0;
   call.wait_until = step_.in(std::clamp<std::int64_t>(wait, 0, limits::kClaimMillisMax));
   if (call.after_write) follower_.sync_soon();
+}
+
+void ClaimClient::withdraw(RequestId request) {
+  const auto call = std::ranges::find_if(
+      calls_, [&](const Call& one) { return one.takes() && one.command.request == request; });
+  if (call == calls_.end()) return;
+  std::vector<Delivery> told;
+  if (call->started) {
+    link_.withdraw(own_.withdraw(request, new_id(), step_.now(), told));
+    started_.erase(request);
+  }
+  calls_.erase(call);
+  step_.fail(request, wait_withdrawn());
+  report(std::move(told));
 }
 
 std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) const {
@@ -203,6 +218,10 @@ bool ClaimClient::accept_grant(const Call& call, ClaimDone& done) {
 // ---- results -----------------------------------------------------------------------------------
 
 void ClaimClient::handle(const ClaimResult& result) {
+  // The notice of a revocation must not overtake the grant.
+  if (!result.request)
+    return replies_.after(Replies::Lane::kClaims, Revision(), result,
+                          [this](const ClaimResult& due) { report(own_.on_revoked(due)); });
   // Renewals and releases reveal nothing about other keys, and must not be delayed.
   if (!own_.is_take(result.request))
     return report(own_.on_result(result, step_.now(), step_.now()));

@@ -34,6 +34,8 @@ class ClaimClient final : public Component {
   [[nodiscard]] const OwnClaims& own() const { return own_; }
 
   void request(const ClaimCommand& command);
+  // Ends a take that has no answer yet. Ignores any other request.
+  void withdraw(RequestId request);
   void handle(const ClaimResult& result);
   // Starts the requests whose turn has come. Call it before the other components finish.
   void advance();

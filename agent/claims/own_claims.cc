@@ -9,6 +9,8 @@
 #include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/tasks/limits.h"
+#include "protocol/claim_end.h"
 #include "protocol/shape.h"
 
 namespace waggle {
@@ -25,6 +27,10 @@ bool opens(const Mutation& mutation) {
   if (!document || document->object() == nullptr) return false;
   const Json* const state = document->find("state");
   return state == nullptr || *state == Json("open");
+}
+
+bool cancels(const Mutation& mutation) {
+  return std::holds_alternative<DeleteOp>(mutation.entries.front().op);
 }
 
 }  // namespace
@@ -77,6 +83,7 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   if (!takes) asking.request.can.clear();
   asking.command = command.request;
   asking.renews = command.renews;
+  asking.keeps_place = command.keeps_place;
   asking.resend_at = now;
   asking.deadline = now + kClaimAnswerTime + Millis{asking.request.wait_millis};
   const auto own = held_.find(command.pattern);
@@ -86,6 +93,7 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
     if (own == held_.end() && !command.token) asking.request.token = lost->second;
     lost_.erase(lost);
   }
+  if (command.verb == ClaimVerb::kRelease) give_up_place(command.pattern, asking.request.token);
   if (!takes && !asking.request.token) {
     if (own == held_.end())
       return failed(Code::kDenied,
@@ -98,6 +106,28 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   asking.request.order = ++last_order_;
   asking_.emplace(number, std::move(asking));
   return {};
+}
+
+RequestId OwnClaims::withdraw(RequestId command, RequestId number, Instant now,
+                              std::vector<Delivery>& told) {
+  const auto found =
+      std::ranges::find(asking_, command, [](const auto& one) { return one.second.command; });
+  if (found == asking_.end()) return {};
+  const RequestId asked = found->first;
+  const Change granted = std::move(found->second.record);
+  asking_.erase(found);
+  // As if the record of the grant came only now.
+  if (granted.record) told = on_record(granted, number, now);
+  return asked;
+}
+
+std::vector<Delivery> OwnClaims::on_revoked(const ClaimResult& notice) {
+  std::vector<Delivery> told;
+  const auto own = held_.find(notice.pattern);
+  if (own == held_.end() || own->second.token != notice.token || own->second.leaving) return told;
+  lose(notice.pattern, own->second, notice.text, told);
+  held_.erase(own);
+  return told;
 }
 
 std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
@@ -124,10 +154,33 @@ void OwnClaims::ask_again(Instant now) {
     asking.resend_at = now;
     asking.sent.clear();  // an answer to the earlier session is not heard any more
   }
+  for (auto& [pattern, place] : places_) place.renew_at = now;
+}
+
+void OwnClaims::keep_place(const std::string& pattern, const Own& own, std::string_view why) {
+  if (!own.keeps_place || own.leaving || own.reports > 0 || places_.size() >= limits::kClaims ||
+      claim_end_cause(why) != ClaimEndCause::kCancelled)
+    return;
+  const Millis interval{std::max(own.ttl_millis, limits::kTaskStopMillis) / 3};
+  places_.insert_or_assign(pattern, Place{own.token, interval, Instant{0}});
+}
+
+void OwnClaims::give_up_place(const std::string& pattern, FenceToken token) {
+  if (const auto place = places_.find(pattern);
+      place != places_.end() && place->second.token == token)
+    places_.erase(place);
+}
+
+// The coordinator refuses the renewal, but extends the place.
+void OwnClaims::renew_place(const std::string& pattern, Place& place, RequestId number,
+                            Instant now) {
+  place.renew_at = now + place.interval;
+  ask_renewal(pattern, place.token, place.renew_at, number, now);
 }
 
 void OwnClaims::lose(const std::string& pattern, const Own& own, std::string why,
                      std::vector<Delivery>& told) {
+  keep_place(pattern, own, why);
   if (own.reports > 0) {
     unsettled_.insert_or_assign(pattern,
                                 Unsettled{own.token, own.reports, own.since, std::move(why)});
@@ -143,14 +196,19 @@ void OwnClaims::tell_lost(const std::string& pattern, FenceToken token, std::str
 }
 
 void OwnClaims::renew(const std::string& pattern, Own& own, RequestId number, Instant now) {
+  own.renew_at = Instant::never();
+  ask_renewal(pattern, own.token, own.lasts_until, number, now);
+}
+
+void OwnClaims::ask_renewal(const std::string& pattern, FenceToken token, Instant deadline,
+                            RequestId number, Instant now) {
   Asking asking;
   asking.request.request = number;
   asking.request.verb = ClaimVerb::kRenew;
   asking.request.pattern = pattern;
-  asking.request.token = own.token;
+  asking.request.token = token;
   asking.resend_at = now;
-  asking.deadline = own.lasts_until;
-  own.renew_at = Instant::never();
+  asking.deadline = deadline;
   asking_.emplace(number, std::move(asking));
 }
 
@@ -290,7 +348,8 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
                           .renews = asking.renews,
                           .leaving = gives(pattern, result.token),
                           .renew_at = renew_at,
-                          .lasts_until = (waited ? arrived : sent) + Millis{first}};
+                          .lasts_until = (waited ? arrived : sent) + Millis{first},
+                          .keeps_place = asking.keeps_place};
         break;
       }
       case ClaimVerb::kRenew:
@@ -312,6 +371,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
   } else if (of_it && stale) {
     // Who asked is told now; else a report that is under way says whether it is lost.
     if (verb != ClaimVerb::kRelease && asking.command) {
+      keep_place(pattern, own->second, result.text);
       tell_lost(pattern, own->second.token, result.text, told);
     } else if (!asking.command) {
       lose(pattern, own->second, result.text, told);
@@ -396,7 +456,8 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   if (unsettled != unsettled_.end() && unsettled->second.token == claim->token) return told;
   if (claim->handed_by.empty()) {
     // Granted after this agent gave up waiting.
-    give_back(pattern, claim->token, now + Millis{claim->ttl_millis}, number, now);
+    Asking& back = give_back(pattern, claim->token, now + Millis{claim->ttl_millis}, number, now);
+    back.request.checkpoint = checkpoint_of(&record);  // a release without one would discard it
     return told;
   }
   // How long it has been on its way is not known: the renewal tells.
@@ -459,6 +520,7 @@ std::vector<Delivery> OwnClaims::end(const Error& why) {
   for (const auto& [number, asking] : std::exchange(asking_, {}))
     if (asking.command) told.emplace_back(CommandFailed{asking.command, why});
   held_.clear();
+  places_.clear();
   unsettled_.clear();
   return told;
 }
@@ -473,6 +535,8 @@ Instant OwnClaims::next_wake(bool attached) const {
     wake = std::min(wake, own.lasts_until);
     if (attached && !own.leaving) wake = std::min(wake, own.renew_at);
   }
+  if (attached)
+    for (const auto& [pattern, place] : places_) wake = std::min(wake, place.renew_at);
   return wake;
 }
 
@@ -481,17 +545,33 @@ bool OwnClaims::idle() const {
                               [](const auto& one) { return one.second.command.value() != 0; });
 }
 
-void OwnClaims::reports(const Mutation& mutation) {
+std::int64_t OwnClaims::reports(const Mutation& mutation) {
   const std::string& key = mutation.entries.front().key.value();
-  const auto own = is_task_key(key) ? held_.find(key) : held_.end();
-  if (own != held_.end() && own->second.token == mutation.fence) ++own->second.reports;
+  if (!is_task_key(key) || cancels(mutation)) return 0;
+  give_up_place(key, mutation.fence);
+  const auto own = held_.find(key);
+  if (own == held_.end() || own->second.token != mutation.fence) return 0;
+  ++own->second.reports;
+  return own->second.ttl_millis;
 }
 
 std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcome& outcome) {
   std::vector<Delivery> told;
   const std::string& key = mutation.entries.front().key.value();
   if (!is_task_key(key)) return told;
-  // Whatever is committed to the key of a task that is held ends its claim.
+  if (cancels(mutation)) {
+    // The work goes on, perhaps in another thread, so it is told like any other worker.
+    const auto own = held_.find(key);
+    if (own == held_.end() || outcome.code != Code::kCommitted ||
+        outcome.revision <= own->second.since)
+      return told;
+    ClaimResult notice;
+    notice.pattern = key;
+    notice.token = own->second.token;
+    notice.text = kTaskCancelled;
+    return on_revoked(notice);
+  }
+  // Whatever else is committed to the key of a task that is held ends its claim.
   const auto ends = [&](Revision since) {
     return outcome.code == Code::kCommitted && outcome.revision > since;
   };

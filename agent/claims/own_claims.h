@@ -18,6 +18,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -44,6 +45,12 @@ class OwnClaims {
   [[nodiscard]] bool is_take(RequestId number) const;
   // True while a claim that was granted too late is being given back.
   [[nodiscard]] bool gives_back(const std::string& pattern) const;
+  // Gives up the take that answers `command`, and returns its number. A grant that has been made
+  // is released under `number`.
+  [[nodiscard]] RequestId withdraw(RequestId command, RequestId number, Instant now,
+                                   std::vector<Delivery>& told);
+  // The coordinator's notice that it has revoked a claim.
+  [[nodiscard]] std::vector<Delivery> on_revoked(const ClaimResult& notice);
   // What is to be sent now, without its session.
   [[nodiscard]] std::vector<ClaimRequest> to_send(Instant now);
   // That one is not taken before, and is sent again then.
@@ -62,6 +69,8 @@ class OwnClaims {
   void renew_due(Instant now, const Draw& number) {
     for (auto& [pattern, own] : held_)
       if (!own.leaving && now >= own.renew_at) renew(pattern, own, number(), now);
+    for (auto& [pattern, place] : places_)
+      if (now >= place.renew_at) renew_place(pattern, place, number(), now);
   }
   // What was not answered in its time, what could not be renewed in its time. `number` as for
   // on_record(), of each that was granted without an answer.
@@ -77,7 +86,8 @@ class OwnClaims {
   // of two claims.
   [[nodiscard]] Result<FenceToken> fence_of(const std::vector<Entry>& entries) const;
   // A write that ends a claim with its commit, the report on a task, is on its way, or settled.
-  void reports(const Mutation& mutation);
+  // reports() returns the duration of that claim, 0 if it is none of this agent's.
+  std::int64_t reports(const Mutation& mutation);
   [[nodiscard]] std::vector<Delivery> reported(const Mutation& mutation, const Outcome& outcome);
   struct Own {
     FenceToken token;
@@ -88,6 +98,7 @@ class OwnClaims {
     int reports = 0;       // under way: what becomes of them is told as of every write
     Instant renew_at = Instant::never();
     Instant lasts_until;
+    bool keeps_place = false;  // see ClaimCommand
   };
   [[nodiscard]] const std::map<std::string, Own>& held() const { return held_; }
   // Nothing that the application asked waits for its answer.
@@ -98,6 +109,7 @@ class OwnClaims {
     ClaimRequest request;
     RequestId command;  // 0: of this class itself
     bool renews = false;
+    bool keeps_place = false;
     bool waited = false;
     std::string trouble;  // why it can't be done at present
     FenceToken granted;   // by its record; an answer of before is of no use any more
@@ -108,6 +120,18 @@ class OwnClaims {
     Instant deadline;
   };
 
+  // Of a cancelled task whose work is being stopped.
+  struct Place {
+    FenceToken token;
+    Millis interval;
+    Instant renew_at;
+  };
+
+  void keep_place(const std::string& pattern, const Own& own, std::string_view why);
+  void give_up_place(const std::string& pattern, FenceToken token);
+  void renew_place(const std::string& pattern, Place& place, RequestId number, Instant now);
+  void ask_renewal(const std::string& pattern, FenceToken token, Instant deadline, RequestId number,
+                   Instant now);
   void lose(const std::string& pattern, const Own& own, std::string why,
             std::vector<Delivery>& told);
   void tell_lost(const std::string& pattern, FenceToken token, std::string why,
@@ -133,6 +157,7 @@ class OwnClaims {
   std::set<RequestId> giving_back_;  // may also name requests that are over
   std::map<std::string, Own> held_;
   std::map<std::string, FenceToken> lost_;
+  std::map<std::string, Place> places_;
   // Lost, or ended by a report, while such were under way: the outcome of the last one says which.
   struct Unsettled {
     FenceToken token;

@@ -31,7 +31,7 @@ bool WaitClient::on_command(const Command& command) {
     step_.fail(wanted->request, {Code::kOverloaded, "too many calls are waiting; retry later"});
     return true;
   }
-  Wait wait{{wanted->query, step_.now()}, wanted->abandoned, std::nullopt, step_.now()};
+  Wait wait{{wanted->query, step_.now()}, std::nullopt, step_.now()};
   if (const Pending* last = outbox_.last_unanswered([&](const Pending& write) {
         return concerns(wanted->query.subject, write.mutation.entries.front().key.value());
       })) {
@@ -40,6 +40,12 @@ bool WaitClient::on_command(const Command& command) {
   }
   waits_.emplace(wanted->request, std::move(wait));
   return true;
+}
+
+void WaitClient::withdraw(RequestId request) {
+  if (waits_.erase(request) == 0) return;
+  link_.withdraw(request);
+  step_.fail(request, wait_withdrawn());
 }
 
 bool WaitClient::on_message(const Message& message) {
@@ -103,7 +109,7 @@ Instant WaitClient::next_wake() const {
 void WaitClient::tick() {
   std::erase_if(waits_, [this](const auto& entry) {
     const auto& [request, wait] = entry;
-    if (step_.now() < deadline(wait) && !(wait.abandoned && wait.abandoned())) return false;
+    if (step_.now() < deadline(wait)) return false;
     const char* const late = wait.after_write
                                  ? "this agent's earlier writes were not answered in time"
                                  : "the coordinator did not answer in time";

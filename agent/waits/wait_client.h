@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 
@@ -24,6 +23,9 @@ class WaitClient final : public Service {
              const Outbox& outbox)
       : step_(step), link_(link), follower_(follower), replies_(replies), outbox_(outbox) {}
 
+  // Ends a wait that has no answer yet. Ignores any other request.
+  void withdraw(RequestId request);
+
   bool on_command(const Command& command) override;
   bool on_message(const Message& message) override;
 
@@ -37,7 +39,6 @@ class WaitClient final : public Service {
  private:
   struct Wait {
     AwaitProgress progress;
-    std::function<bool()> abandoned;
     std::optional<std::uint64_t> after_write;  // the call number of a write; see Step::next_call()
     Instant send_at;
   };

@@ -71,7 +71,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
       std::ranges::any_of(mutation.entries, is_edit, &Entry::op))
     intent.left_view = outbox_.left_view();
 
-  if (!awaits_claim) claims_.own().reports(mutation);
+  const std::int64_t claim_millis = awaits_claim ? 0 : claims_.own().reports(mutation);
   Pending& pending =
       outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
   submitter_.rebuilder().note_added(pending);
@@ -84,7 +84,8 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
     received_.note_write(pending.mutation, entry, options.derived);
   step_.require_sync();
   if (options.call == 0)
-    step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq});
+    step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq,
+                              claim_millis});
   submitter_.request_submit();
   return &pending;
 }

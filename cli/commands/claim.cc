@@ -83,6 +83,7 @@ int with_claim_request(const CommandLine& line, const Config& config, const Requ
     if (const char* enclosing = std::getenv("WAGGLE_FENCE_TOKEN"))
       claim.token = FenceToken(parse_number<std::uint64_t>(enclosing).value_or(0));
   }
+  claim.attended = line.run == claim_run || line.run == task_run;
   return run_it(line, config, std::move(claim));
 }
 

@@ -1,5 +1,7 @@
 // Output of `waggle task ls`, `waggle task show` and `waggle task wait`.
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -17,6 +19,16 @@ std::string worker_cell(const Arguments& task) {
   const std::string state = task.text("state");
   return state == "done" || state == "cancelled" ? writer_word(AgentId(task.text("ended_by")))
                                                  : "-";
+}
+
+std::string output_lines(std::string_view output) {
+  std::string text = output.empty() ? "" : "last output:\n";
+  while (!output.empty()) {
+    const std::string_view line = output.substr(0, output.find('\n'));
+    text += fmt::format("  {}\n", printable(line));
+    output.remove_prefix(std::min(line.size() + 1, output.size()));
+  }
+  return text;
 }
 
 }  // namespace
@@ -56,7 +68,8 @@ int print_task(const Invocation&, const Arguments& reply) {
     text += fmt::format("held by {} under token {}\n", holder_cell(reply), reply.text("token"));
   for (const TaskFailure& failure : task.failures)
     text += fmt::format("failed {} on worker {}: {}\n", wall_text(failure.wall_millis),
-                        writer_word(failure.by), printable(failure.why, 400));
+                        writer_word(failure.by), printable(failure.why));
+  if (!task.failures.empty()) text += output_lines(task.failures.back().output);
   if (task.ended_wall_millis > 0)
     text += fmt::format("ended {} by {}\n", wall_text(task.ended_wall_millis),
                         writer_word(task.ended_by));

@@ -186,6 +186,18 @@ const Setting kSettings[] = {
        return store(as_duration(raw, kConfigSecond, 3'650 * 24 * kConfigHour),
                     config.tombstone_age_millis);
      }},
+    {"limits", "ended_task_time", "WAGGLE_ENDED_TASK_TIME", "\"24h\"",
+     "How long done and cancelled tasks are kept, with their results.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, kConfigSecond, 3'650 * 24 * kConfigHour),
+                    config.ended_task_millis);
+     }},
+    {"limits", "ended_task_bytes", "WAGGLE_ENDED_TASK_BYTES", "\"32MiB\"",
+     "Maximum size of a swarm's done and cancelled tasks; at most a quarter of state_bytes_max\n"
+     "is used. Beyond it, the oldest are deleted early.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.ended_task_bytes);
+     }},
     {"limits", "log_bytes", "WAGGLE_LOG_BYTES", "\"128MiB\"",
      "Size of the operation log of all swarms together, from 1MiB to 4GiB. Beyond it, the oldest\n"
      "history is discarded. A larger log takes longer to read at startup.",

@@ -20,6 +20,7 @@
 #include "cli/process/log.h"
 #include "cluster/options.h"
 #include "coordinator/agent_limits.h"
+#include "features/tasks/limits.h"
 #include "gateway/http/settings.h"
 #include "memory/log/history_limits.h"
 #include "protocol/schedule.h"
@@ -44,6 +45,8 @@ struct Config {
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;
   std::uint64_t tombstones_max = 100'000;
   std::int64_t tombstone_age_millis = std::int64_t{24} * 3600 * 1000;
+  std::int64_t ended_task_millis = limits::kEndedTaskMillis;
+  std::uint64_t ended_task_bytes = limits::kEndedTaskBytes;
   HistoryLimits history;
   AgentLimits limits;  // of each agent
   std::size_t peer_queue_bytes = limits::kPeerQueueBytes;

@@ -25,7 +25,7 @@ namespace {
 bool is_control(const Message& message) {
   const auto* claim = get_if<ClaimRequest>(&message);
   if (claim != nullptr && claim->verb != ClaimVerb::kTake) return true;
-  return is_one_of<AgentHeartbeat, Bye, StateResponse, PresenceAck>(message);
+  return is_one_of<AgentHeartbeat, Bye, Withdraw, StateResponse, PresenceAck>(message);
 }
 
 // Control messages draw on a second allowance. On a shared one, an agent that renews many claims

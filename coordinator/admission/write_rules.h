@@ -19,6 +19,10 @@
 #include "protocol/messages/ephemeral.h"
 #include "protocol/offer.h"
 
+namespace waggle {
+struct Answer;
+}
+
 namespace waggle::coord {
 
 // The agent whose key quota a session uses. The coordinator's own process has none.

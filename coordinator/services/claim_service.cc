@@ -11,7 +11,9 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_pattern.h"
+#include "features/tasks/limits.h"
 #include "protocol/actor.h"
+#include "protocol/claim_end.h"
 #include "protocol/presence_keys.h"
 #include "protocol/token_identity.h"
 
@@ -27,6 +29,11 @@ std::string fingerprint_of(const Session& session) {
 bool is_revoked(const std::string& key, const CoordinatorOptions& options) {
   const auto& valid = key.starts_with(kTokenIdentityPrefix) ? options.tokens : options.keys;
   return !key.empty() && valid && !valid->contains(key);
+}
+
+Change cancelled_record(Ledger& ledger, const Claim& claim) {
+  return {claim_key(claim.pattern),
+          ledger.system_record(std::nullopt, {{"ended", kTaskCancelled}})};
 }
 
 }  // namespace
@@ -46,8 +53,9 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
   wanted.label = request.label;
   if (!session.acts_for.empty()) wanted.label = session.acts_for.value();
   wanted.ttl_millis = request.ttl_millis;
-  wanted.of_session = session.role == Role::kMember;
+  wanted.of_session = session.role == Role::kMember && !request.outlives_session;
   wanted.key = fingerprint_of(session);
+  if (session.role == Role::kClient) wanted.asked = request.request;
   return wanted;
 }
 
@@ -99,22 +107,13 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
                                         : take(session, request);
   }
 
-  const bool is_owner =
-      claim != nullptr && claim->token == request.token && may_use_token(session, *claim);
-  if (!is_owner) {
-    std::string detail = "nobody holds it now";
-    if (claim != nullptr)
-      detail = describe_holder(*claim, table_.end_of(claim->pattern) - step_.now());
-    if (const std::string task = std::string(kTaskKeys) + request.pattern;
-        claim == nullptr && table_.find(task) != nullptr &&
-        session.rights->covers(Act::kClaim, task))
-      detail = fmt::format("the claim of that task is named '{}'", task);
-    return claim_refusal(
-        Code::kDenied, Reason::kStaleToken,
-        fmt::format("the claim '{}' is not held under token {}{}: {}", request.pattern,
-                    request.token.value(),
-                    claim != nullptr && claim->token == request.token ? " by this agent" : "",
-                    detail));
+  if (claim == nullptr || claim->token != request.token || !may_use_token(session, *claim))
+    return not_held(session, request);
+  if (claim->stopping && request.verb != ClaimVerb::kRelease) {
+    // The renewal is refused, because that is how a worker of any version learns that it must stop.
+    table_.ends_at(claim->pattern,
+                   step_.now() + Millis{std::max(claim->ttl_millis, limits::kTaskStopMillis)});
+    return not_held(session, request);
   }
   Claim renewed = *claim;
   if (request.ttl_millis != 0) renewed.ttl_millis = request.ttl_millis;
@@ -147,6 +146,26 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   }
   return claim_refusal(Code::kUnsupported, Reason::kNone,
                        "this coordinator does not support that claim operation; upgrade it");
+}
+
+ClaimResult ClaimService::not_held(const Session& session, const ClaimRequest& request) const {
+  const Claim* claim = table_.find(request.pattern);
+  if (claim != nullptr && claim->stopping) claim = nullptr;
+  std::string detail = "nobody holds it now";
+  if (claim != nullptr) {
+    detail = describe_holder(*claim, table_.end_of(claim->pattern) - step_.now());
+  } else if (const std::string task = std::string(kTaskKeys) + request.pattern;
+             table_.find(task) != nullptr && session.rights->covers(Act::kClaim, task)) {
+    detail = fmt::format("the claim of that task is named '{}'", task);
+  } else if (const RecordPtr record = ledger_.find(claim_key(request.pattern))) {
+    std::string ended = metadata_text(record->metadata, "ended");
+    if (claim_end_cause(ended) != ClaimEndCause::kLost) detail = std::move(ended);
+  }
+  return claim_refusal(
+      Code::kDenied, Reason::kStaleToken,
+      fmt::format(
+          "the claim '{}' is not held under token {}{}: {}", request.pattern, request.token.value(),
+          claim != nullptr && claim->token == request.token ? " by this agent" : "", detail));
 }
 
 const ClaimService::EndedWait* ClaimService::find_ended_wait(const Session& session,
@@ -292,8 +311,11 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
                        const std::optional<Register>& checkpoint) {
   const bool task = is_task_key(claim.pattern);
   std::vector<Change> changes;
-  if (checkpoint || task || how != ClaimEnd::kReleased)
+  if (claim.stopping) {
+    changes.push_back(cancelled_record(ledger_, claim));
+  } else if (checkpoint || task || how != ClaimEnd::kReleased) {
     changes.push_back(ended_record(claim, why, checkpoint));
+  }
   if (changes.empty() || (how == ClaimEnd::kRevoked && !changes.front().record->live())) {
     Metadata metadata;
     if (how == ClaimEnd::kRevoked) metadata = {{"ended", why}};
@@ -319,14 +341,53 @@ Change ClaimService::ended_record(const Claim& claim, const char* why,
 }
 
 void ClaimService::revoke(const std::string& pattern, const char* why) {
-  end(Claim(*table_.find(pattern)), ClaimEnd::kRevoked, why);
+  const Claim claim = *table_.find(pattern);
+  if (claim.stopping) return end_stopped(claim);
+  notify_holder(claim, why);
+  end(claim, ClaimEnd::kRevoked, why);
+}
+
+Change ClaimService::cancel(Claim claim, bool until_stopped) {
+  notify_holder(claim, kTaskCancelled);
+  const Instant ends = table_.end_of(claim.pattern);
+  const bool holder_lost = table_.holder_lost(claim.pattern);
+  drop(claim);
+  if (!until_stopped) return cancelled_record(ledger_, claim);
+  claim.stopping = true;
+  table_.hold(claim, ends);
+  table_.ends_at(claim.pattern, ends, holder_lost);
+  return {claim_key(claim.pattern),
+          ledger_.system_record(Register{ContentType::kText, {}}, to_metadata(claim))};
+}
+
+void ClaimService::end_stopped(const Claim& claim) {
+  end(claim, ClaimEnd::kReleased, "released");
+}
+
+// The claim's record says the same, but a client follows no records and an agent may get them late.
+void ClaimService::notify_holder(const Claim& claim, const char* why) {
+  ClaimResult notice = claim_refusal(Code::kDenied, Reason::kStaleToken, why);
+  notice.pattern = claim.pattern;
+  notice.token = claim.token;
+  const auto send = [&](const Session& session) {
+    if (session.process != claim.holder.process || session.agent != claim.holder.agent ||
+        session.swarm != ledger_.id() || (session.features & kFeatureWorkerLifeCycle) == 0)
+      return;
+    notice.session = session.id;
+    step_.send(session.peer, make_message(notice));
+  };
+  if (!claim.of_session) {
+    for (const auto& [id, session] : step_.sessions().all()) send(session);
+  } else if (const Session* member = step_.sessions().holder(ledger_.id(), claim.holder.agent)) {
+    send(*member);
+  }
 }
 
 void ClaimService::drop(const Claim& claim) {
   delegate_->on_claim_dropped(claim);
   checkpoint_order_.erase(claim.token);
+  if (!claim.stopping) step_.count("claims_ended");
   table_.end(claim.pattern);
-  step_.count("claims_ended");
 }
 
 void ClaimService::await_renewal(const std::string& pattern, std::int64_t ttl_millis) {
@@ -392,6 +453,7 @@ void ClaimService::restore() {
     const RecordPtr record = ledger_.find(key);
     if (!record->live()) continue;
     std::optional<Claim> claim = claim_of(key, *record);
+    if (!claim) claim = stopping_claim_of(key, *record);
     if (claim && table_.overlapping(claim->pattern) == nullptr) {
       const std::string pattern = claim->pattern;
       const std::int64_t ttl = claim->ttl_millis;
@@ -445,7 +507,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
   if (is_reconnect(ended, successor)) return;
   const Claimant claimant{ended.agent, ended.process};
   table_.line().stop_waiting(claimant);
-  delegate_->on_claimant_gone(claimant);
+  delegate_->waiters().stop_waiting(claimant);
   // A holder that cannot come back loses its claims at once.
   const bool end_now = step_.writable() && (ended.left || ended.revoked || successor != nullptr);
   const char* why = "its holder was taken over by a later process";
@@ -470,6 +532,31 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
   if (!claims.empty()) tick();
   if (!end_now) return;
   serve_waiters();
+}
+
+void ClaimService::on_withdrawn(const Session& session, RequestId request) {
+  const Claimant claimant{session.agent, session.process};
+  bool changed = false;
+  for (ClaimLine* line : {&table_.line(), &delegate_->waiters()}) {
+    const std::size_t before = line->size();
+    if (request) {
+      line->stop_waiting(claimant, request);
+    } else {
+      line->stop_waiting(claimant);
+    }
+    changed = changed || line->size() < before;
+  }
+  // An agent returns a grant that crossed its withdrawal itself, since another of its callers may
+  // have received the same grant. A client may be gone by then.
+  if (request && session.role == Role::kClient && step_.writable()) {
+    const std::vector<const Claim*> held = table_.held_by(claimant);
+    if (const auto granted = std::ranges::find(held, request, &Claim::asked);
+        granted != held.end()) {
+      end(Claim(**granted), ClaimEnd::kLeft, "its request was withdrawn");
+      changed = true;
+    }
+  }
+  if (changed) serve_waiters();
 }
 
 // Covers claims that have no session too. A process that has rejoined with another key keeps its

@@ -32,7 +32,7 @@ class ClaimDelegate {
                                std::vector<Change>& changes) = 0;
   // The holder no longer has the claim: it ended or was handed over.
   virtual void on_claim_dropped(const Claim& claim) = 0;
-  virtual void on_claimant_gone(const Claimant& claimant) = 0;
+  [[nodiscard]] virtual ClaimLine& waiters() = 0;
   virtual void serve_waiters() = 0;
 };
 
@@ -61,6 +61,11 @@ class ClaimService final : public SwarmService {
   void await_renewal(const std::string& pattern, std::int64_t ttl_millis);
   // Ends a held claim as if it had expired, and tells its holder why.
   void revoke(const std::string& pattern, const char* why);
+  // Ends the claim on a cancelled task and tells its holder; the caller commits the change. With
+  // `until_stopped` it remains as a stopping claim.
+  [[nodiscard]] Change cancel(Claim claim, bool until_stopped);
+  // Ends a stopping claim.
+  void end_stopped(const Claim& claim);
   // The change that ends the claim's record, but leaves its checkpoint for the next holder.
   [[nodiscard]] Change ended_record(const Claim& claim, const char* why,
                                     const std::optional<Register>& checkpoint = {});
@@ -74,6 +79,7 @@ class ClaimService final : public SwarmService {
   void on_stall(Millis duration) override;
   void on_session_opened(const Session& session) override;
   void on_session_ended(const Session& ended, const Session* successor) override;
+  void on_withdrawn(const Session& session, RequestId request) override;
   void check_invariants() const override { table_.check_invariants(); }
 
  private:
@@ -88,12 +94,14 @@ class ClaimService final : public SwarmService {
   [[nodiscard]] const EndedWait* find_ended_wait(const Session& session,
                                                  const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);
+  [[nodiscard]] ClaimResult not_held(const Session& session, const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult renew(Claim renewed, const ClaimRequest& request);
   [[nodiscard]] ClaimResult hand_over(Claim renewed, const Session& session,
                                       const ClaimRequest& request);
   [[nodiscard]] ClaimResult grant_result(const Claim& claim) const;
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});
+  void notify_holder(const Claim& claim, const char* why);
   void end_expired();
   void serve_waiters();
   void serve_claim_waiters();

@@ -20,6 +20,7 @@ AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
 }
 
 ClaimResult TaskService::take(const Session& session, const ClaimRequest& request) {
+  follow_wall_clock();
   WaitingClaim wanted;
   wanted.wanted = requested_claim(session, request);
   wanted.session = session.id;
@@ -32,7 +33,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   const auto taken = assignments_.find({wanted.wanted.holder, request.request});
   const Claim* held = claims_.table().find(
       taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
-  if (held != nullptr && held->holder == wanted.wanted.holder) {
+  if (held != nullptr && !held->stopping && held->holder == wanted.wanted.holder) {
     return attach_document(session, claims_.extend(*held));
   }
   if (const Status room = claims_.table().room_for(kTaskKeys); !room)
@@ -124,10 +125,12 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& failure
 
 void TaskService::on_claim_dropped(const Claim& claim) {
   if (claim.asked) assignments_.erase({claim.holder, claim.asked});
-}
-
-void TaskService::on_claimant_gone(const Claimant& claimant) {
-  queue_.line().stop_waiting(claimant);
+  if (!claim.stopping) return;
+  const std::string id(task_id_of(claim.pattern));
+  if (stopping_.erase(id) == 0) return;
+  set_deadline(id, Instant::never());
+  queue_.finish(id, false);
+  unpin(id);
 }
 
 void TaskService::serve_waiters() {
@@ -138,6 +141,7 @@ void TaskService::serve_waiters() {
     claims_.notify_waiter(timed_out, std::move(result));
   }
   if (!step_.writable()) return;
+  follow_wall_clock();
   // Promote even if no claim can be granted, or next_wake() would stay in the past.
   queue_.promote(step_.now());
   while (claims_.table().room_for(kTaskKeys).has_value()) {

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
+#include <iterator>
 #include <optional>
 
 #include <fmt/format.h>
@@ -18,6 +20,11 @@ namespace {
 
 // After a restart, a worker has this long to report even if its deadline has passed.
 constexpr std::int64_t kDeadlineGraceMillis = 5'000;
+// Ended tasks may take this fraction of limits.state_bytes_max, so that new work has room.
+constexpr std::uint64_t kEndedTaskQuotaDivisor = 4;
+constexpr std::size_t kEvictionsAtOnce = 4'096;
+// A smaller difference between the clocks is noise.
+constexpr std::int64_t kClockStepMillis = 500;
 
 }  // namespace
 
@@ -30,20 +37,17 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   task.ended_by = by;
   task.ended_wall_millis = step_.wall_millis();
   changes.push_back(task_change(task));
-  queue_.finish(task.id, state == TaskState::kDone);
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
-  ended_.push_back(task.id);
+  ended_.add({task.id, task.ended_wall_millis, wire_size(changes.back())});
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
   for (const std::string& dependency : task.after) unpin(dependency);
-  evict_ended(changes);
 }
 
-void TaskService::unpin(const std::string& id) {
-  if (--pins_.at(id) > 0) return;
-  pins_.erase(id);
-  if (overdue_.erase(id) > 0) ended_.push_front(id);
+void TaskService::await_stop(const std::string& id) {
+  stopping_.insert(id);
+  pin(id);
 }
 
 bool TaskService::is_open(const std::string& id) const {
@@ -51,28 +55,24 @@ bool TaskService::is_open(const std::string& id) const {
   return found != active_.end() && found->second.state == TaskState::kOpen;
 }
 
-// Chains of dependencies can be too long for recursion.
+bool TaskService::can_progress(const std::string& id) const {
+  return is_open(id) && !queue_.slots().at(id).stuck();
+}
+
 std::string TaskService::dead_dependency(const std::string& id,
                                          std::map<std::string, std::string>& known) const {
-  if (dead_count_ == 0) return {};
-  for (std::vector<std::string> stack{id}; !stack.empty();) {
-    const std::string current = stack.back();
-    const std::size_t depth = stack.size();
-    std::string dead;
-    for (const std::string& other : queue_.before(current)) {
-      if (!is_open(other)) {
-        dead = other;
-      } else if (const auto answer = known.find(other); answer == known.end()) {
-        stack.push_back(other);
-      } else if (!answer->second.empty()) {
-        dead = answer->second;
-      }
-    }
-    if (stack.size() > depth) continue;
-    known.emplace(current, std::move(dead));
-    stack.pop_back();
+  const TaskQueue::Slots& slots = queue_.slots();
+  auto at = slots.find(id);
+  if (at == slots.end() || at->second.blockers == 0) return {};
+  const auto is_stuck = [&](const std::string& other) { return slots.at(other).stuck(); };
+  std::vector<std::string> path;
+  while (!at->second.aside && !known.contains(at->first)) {
+    path.push_back(at->first);
+    at = slots.find(*std::ranges::find_if(at->second.waits_for, is_stuck));
   }
-  return known.at(id);
+  std::string dead = at->second.aside ? at->first : known.at(at->first);
+  for (std::string& step : path) known.emplace(std::move(step), dead);
+  return dead;
 }
 
 void TaskService::set_deadline(const std::string& id, Instant at) {
@@ -91,33 +91,37 @@ void TaskService::reserve_slot(const Task& task, Instant until) {
   reserved_slots_.emplace(until, id);
 }
 
-void TaskService::evict_ended(std::vector<Change>& changes) {
+std::uint64_t TaskService::ended_bytes_max() const {
+  return std::min(step_.options().ended_task_bytes,
+                  step_.options().state_bytes_max / kEndedTaskQuotaDivisor);
+}
+
+void TaskService::evict_ended() {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
-  if (step_.is_rejoining(ledger_.id(), kWaitLease)) return;
-  // Enough for one task and all that it unpins, and small enough for one commit.
-  std::size_t budget = limits::kTaskAfter + 1;
-  for (; ended_.size() > limits::kTasksKept && budget > 0; ended_.pop_front()) {
-    const std::string& id = ended_.front();
-    if (pins_.contains(id)) {
-      overdue_.insert(id);
-      continue;
-    }
-    changes.push_back({task_key(id), ledger_.system_record(std::nullopt, {})});
+  if (!step_.writable() || step_.is_rejoining(ledger_.id(), kWaitLease)) return;
+  std::uint64_t bytes_max = ended_bytes_max();
+  // Making some room spares the next reports a second commit.
+  if (ended_.bytes() > bytes_max) bytes_max -= bytes_max / 64;
+  const std::vector<std::string> due = ended_.take_due(
+      step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
+  ledger_.commit_in_chunks(due, [this](const std::string& id) {
     done_.erase(id);
-    --budget;
-  }
+    return std::optional(Change{task_key(id), ledger_.system_record(std::nullopt, {})});
+  });
 }
 
 void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
   ++task.attempts;
-  task.failures.push_back({by, step_.wall_millis(), std::move(report.why)});
+  if (!task.failures.empty()) task.failures.back().output.clear();
+  task.failures.push_back(
+      {by, step_.wall_millis(), std::move(report.why), std::move(report.output)});
   if (task.failures.size() > limits::kTaskFailures) task.failures.erase(task.failures.begin());
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
   task.retry_after_millis = std::max(report.retry_after_millis.value_or(0), min_delay_millis);
   if (!report.retry || task.attempts > task.retries) {
-    queue_.set_aside(task.id);
+    std::ranges::move(queue_.set_aside(task.id), std::back_inserter(blocked_));
     task.state = TaskState::kDead;
     task.ended_by = by;
     task.ended_wall_millis = step_.wall_millis();
@@ -135,7 +139,8 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
 }
 
 void TaskService::restore() {
-  std::vector<std::pair<std::int64_t, std::string>> ended;
+  wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
+  std::vector<std::pair<Revision, EndedTasks::Ended>> ended;
   std::vector<Task> open;
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
@@ -145,22 +150,28 @@ void TaskService::restore() {
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
-      ended.emplace_back(task->ended_wall_millis, task->id);
+      ended.push_back(
+          {record->version, {task->id, task->ended_wall_millis, wire_size(key, *record)}});
       if (task->state == TaskState::kDone) done_.insert(task->id);
+      if (const Claim* claim = claims_.table().find(key.value()); claim && claim->stopping) {
+        task->after.clear();
+        enqueue(*task, Instant{0});
+        queue_.hold(task->id);
+        await_stop(task->id);
+        if (task->deadline_millis > 0)
+          set_deadline(task->id,
+                       step_.now() + Millis{task->deadline_millis + limits::kTaskStopMillis});
+      }
     } else {
       open.push_back(*std::move(task));
     }
   }
-  std::ranges::sort(ended);
-  for (auto& [wall, id] : ended) ended_.push_back(std::move(id));
+  std::ranges::stable_sort(ended, {}, [](const auto& one) { return one.first; });
+  for (auto& [version, task] : ended) ended_.add(std::move(task));
   // A task's dependencies were added before it.
   std::ranges::sort(open, {}, &Task::added);
   for (Task& task : open) {
-    const std::int64_t left =
-        std::max(std::clamp<std::int64_t>(task.retry_wall_millis - step_.wall_millis(), 0,
-                                          std::max(backoff_of(task), task.retry_after_millis)),
-                 task.not_before_wall_millis - step_.wall_millis());
-    enqueue(task, ready_at(step_.now(), left));
+    enqueue(task, start_time(task, std::max(backoff_of(task), task.retry_after_millis)));
     const Claim* claim = claims_.table().find(task_key(task.id).value());
     if (claim != nullptr && task.state == TaskState::kOpen) {
       queue_.hold(task.id);
@@ -193,14 +204,37 @@ Instant TaskService::next_wake() const {
 void TaskService::tick() {
   if (next_wake() > step_.now()) return;
   while (!by_deadline_.empty() && by_deadline_.begin()->first <= step_.now()) {
-    step_.count("tasks_past_deadline");
-    claims_.revoke(task_key(by_deadline_.begin()->second).value(), kDeadlinePassed);
+    const std::string id = by_deadline_.begin()->second;
+    if (!stopping_.contains(id)) step_.count("tasks_past_deadline");
+    claims_.revoke(task_key(id).value(), kDeadlinePassed);
   }
   while (!reserved_slots_.empty() && reserved_slots_.begin()->first <= step_.now()) {
     queue_.finish(reserved_slots_.begin()->second, false);
     reserved_slots_.erase(reserved_slots_.begin());
   }
   serve_waiters();
+}
+
+void TaskService::sweep() {
+  follow_wall_clock();
+  evict_ended();
+}
+
+Instant TaskService::start_time(const Task& task, std::int64_t backoff_max) const {
+  const std::int64_t backoff = std::min(task.retry_wall_millis - step_.wall_millis(), backoff_max);
+  return ready_at(step_.now(),
+                  std::max(backoff, task.not_before_wall_millis - step_.wall_millis()));
+}
+
+// A clock that is set back delays a start time, but does not lengthen a backoff.
+void TaskService::follow_wall_clock() {
+  const std::int64_t offset = step_.wall_millis() - step_.now().millis;
+  if (std::abs(offset - wall_offset_millis_) < kClockStepMillis) return;
+  wall_offset_millis_ = offset;
+  queue_.reschedule([this](const std::string& id, Instant before) {
+    // A time that has come is left to promote(), which next_wake() then asks for.
+    return std::max(start_time(active_.at(id), (before - step_.now()).count), step_.now());
+  });
 }
 
 void TaskService::on_stall(Millis duration) {
@@ -215,10 +249,10 @@ void TaskService::on_clear() {
   queue_.line() = std::move(waiters);
   active_.clear();
   dead_count_ = 0;
-  ended_.clear();
+  ended_ = {};
   done_.clear();
-  pins_.clear();
-  overdue_.clear();
+  blocked_.clear();
+  stopping_.clear();
   assignments_.clear();
   unconfirmed_.clear();
   deadlines_.clear();

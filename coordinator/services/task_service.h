@@ -3,9 +3,9 @@
 // The task queue. A task is a JSON record under "~task/": writing it adds the task or reports on
 // it, deleting it cancels the task, and claiming its key assigns it to a worker.
 
-#include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -16,8 +16,10 @@
 #include "coordinator/services/claim_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "features/tasks/ended_tasks.h"
 #include "features/tasks/task.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/claim_end.h"
 
 namespace waggle::coord {
 
@@ -43,13 +45,14 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void on_claim_ending(const Claim& claim, const std::string& failure,
                        std::vector<Change>& changes) override;
   void on_claim_dropped(const Claim& claim) override;
-  void on_claimant_gone(const Claimant& claimant) override;
+  ClaimLine& waiters() override { return queue_.line(); }
   void serve_waiters() override;
 
   // SwarmService. Claims must be restored first.
   void restore() override;
   Instant next_wake() const override;
   void tick() override;
+  void sweep() override;
   void on_stall(Millis duration) override;
   void on_clear() override;
   void check_invariants() const override { queue_.check_invariants(); }
@@ -58,16 +61,19 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   // True if the task exists and is neither done, cancelled nor dead.
   [[nodiscard]] bool is_open(const std::string& id) const;
+  // True if it is open and waits for no dead task.
+  [[nodiscard]] bool can_progress(const std::string& id) const;
+  // The tasks that have come to wait for a dead one since the last call.
+  [[nodiscard]] std::vector<std::string> take_blocked() { return std::exchange(blocked_, {}); }
   // A dead task that this open one waits for, directly or not. `known` caches the answers.
   [[nodiscard]] std::string dead_dependency(const std::string& id,
                                             std::map<std::string, std::string>& known) const;
   // A pinned task is retained after it has ended. Pins are counted, and a clear removes them.
-  void pin(const std::string& id) { ++pins_[id]; }
-  void unpin(const std::string& id);
+  void pin(const std::string& id) { ended_.pin(id); }
+  void unpin(const std::string& id) { ended_.unpin(id); }
 
  private:
   using TaskMap = std::map<std::string, Task, std::less<>>;
-  static constexpr const char* kDeadlinePassed = "its deadline passed";
 
   // An anonymous worker is named by the label of its claim.
   [[nodiscard]] static AgentId worker_name(const AgentId& agent, const Claim& claim);
@@ -83,6 +89,11 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome reopen(Task& task, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, const std::string& id,
                                const Author& author);
+  [[nodiscard]] std::optional<Outcome> check_may_cancel(const Session& session, const Key& named,
+                                                        const Task& task) const;
+  // All that wait for the task, directly or not. Each comes before those that it waits for.
+  [[nodiscard]] std::vector<std::string> dependents_of(const std::string& id) const;
+  void cancel_one(const std::string& id, const AgentId& by, std::vector<Change>& changes);
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
   [[nodiscard]] ClaimResult assign(const Session& worker, const WaitingClaim& wanted,
                                    const std::string& id);
@@ -90,14 +101,21 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void set_deadline(const std::string& id, Instant at);  // never: removes it
   // Keeps a place in the task's group occupied while a timed-out attempt is being stopped.
   void reserve_slot(const Task& task, Instant until);
-  // Invalidates `found`.
+  // Leaves the task in queue_. Invalidates `found`.
   void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
               std::vector<Change>& changes);
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
   void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes,
                     std::int64_t min_delay_millis = 0);
-  // Deletes the oldest ended tasks beyond the retention limit, unless they are pinned.
-  void evict_ended(std::vector<Change>& changes);
+  // Keeps a cancelled task, which is held in queue_, there until its stopping claim ends.
+  void await_stop(const std::string& id);
+  [[nodiscard]] std::uint64_t ended_bytes_max() const;
+  // Deletes the oldest ended tasks beyond the retention limits. Commits.
+  void evict_ended();
+  // When the task may start, if its backoff has at most `backoff_max` left.
+  [[nodiscard]] Instant start_time(const Task& task, std::int64_t backoff_max) const;
+  // Moves the start times in queue_ if the wall clock was set, or the machine has slept.
+  void follow_wall_clock();
   void enqueue(const Task& task, Instant not_before);
   void remember(Task task);
   [[nodiscard]] Change task_change(Task task);
@@ -106,13 +124,10 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   Ledger& ledger_;
   const WriteRules& rules_;
   ClaimService& claims_;
-  TaskMap active_;                 // open and dead tasks, without their bodies
-  TaskQueue queue_;                // the same tasks; dead ones are marked as held
-  std::deque<std::string> ended_;  // retained done and cancelled tasks, oldest first
-  std::set<std::string> done_;     // all retained tasks that are done
-  // For each task, how many active tasks and waits may still need its result.
-  std::map<std::string, std::size_t> pins_;
-  std::set<std::string> overdue_;  // left ended_, and retained only because they are pinned
+  TaskMap active_;              // open and dead tasks, without their bodies
+  TaskQueue queue_;             // the same tasks; dead ones are marked as held
+  EndedTasks ended_;            // active tasks and waits pin those whose results they may need
+  std::set<std::string> done_;  // all retained tasks that are done
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet
@@ -122,6 +137,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::set<std::pair<Instant, std::string>> reserved_slots_;
   std::uint64_t reservations_ = 0;
   std::size_t dead_count_ = 0;
+  std::vector<std::string> blocked_;     // see take_blocked()
+  std::set<std::string> stopping_;       // see await_stop()
+  std::int64_t wall_offset_millis_ = 0;  // from the monotonic clock, as queue_ assumes it
 };
 
 }  // namespace waggle::coord

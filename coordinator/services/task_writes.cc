@@ -1,4 +1,4 @@
-// Applies the writes to task keys, which add, report on, reopen and cancel tasks.
+// Applies the writes to task keys, which add, report on and reopen tasks.
 
 #include <algorithm>
 #include <cstddef>
@@ -80,13 +80,14 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
                    fmt::format("{} groups have open tasks in this swarm, which is the limit",
                                limits::kTaskGroups));
   for (const std::string& other : read->after) {
-    if (queue_.contains(other) || done_.contains(other)) continue;
+    if (active_.contains(other) || done_.contains(other)) continue;
     const RecordPtr record = ledger_.find(task_key(other));
     const bool exists = record && record->live();
     return refused(Code::kRejected, Reason::kInvalid,
                    fmt::format("task: \"after\": '{}' is {}, so this task could never start", other,
                                exists ? "cancelled" : "not a task in this swarm"));
   }
+  follow_wall_clock();
   Task task = *std::move(read);
   task.by = actor_of(session);
   task.added_wall_millis = step_.wall_millis();
@@ -122,10 +123,19 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
           rules_.authorize_attached(session, Origin::kTask, entry.key, report->writes))
     return *std::move(denied);
   const auto found = active_.find(id);
-  if (found == active_.end()) return not_open(entry.key, id);
+  const Claim* held = claims_.table().find(entry.key.value());
+  if (found == active_.end()) {
+    // The report on a cancelled task shows that its worker has stopped.
+    if (held != nullptr && held->stopping && held->token == mutation.fence &&
+        report->kind != TaskReport::Kind::kReopen &&
+        (session.who == nullptr || may_use_token(session, *held))) {
+      claims_.end_stopped(Claim(*held));
+      serve_waiters();
+    }
+    return not_open(entry.key, id);
+  }
   Task& task = found->second;
   if (report->kind == TaskReport::Kind::kReopen) return reopen(task, author);
-  const Claim* held = claims_.table().find(entry.key.value());
   if (held == nullptr)
     return refused(Code::kDenied, Reason::kStaleToken,
                    fmt::format("nobody holds the task '{}' now; claim it first", id));
@@ -170,6 +180,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     task.retry_wall_millis = 0;
     task.retry_after_millis = 0;
     finish(found, TaskState::kDone, by, changes);
+    queue_.finish(id, true);
     changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   } else {
     fail_attempt(task, by, *std::move(report), changes);
@@ -178,6 +189,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   ledger_.commit(std::move(changes), author, *permit);
   claims_.drop(claim);
   Outcome outcome = ledger_.committed();
+  if (ended_.bytes() > ended_bytes_max()) evict_ended();
   serve_waiters();
   return outcome;
 }
@@ -200,42 +212,6 @@ Outcome TaskService::reopen(Task& task, const Author& author) {
   step_.count("tasks_reopened");
   Outcome outcome = ledger_.committed();
   serve_waiters();
-  return outcome;
-}
-
-Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
-                            const Author& author) {
-  const auto refused = [&](Code code, Reason reason, std::string text) {
-    return ledger_.refusal(entry.key, code, reason, std::move(text));
-  };
-  const auto found = active_.find(id);
-  if (found == active_.end()) return not_open(entry.key, id);
-  const AgentId& by = found->second.by;
-  if (!acts_as_owner(session, by) && !overrides_owner(session, entry.key.value()))
-    return refused(
-        Code::kDenied, Reason::kReserved,
-        fmt::format(
-            "the task '{}' was added by {}; only its creator can cancel it, or a command without a "
-            "key, or an agent that an access rule allows to administer it",
-            id, is_client_agent(by) ? "a command" : by.value()));
-  if (const std::set<std::string> dependents = queue_.behind(id); !dependents.empty())
-    return refused(Code::kConflict, Reason::kNone,
-                   fmt::format("{} tasks depend on '{}', including '{}'; cancel them first",
-                               dependents.size(), id, *dependents.begin()));
-  std::vector<Change> changes;
-  if (const Claim* claim = claims_.table().find(entry.key.value())) {
-    changes.push_back({claim_key(claim->pattern),
-                       ledger_.system_record(std::nullopt, {{"ended", "the task was cancelled"}})});
-    claims_.drop(Claim(*claim));
-  } else if (const RecordPtr checkpoint = ledger_.find(claim_key(entry.key.value()));
-             checkpoint && checkpoint->live()) {
-    // Delete the checkpoint that an earlier worker left.
-    changes.push_back({claim_key(entry.key.value()), ledger_.system_record(std::nullopt, {})});
-  }
-  finish(found, TaskState::kCancelled, actor_of(session), changes);
-  ledger_.commit(std::move(changes), author);
-  Outcome outcome = ledger_.committed();
-  serve_waiters();  // its group may have room now
   return outcome;
 }
 

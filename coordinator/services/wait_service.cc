@@ -1,6 +1,7 @@
 #include "coordinator/services/wait_service.h"
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <vector>
 
@@ -67,41 +68,52 @@ Status WaitService::admit(const Session& session, AwaitQuery& query) {
     if (const RecordPtr record = ledger_.find(key); !record || !record->live())
       return failed(
           Code::kNotFound,
-          fmt::format(
-              "there is no task '{}' in swarm '{}'{}", printable(id, 64), ledger_.id().value(),
-              record
-                  ? fmt::format("; only the latest {} that have ended are kept", limits::kTasksKept)
-                  : ""));
+          fmt::format("there is no task '{}' in swarm '{}'{}", printable(id, 64),
+                      ledger_.id().value(),
+                      record ? "; ended tasks are kept only within limits.ended_task_time and "
+                               "limits.ended_task_bytes"
+                             : ""));
   }
   return {};
 }
 
-// An open task that cannot start is reported with the dead one in its metadata.
-bool WaitService::add_tasks(const AwaitQuery& query, bool time_is_up, QueryResult& result) const {
-  std::vector<std::pair<std::string_view, std::string>> settled;
-  std::map<std::string, std::string> known;
-  for (const std::string& id : query.tasks) {
-    const bool open = tasks_.is_open(id);
-    std::string blocker = open ? tasks_.dead_dependency(id, known) : std::string();
-    if (!open || !blocker.empty()) {
-      settled.emplace_back(id, std::move(blocker));
-    } else if (!time_is_up) {
-      return false;
+bool WaitService::watch_next_task(const WaitId& id, Wait& wait) {
+  unwatch_task(id, wait);
+  const std::vector<std::string>& tasks = wait.query.tasks;
+  // A retry may have revived an earlier task, so the search wraps around.
+  for (std::size_t left = tasks.size(); left > 0; --left) {
+    if (tasks_.can_progress(tasks[wait.watched])) {
+      by_task_.emplace(tasks[wait.watched], id);
+      return true;
     }
+    wait.watched = (wait.watched + 1) % tasks.size();
   }
-  if (settled.size() < query.tasks.size()) result.code = Code::kTimeout;
+  return false;
+}
+
+void WaitService::unwatch_task(const WaitId& id, const Wait& wait) {
+  if (!wait.query.tasks.empty()) by_task_.erase({wait.query.tasks[wait.watched], id});
+}
+
+// An open task that cannot start is reported with the dead one in its metadata.
+void WaitService::add_tasks(const AwaitQuery& query, QueryResult& result) const {
+  std::map<std::string, std::string> known;
   std::size_t bytes = 0;
-  for (const auto& [id, blocker] : settled) {
+  for (const std::string& id : query.tasks) {
+    if (tasks_.can_progress(id)) {
+      result.code = Code::kTimeout;
+      continue;
+    }
     result.more = bytes >= kTaskPageBytes;
-    if (result.more) break;
+    if (result.more) continue;
     const Key key = task_key(id);
     auto record = std::make_shared<Record>(*ledger_.find(key));
     record->metadata.clear();
-    if (!blocker.empty()) record->metadata["blocked_by"] = blocker;
+    if (std::string dead = tasks_.dead_dependency(id, known); !dead.empty())
+      record->metadata["blocked_by"] = std::move(dead);
     bytes += wire_size(key, *record);
     result.changes.push_back({key, std::move(record)});
   }
-  return true;
 }
 
 std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
@@ -109,7 +121,9 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
   QueryResult result;
   const bool for_tasks = wait.query.subject == AwaitSubject::kTasks;
   if (for_tasks) {
-    if (!add_tasks(wait.query, time_is_up, result)) return 0;
+    if (watch_next_task(id, wait) && !time_is_up) return 0;
+    unwatch_task(id, wait);
+    add_tasks(wait.query, result);
   } else {
     mail_.read(wait.query.mailbox, wait.query, result);
     if (result.changes.empty() && !time_is_up) return 0;
@@ -156,15 +170,26 @@ void WaitService::remove(WaitId id) {
   by_time_.erase({wait.until, id});
   by_mailbox_.erase({wait.query.mailbox, id});
   for_tasks_.erase(id);
+  unwatch_task(id, wait);
   awaited_tasks_ -= wait.query.tasks.size();
   for (const std::string& task : wait.query.tasks) tasks_.unpin(task);
+}
+
+// After a broken connection, the sender's tasks stay pinned for a while, because it may come back.
+void WaitService::on_withdrawn(const Session& session, RequestId request) {
+  if (request) return remove({session.id, request});
+  for (auto next = waits_.lower_bound({session.id, {}});
+       next != waits_.end() && next->first.first == session.id;) {
+    const WaitId id = (next++)->first;
+    if (session.left || !for_tasks_.contains(id)) remove(id);
+  }
 }
 
 void WaitService::on_commit(const Commit& commit) {
   if (waits_.empty()) return;
   for (const Change& change : commit.changes) {
     const std::string& key = change.key.value();
-    if (is_task_key(key)) tasks_changed_ = true;
+    if (is_task_key(key) && !by_task_.empty()) changed_tasks_.emplace_back(task_id_of(key));
     if (is_mail_key(key) && change.record->live()) new_mail_.insert(address_of(change.key).agent);
   }
 }
@@ -176,16 +201,11 @@ void WaitService::flush() {
     for (auto next = by_mailbox_.lower_bound({agent, {}});
          next != by_mailbox_.end() && next->first == agent; ++next)
       due.push_back(next->second);
-  const bool task_died = std::exchange(dead_tasks_, tasks_.dead_count()) < tasks_.dead_count();
-  if (std::exchange(tasks_changed_, false)) {
-    for (const WaitId& id : for_tasks_) {
-      Wait& wait = waits_.at(id);
-      const std::vector<std::string>& tasks = wait.query.tasks;
-      while (wait.first_open < tasks.size() && !tasks_.is_open(tasks[wait.first_open]))
-        ++wait.first_open;
-      if (!wait.answered && (task_died || wait.first_open == tasks.size())) due.push_back(id);
-    }
-  }
+  std::ranges::move(tasks_.take_blocked(), std::back_inserter(changed_tasks_));
+  for (const std::string& task : std::exchange(changed_tasks_, {}))
+    for (auto next = by_task_.lower_bound({task, {}});
+         next != by_task_.end() && next->first == task; next = by_task_.erase(next))
+      due.push_back(next->second);
   for (const WaitId& id : due) try_answer(id, false);
 }
 

@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <map>
 #include <set>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/services/mail_service.h"
@@ -30,6 +32,7 @@ class WaitService final : public SwarmService {
   [[nodiscard]] std::size_t on_query(const Session& session, RequestId request,
                                      const AwaitQuery& query);
 
+  void on_withdrawn(const Session& session, RequestId request) override;
   void on_commit(const Commit& commit) override;
   void flush() override;
   [[nodiscard]] Instant next_wake() const override;
@@ -41,13 +44,15 @@ class WaitService final : public SwarmService {
   struct Wait {
     AwaitQuery query;  // with the mailbox's name resolved
     Instant until;
-    std::size_t first_open = 0;  // the tasks before this one have ended
-    bool answered = false;       // it only keeps its tasks for the query about the next page
+    std::size_t watched = 0;  // the first of its tasks that could still progress; see by_task_
+    bool answered = false;    // it only keeps its tasks for the query about the next page
   };
 
   [[nodiscard]] Status admit(const Session& session, AwaitQuery& query);
-  // Returns false if it should wait longer.
-  [[nodiscard]] bool add_tasks(const AwaitQuery& query, bool time_is_up, QueryResult& result) const;
+  // Watches a task of the wait that can still progress. Returns false if there is none.
+  [[nodiscard]] bool watch_next_task(const WaitId& id, Wait& wait);
+  void unwatch_task(const WaitId& id, const Wait& wait);
+  void add_tasks(const AwaitQuery& query, QueryResult& result) const;
   // Returns the size of the answer, or 0 if there is none yet.
   std::size_t try_answer(WaitId id, bool time_is_up);
   void send(const WaitId& id, QueryResult result);
@@ -65,11 +70,12 @@ class WaitService final : public SwarmService {
   std::set<std::pair<Instant, WaitId>> by_time_;
   std::set<std::pair<AgentId, WaitId>> by_mailbox_;
   std::set<WaitId> for_tasks_;
+  // A wait cannot end before the one task that it watches, so no other change concerns it.
+  std::set<std::pair<std::string, WaitId>> by_task_;
   std::size_t awaited_tasks_ = 0;
   // What the current group has changed.
   std::set<AgentId> new_mail_;
-  bool tasks_changed_ = false;
-  std::size_t dead_tasks_ = 0;  // at the end of the last group
+  std::vector<std::string> changed_tasks_;
 };
 
 }  // namespace waggle::coord

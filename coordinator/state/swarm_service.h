@@ -48,6 +48,9 @@ class SwarmService {
   // For members and observers. `successor` is the session that now has the agent's id, or null.
   virtual void on_session_ended(const Session& /*ended*/, const Session* /*successor*/) {}
 
+  // The session no longer waits for the answer to that request. With request 0, its peer is gone.
+  virtual void on_withdrawn(const Session& /*session*/, RequestId /*request*/) {}
+
   // Called after each commit, including a clear. May add rows, but must not commit.
   virtual void on_commit(const Commit& /*commit*/) {}
   // Called just before all keys are deleted.

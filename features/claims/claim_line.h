@@ -38,9 +38,12 @@ struct Claim {
   FenceToken token;
   std::int64_t ttl_millis = 0;  // from its grant and each renewal
   bool of_session = false;      // ends with its holder's session too
-  RequestId asked{};            // of a task's: by which request of its holder it was taken
+  RequestId asked{};            // of a task's or a client's: the request that took it
   std::string key{};            // fingerprint of the holder's public key; empty: there are no keys
   std::int64_t started_wall_millis = 0;  // of an attempt that has a deadline
+  // Its task was cancelled. It grants nothing, and only keeps the task's place in its group until
+  // the holder has stopped.
+  bool stopping = false;
   friend bool operator==(const Claim&, const Claim&) = default;
 };
 

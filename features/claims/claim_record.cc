@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/parse_number.h"
+#include "protocol/claim_end.h"
 
 namespace waggle {
 namespace {
@@ -12,6 +13,33 @@ std::optional<Number> number_in(const Metadata& metadata, const char* name, int 
   const auto found = metadata.find(name);
   if (found == metadata.end()) return std::nullopt;
   return parse_number<Number>(found->second, base);
+}
+
+// To a reader that looks for "holder", a stopping claim has ended.
+const char* holder_field(bool stopping) {
+  return stopping ? "stopping" : "holder";
+}
+
+std::optional<Claim> read_claim(const Key& key, const Record& record, bool stopping) {
+  if (!record.live() || !is_claim_key(key.value())) return std::nullopt;
+  const auto token = number_in<std::uint64_t>(record.metadata, "token", 10);
+  const auto process = number_in<std::uint64_t>(record.metadata, "process", 16);
+  const auto ttl = number_in<std::int64_t>(record.metadata, "ttl_ms", 10);
+  const std::string holder = metadata_text(record.metadata, holder_field(stopping));
+  const std::string pattern(pattern_of(key.value()));
+  if (!token || *token == 0 || !process || !ttl || holder.empty()) return std::nullopt;
+  if (!check_claim_pattern(pattern) || !check_claim_time(*ttl)) return std::nullopt;
+  return Claim{pattern,
+               {AgentId(holder), Incarnation(*process)},
+               metadata_text(record.metadata, "label"),
+               AgentId(metadata_text(record.metadata, "handed_by")),
+               FenceToken(*token),
+               *ttl,
+               metadata_text(record.metadata, "of") == "session",
+               RequestId(number_in<std::uint64_t>(record.metadata, "asked", 16).value_or(0)),
+               metadata_text(record.metadata, "key"),
+               number_in<std::int64_t>(record.metadata, "started", 10).value_or(0),
+               stopping};
 }
 
 }  // namespace
@@ -25,7 +53,7 @@ std::string_view pattern_of(std::string_view claim_key) {
 }
 
 Metadata to_metadata(const Claim& claim) {
-  Metadata metadata{{"holder", claim.holder.agent.value()},
+  Metadata metadata{{holder_field(claim.stopping), claim.holder.agent.value()},
                     {"process", to_hex(claim.holder.process.value())},
                     {"token", fmt::to_string(claim.token.value())},
                     {"ttl_ms", fmt::to_string(claim.ttl_millis)},
@@ -36,28 +64,16 @@ Metadata to_metadata(const Claim& claim) {
   if (!claim.key.empty()) metadata["key"] = claim.key;
   if (claim.started_wall_millis != 0)
     metadata["started"] = fmt::to_string(claim.started_wall_millis);
+  if (claim.stopping) metadata["ended"] = kTaskCancelled;
   return metadata;
 }
 
 std::optional<Claim> claim_of(const Key& key, const Record& record) {
-  if (!record.live() || !is_claim_key(key.value())) return std::nullopt;
-  const auto token = number_in<std::uint64_t>(record.metadata, "token", 10);
-  const auto process = number_in<std::uint64_t>(record.metadata, "process", 16);
-  const auto ttl = number_in<std::int64_t>(record.metadata, "ttl_ms", 10);
-  const std::string holder = metadata_text(record.metadata, "holder");
-  const std::string pattern(pattern_of(key.value()));
-  if (!token || *token == 0 || !process || !ttl || holder.empty()) return std::nullopt;
-  if (!check_claim_pattern(pattern) || !check_claim_time(*ttl)) return std::nullopt;
-  return Claim{pattern,
-               {AgentId(holder), Incarnation(*process)},
-               metadata_text(record.metadata, "label"),
-               AgentId(metadata_text(record.metadata, "handed_by")),
-               FenceToken(*token),
-               *ttl,
-               metadata_text(record.metadata, "of") == "session",
-               RequestId(number_in<std::uint64_t>(record.metadata, "asked", 16).value_or(0)),
-               metadata_text(record.metadata, "key"),
-               number_in<std::int64_t>(record.metadata, "started", 10).value_or(0)};
+  return read_claim(key, record, /*stopping=*/false);
+}
+
+std::optional<Claim> stopping_claim_of(const Key& key, const Record& record) {
+  return read_claim(key, record, /*stopping=*/true);
 }
 
 std::optional<Register> checkpoint_of(const Record* record) {

@@ -6,9 +6,10 @@
 //
 //   holder, process, label, handed_by, token, ttl_ms, of   ("session": ends with it too; "time")
 //   key                                         fingerprint of the holder's, where there are keys
-//   asked                                       of a task's: the request by which it was taken
+//   asked                                       of a task's or a client's: the request that took it
 //   started                                     of a task's with a deadline: Unix milliseconds
 //   ended, token                                nobody holds it, and the checkpoint waits
+//   ended, stopping (in place of holder)        see Claim::stopping
 //
 // The keys are written by the coordinator alone.
 
@@ -28,6 +29,7 @@ namespace waggle {
 [[nodiscard]] Metadata to_metadata(const Claim& claim);
 // Nothing: nobody holds it, or the record is not one of a claim.
 [[nodiscard]] std::optional<Claim> claim_of(const Key& key, const Record& record);
+[[nodiscard]] std::optional<Claim> stopping_claim_of(const Key& key, const Record& record);
 // Empty: nothing was said.
 [[nodiscard]] std::optional<Register> checkpoint_of(const Record* record);
 

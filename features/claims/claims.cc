@@ -76,7 +76,8 @@ const Claim* Claims::find(std::string_view pattern) const {
 
 const Claim* Claims::of_token(FenceToken token) const {
   const auto found = by_token_.find(token);
-  return found == by_token_.end() ? nullptr : find(found->second);
+  const Claim* const claim = found == by_token_.end() ? nullptr : find(found->second);
+  return claim != nullptr && !claim->stopping ? claim : nullptr;
 }
 
 const Claim* Claims::over(std::string_view key) const {
@@ -260,7 +261,7 @@ void Claims::check_invariants() const {
   WAGGLE_CHECK(by_token_.size() == held_.size() && by_end_.size() == held_.size());
   std::size_t patterns = 0;
   for (auto one = held_.begin(); one != held_.end(); ++one) {
-    WAGGLE_CHECK(of_token(one->second.claim.token) == &one->second.claim);
+    WAGGLE_CHECK(by_token_.at(one->second.claim.token) == one->first);
     WAGGLE_CHECK(by_end_.contains({one->second.ends, one->first}));
     patterns += needs_scan(one->first) ? 1 : 0;
     for (auto other = std::next(one); other != held_.end(); ++other)

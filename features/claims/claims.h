@@ -43,7 +43,7 @@ class Claims {
  public:
   // Null: none.
   [[nodiscard]] const Claim* find(std::string_view pattern) const;
-  [[nodiscard]] const Claim* of_token(FenceToken token) const;
+  [[nodiscard]] const Claim* of_token(FenceToken token) const;  // unless it is stopping
   [[nodiscard]] const Claim* over(std::string_view key) const;  // at most one
   // One that shares a key with the pattern.
   [[nodiscard]] const Claim* overlapping(std::string_view pattern) const;

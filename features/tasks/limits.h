@@ -9,15 +9,18 @@
 
 namespace waggle::limits {
 
-// Tasks of a swarm. Beyond: `rejected`; of those that ended the oldest are deleted.
-inline constexpr std::size_t kTasks = 250'000;  // that are open or dead
-inline constexpr std::size_t kTasksKept = 1'000;
+// Tasks of a swarm. Beyond: `rejected`.
+inline constexpr std::size_t kTasks = 250'000;                     // that are open or dead
 inline constexpr std::size_t kTaskBytes = std::size_t{256} << 10;  // as it is given, and a report
 inline constexpr std::size_t kTaskNeeds = 16;
 inline constexpr std::int64_t kTaskPriority = 1'000;  // up and down
 inline constexpr std::int64_t kTaskRetries = 1'000;
 inline constexpr std::size_t kTaskFailures = 5;
 inline constexpr std::size_t kTaskWhyBytes = 1'024;
+inline constexpr std::size_t kTaskOutputBytes = 4'096;  // kept with the last failure
+// Defaults for the retention of done and cancelled tasks. Beyond: the oldest are deleted.
+inline constexpr std::int64_t kEndedTaskMillis = std::int64_t{24} * 3600 * 1000;
+inline constexpr std::uint64_t kEndedTaskBytes = std::uint64_t{32} << 20;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
 // How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
 inline constexpr std::int64_t kTaskStopMillis = 6'000;

@@ -78,7 +78,8 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
     std::string by;
     for (const auto& read : {of.read_text("by", 2 * limits::kIdBytes, by),
                              of.read_whole("at", 0, kLatest, failure.wall_millis),
-                             of.read_text("why", limits::kTaskWhyBytes, failure.why)})
+                             of.read_text("why", limits::kTaskWhyBytes, failure.why),
+                             of.read_text("output", limits::kTaskOutputBytes, failure.output)})
       if (!read) return read;
     failure.by = AgentId(by);
     failures.push_back(std::move(failure));
@@ -167,8 +168,9 @@ Result<TaskReport> read_task_report(const Object& document) {
   } else if (state == "failed") {
     report.kind = TaskReport::Kind::kFailed;
     report.why = "it failed";
-    read = fields.only({"state", "why", "retry", "retry_after_ms"});
+    read = fields.only({"state", "why", "output", "retry", "retry_after_ms"});
     if (read) read = fields.read_text("why", limits::kTaskWhyBytes, report.why);
+    if (read) read = fields.read_text("output", limits::kTaskOutputBytes, report.output);
     if (read) read = fields.read_flag("retry", report.retry);
     if (read && fields.find("retry_after_ms") != nullptr)
       read = fields.read_whole("retry_after_ms", 0, limits::kClaimMillisMax,
@@ -206,10 +208,13 @@ std::string to_json(const Task& task) {
   if (task.attempts > 0) out["attempts"] = json_number(task.attempts);
   if (!task.failures.empty()) {
     Json::Array failures;
-    for (const TaskFailure& failure : task.failures)
-      failures.push_back({Object{{"by", json_text(failure.by.value())},
-                                 {"at", json_number(failure.wall_millis)},
-                                 {"why", json_text(failure.why)}}});
+    for (const TaskFailure& failure : task.failures) {
+      Object one{{"by", json_text(failure.by.value())},
+                 {"at", json_number(failure.wall_millis)},
+                 {"why", json_text(failure.why)}};
+      if (!failure.output.empty()) one["output"] = json_text(failure.output);
+      failures.push_back({std::move(one)});
+    }
     out["failures"] = {std::move(failures)};
   }
   if (task.retry_wall_millis > 0) out["retry_at"] = json_number(task.retry_wall_millis);

@@ -37,6 +37,7 @@ struct TaskFailure {
   AgentId by;
   std::int64_t wall_millis = 0;
   std::string why;
+  std::string output{};  // the end of what the work printed; only the last failure keeps it
   friend bool operator==(const TaskFailure&, const TaskFailure&) = default;
 };
 
@@ -79,6 +80,7 @@ struct TaskReport {
   std::optional<Json> result;                      // of kDone
   std::vector<ProposedWrite> writes;               // of kDone: committed with it
   std::string why;                                 // of kFailed
+  std::string output;                              // of kFailed
   bool retry = true;                               // of kFailed; false: it is dead at once
   std::optional<std::int64_t> retry_after_millis;  // of kFailed: replaces the backoff
 };

@@ -64,6 +64,7 @@ void TaskQueue::add(QueuedTask task, Instant not_before) {
   for (const std::string& other : slot.task.after)
     if (const auto found = tasks_.find(other); found != tasks_.end()) {
       slot.waits_for.insert(other);
+      if (found->second.stuck()) ++slot.blockers;
       found->second.waited_for_by.insert(id);
     }
   join_group(slot);
@@ -79,19 +80,41 @@ void TaskQueue::hold(std::string_view id) {
   join_group(found->second);
 }
 
-void TaskQueue::set_aside(std::string_view id) {
+std::vector<std::string> TaskQueue::spread_stuck(const Slot& from) {
+  const bool stuck = from.stuck();
+  std::vector<std::string> changed;
+  for (std::vector<const Slot*> stack{&from}; !stack.empty();) {
+    const Slot* const slot = stack.back();
+    stack.pop_back();
+    for (const std::string& id : slot->waited_for_by) {
+      Slot& next = tasks_.find(id)->second;
+      const bool before = next.stuck();
+      next.blockers = stuck ? next.blockers + 1 : next.blockers - 1;
+      if (next.stuck() == before) continue;
+      changed.push_back(id);
+      stack.push_back(&next);
+    }
+  }
+  return changed;
+}
+
+std::vector<std::string> TaskQueue::set_aside(std::string_view id) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end());
   displace(found->second);
   leave_group(found->second);
+  const bool was_stuck = found->second.stuck();
   found->second.held = found->second.aside = true;
+  return was_stuck ? std::vector<std::string>() : spread_stuck(found->second);
 }
 
 void TaskQueue::give_back(std::string_view id, Instant not_before) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end() && found->second.held);
   leave_group(found->second);
+  const bool was_stuck = found->second.stuck();
   found->second.held = found->second.aside = false;
+  if (was_stuck && !found->second.stuck()) spread_stuck(found->second);
   join_group(found->second);
   found->second.not_before = not_before;
   place(found->second);
@@ -120,6 +143,15 @@ void TaskQueue::promote(Instant now) {
     Slot& slot = tasks_.find(later_.begin()->second)->second;
     later_.erase(later_.begin());
     slot.not_before = Instant{0};
+    place(slot);
+  }
+}
+
+void TaskQueue::reschedule(const std::function<Instant(const std::string&, Instant)>& moved) {
+  later_.clear();
+  for (auto& [id, slot] : tasks_) {
+    if (slot.held || slot.not_before == Instant{0}) continue;
+    slot.not_before = moved(id, slot.not_before);
     place(slot);
   }
 }
@@ -205,6 +237,8 @@ void TaskQueue::check_invariants() const {
     }
     for (const std::string& other : slot.waits_for)
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waited_for_by.contains(id));
+    const auto is_stuck = [&](const std::string& other) { return tasks_.at(other).stuck(); };
+    WAGGLE_CHECK(std::cmp_equal(slot.blockers, std::ranges::count_if(slot.waits_for, is_stuck)));
     for (const std::string& other : slot.waited_for_by)
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waits_for.contains(id));
   }

@@ -15,12 +15,14 @@
 #include <compare>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/time.h"
@@ -49,6 +51,9 @@ class TaskQueue {
     std::set<std::string> waits_for;
     std::set<std::string> waited_for_by;
     bool aside = false;
+    std::size_t blockers = 0;  // how many of `waits_for` are stuck
+    // It is dead, or waits for a dead task, directly or not.
+    [[nodiscard]] bool stuck() const { return aside || blockers > 0; }
   };
   // The lowest limit that one of its tasks states applies to the whole group.
   struct Group {
@@ -69,8 +74,9 @@ class TaskQueue {
 
   // It is held by somebody. REQUIRES: it is in the queue.
   void hold(std::string_view id);
-  // It is dead, and no longer counts for its group. REQUIRES: it is in the queue.
-  void set_aside(std::string_view id);
+  // It is dead, and no longer counts for its group. Returns the tasks that this makes stuck.
+  // REQUIRES: it is in the queue.
+  std::vector<std::string> set_aside(std::string_view id);
   // False if a task of this group would exceed limits::kTaskGroups.
   [[nodiscard]] bool has_room_for_group(const std::string& group) const;
   // REQUIRES: hold() or set_aside() was called.
@@ -88,6 +94,8 @@ class TaskQueue {
 
   // Those whose time has come are ready. Until then next_wake() is in the past.
   void promote(Instant now);
+  // Gives each task that waits for a time the one that `moved` returns for its id and that time.
+  void reschedule(const std::function<Instant(const std::string&, Instant)>& moved);
 
   [[nodiscard]] ClaimLine& line() { return line_; }
   [[nodiscard]] const ClaimLine& line() const { return line_; }
@@ -107,6 +115,8 @@ class TaskQueue {
   [[nodiscard]] static Place place_of(const Slot& slot);
   void place(const Slot& slot);
   void displace(const Slot& slot);
+  // Passes on that a task became stuck, or no longer is. Returns the tasks that changed with it.
+  std::vector<std::string> spread_stuck(const Slot& from);
   [[nodiscard]] static Kind kind_of(const Slot& slot) { return {slot.task.needs, slot.task.group}; }
   void join_group(const Slot& slot);
   void leave_group(const Slot& slot);

@@ -53,7 +53,7 @@ Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) 
   const auto add = [&](const Change& change) {
     const std::optional<Claim> claim = claim_of(change.key, *change.record);
     const std::optional<Register> checkpoint = checkpoint_of(change.record.get());
-    if (!claim && !checkpoint) return;
+    if (!claim && !checkpoint && !stopping_claim_of(change.key, *change.record)) return;
     Json one;
     one.set("pattern", pattern_of(change.key.value())).set("held", claim.has_value());
     if (claim) {
@@ -87,6 +87,8 @@ Status set_claim_command(Request& request, ClaimVerb verb, std::string pattern) 
   claim.to = AgentId(arguments.text("to"));
   claim.can = arguments.texts("can");
   claim.caller = arguments.text("caller");
+  claim.outlives_session = arguments.flag("survive_rejoin");
+  claim.keeps_place = arguments.flag("keep_place");
   if (const Json* checkpoint = arguments.find("checkpoint"))
     claim.checkpoint = checkpoint->text() != nullptr
                            ? Register{ContentType::kText, *checkpoint->text()}

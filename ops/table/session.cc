@@ -1,5 +1,6 @@
 // Operations on the agent itself.
 
+#include "ops/op_fields.h"
 #include "ops/table/rows.h"
 #include "protocol/calls/link.h"
 
@@ -16,6 +17,12 @@ template <SessionControl kControl>
 Status build_control(Request& request) {
   request.control = kControl;
   return {};
+}
+
+Status build_stop_waiting(Request& request) {
+  if (request.arguments.has("call") == request.arguments.has("caller"))
+    return wrong(R"(give either "call" or "caller")");
+  return build_control<SessionControl::kStopWaiting>(request);
 }
 
 }  // namespace
@@ -40,6 +47,16 @@ std::vector<Operation> session_rows() {
        .summary = "Stop sending change events",
        .needs_agent = true,
        .build = build_control<SessionControl::kUnwatch>,
+       .touches = touches::nothing},
+      {.name = "stop_waiting",
+       .summary = "End this agent's waits for a claim, task or message",
+       .needs_agent = true,
+       .parameters = {{"call", ParameterType::kJson, "",
+                       "The id of the waiting call, in JSON lines"},
+                      {"caller", ParameterType::kString, "",
+                       "All requests for claims and tasks by this caller"}},
+       .example = R"({"caller":"worker-1"})",
+       .build = build_stop_waiting,
        .touches = touches::nothing},
       {.name = "leave",
        .summary = "Finish pending operations and leave the swarm",

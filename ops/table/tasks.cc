@@ -83,8 +83,9 @@ Status build_task_fail(Request& request) {
   std::optional<std::int64_t> delay;
   if (arguments.has("retry_after")) delay = arguments.millis("retry_after");
   if (delay && !arguments.flag("retry")) return wrong(R"("retry_after" excludes "retry")");
-  return set_worker_report(
-      request, task_failed_report(arguments.text("why"), arguments.flag("retry"), delay));
+  return set_worker_report(request,
+                           task_failed_report(arguments.text("why"), arguments.flag("retry"), delay,
+                                              arguments.text("output")));
 }
 
 Status build_task_wait(Request& request) {
@@ -100,7 +101,10 @@ Status build_task_retry(Request& request) {
 }
 
 Status build_task_cancel(Request& request) {
-  return set_task_write(request, DeleteOp{});
+  Status valid = set_task_write(request, DeleteOp{});
+  if (request.arguments.flag("dependents"))
+    get_as<WriteCommand>(*request.command).entries.front().metadata[kDependentsMetadata] = "true";
+  return valid;
 }
 
 Result<Reply> write_existing_task(ClientExecutor& executor, const Request& request) {
@@ -174,7 +178,11 @@ std::vector<Operation> task_rows() {
        .parameters = acquiring(
            {{"can", kStrings, "--can NAME,...", "Capabilities of this worker"},
             Parameter{"of", kString, "--of GLOB", "Only tasks whose ids match"}.defaults_to("*"),
-            {"task_id", kString, "", "Only this task"}}),
+            {"task_id", kString, "", "Only this task"},
+            {"keep_place", kFlag, "",
+             "If it is cancelled, keep its place in the group until you release it"},
+            {"survive_rejoin", kFlag, "",
+             "The claim outlives this membership, and ends only by its ttl"}}),
        .example = R"({"can":["python"],"wait":"1h"})",
        .cli_example = "--can python --wait 1h",
        .cli_help = "Prints the task id and the fencing token; --json also prints the task.\n"
@@ -207,7 +215,10 @@ std::vector<Operation> task_rows() {
             Parameter{"retry", kFlag, "--no-retry",
                       "Without a retry, the task is marked dead at once"}
                 .defaults_to(true),
-            {"retry_after", kDuration, "--retry-after TIME", "Delay before the next attempt"}},
+            {"retry_after", kDuration, "--retry-after TIME", "Delay before the next attempt"},
+            Parameter{"output", kString, "--output TEXT",
+                      "The work's output; its last 4 KiB are stored"}
+                .may_be_empty()},
        .example = R"({"task_id":"fetch","why":"timeout"})",
        .cli_example = "fetch --why timeout --token 7",
        .build = build_task_fail,
@@ -256,7 +267,9 @@ std::vector<Operation> task_rows() {
        .command = "task cancel",
        .summary = "Cancel an open or dead task",
        .effect = Effect::kWrite,
-       .parameters = {id},
+       .parameters = {id,
+                      {"dependents", kFlag, "--dependents",
+                       "Also cancel all tasks that depend on it"}},
        .example = R"({"task_id":"fetch"})",
        .cli_example = "fetch",
        .build = build_task_cancel,

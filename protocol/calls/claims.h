@@ -17,6 +17,9 @@ struct ClaimCommand : ClaimRequest {
   static constexpr CommandKind kKind{3};
   bool renews = true;    // to take: the agent renews it for as long as it lives
   std::string caller{};  // to take: callers that share the agent exclude each other
+  // To take a task: after a cancellation, the agent renews its place in the group until the
+  // application releases the claim or reports.
+  bool keeps_place = false;
 };
 // The answer to a ClaimCommand. Refused: its token is the one that was named, or taken to be meant.
 struct ClaimDone {

@@ -2,7 +2,6 @@
 
 // Waiting for messages and tasks.
 
-#include <functional>
 #include <memory>
 
 #include "protocol/await.h"
@@ -17,9 +16,16 @@ struct AwaitCommand {
   static constexpr CommandKind kKind{16};
   RequestId request;
   AwaitQuery query;
-  // Optional, and called on the agent's thread. The command fails once it returns true.
-  std::function<bool()> abandoned{};
 };
+// Ends the AwaitCommand, or the ClaimCommand that takes, with this id: it fails with
+// wait_withdrawn(). Does nothing if that command has been answered.
+struct WithdrawCommand {
+  static constexpr CommandKind kKind{17};
+  RequestId request;
+};
+[[nodiscard]] inline Error wait_withdrawn() {
+  return {Code::kTimeout, "the wait was cancelled"};
+}
 struct AwaitDone {
   static constexpr DeliveryKind kKind{28};
   RequestId request;

@@ -46,6 +46,7 @@ struct WriteQueued {
   RequestId request;
   Incarnation incarnation;
   Seq seq;
+  std::int64_t claim_millis = 0;  // of a task's report: its claim can last this long
 };
 // The final answer to a write, once for each write; `request` is 0 when an earlier process wrote
 // it.

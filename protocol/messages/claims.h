@@ -35,7 +35,12 @@ struct ClaimRequest {
   std::optional<Register> checkpoint;  // of the work, for whoever holds it next
   // Increases with each call of a process, so that a late repeat cannot undo a newer checkpoint.
   std::uint64_t order = 0;
+  // A client says that it stays connected and renews the claim, so its silence means trouble.
+  bool attended = false;
+  // To take: a member's claim ends only by its time, like that of a client.
+  bool outlives_session = false;
 };
+// With `request` 0, it tells a holder that its claim was revoked.
 struct ClaimResult {
   static constexpr MessageKind kKind{31, "claim_result"};
   SessionId session;

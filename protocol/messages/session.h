@@ -88,6 +88,14 @@ struct Bye {
   SessionId session;
 };
 
+// The sender no longer waits for a claim, task or message. It has no answer: if it is lost, the
+// wait ends because it is not repeated.
+struct Withdraw {
+  static constexpr MessageKind kKind{41, "withdraw"};
+  SessionId session;
+  RequestId request;
+};
+
 // ---- beats -------------------------------------------------------------------------------------
 
 struct AgentHeartbeat {

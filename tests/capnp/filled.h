@@ -37,6 +37,8 @@ inline constexpr int kFields<Fenced> = 2;
 template <>
 inline constexpr int kFields<Bye> = 1;
 template <>
+inline constexpr int kFields<Withdraw> = 2;
+template <>
 inline constexpr int kFields<AgentHeartbeat> = 6;
 template <>
 inline constexpr int kFields<HeartbeatAck> = 6;
@@ -135,7 +137,7 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 12;
+inline constexpr int kFields<ClaimRequest> = 14;
 template <>
 inline constexpr int kFields<ClaimResult> = 14;
 template <>

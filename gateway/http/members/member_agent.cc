@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::size_t kMemberCallsMax = 1'024;
 constexpr std::size_t kMemberCallBytesMax = std::size_t{64} << 20;
+constexpr std::size_t kRecentGrantsMax = 16;
 
 std::string text_member(const Json& object, std::string_view name) {
   const Json* const found = object.find(name);
@@ -84,6 +85,7 @@ void MemberAgent::abandon(CallId id) {
     waiting_.erase(waiting);
   }
   if (const auto started = started_.extract(id)) calls_->abandon(started.mapped());
+  if (const auto grant = recent_grants_.extract(id)) calls_->discard(grant.mapped());
 }
 
 void MemberAgent::poll() {
@@ -126,9 +128,21 @@ void MemberAgent::start(WaitingCall waiting) {
   auto on_result = [this, id = waiting.id, observed,
                     report = std::move(waiting.on_result)](Json result) {
     started_.erase(id);
+    remember_grant(id, result);
     report(std::move(result), *observed);
   };
   started_[waiting.id] = calls_->add(std::move(waiting.call), std::move(on_result), {}, observe);
+}
+
+void MemberAgent::remember_grant(CallId id, const Json& result) {
+  if (result.find("granted") == nullptr) return;
+  if (recent_grants_.size() >= kRecentGrantsMax) recent_grants_.erase(recent_grants_.begin());
+  Json& grant = recent_grants_[id];
+  for (const char* name : {"granted", "pattern", "token"})
+    if (const Json* value = result.find(name)) grant.set(name, *value);
+  // The release of a task keeps its checkpoint anyway.
+  if (const Json* checkpoint = result.find("checkpoint"); checkpoint && !result.find("task_id"))
+    grant.set("checkpoint", *checkpoint);
 }
 
 void MemberAgent::note_received(ReceivedCommand command) {

@@ -69,6 +69,7 @@ class MemberAgent {
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
 
   void start(WaitingCall waiting);
+  void remember_grant(CallId id, const Json& result);
   void on_event(const Json& event);
   void on_delivery(const Delivery& delivery);
   void on_state_request(const StateRequested& request);
@@ -83,6 +84,7 @@ class MemberAgent {
   std::list<WaitingCall> waiting_;
   std::size_t waiting_bytes_ = 0;
   std::map<CallId, CallQueue::CallId> started_;
+  std::map<CallId, Json> recent_grants_;        // a grant can cross the abandonment of its call
   std::map<std::uint64_t, AskedRound> rounds_;  // by request id
   std::uint64_t last_request_ = 0;
   std::optional<Error> offline_reason_;

@@ -70,17 +70,25 @@ class PendingResponse {
   void set(Response response, ObservedPtr observed = {}) {
     const bool did_nothing = response.status == status_of(Code::kOverloaded) ||
                              response.status == status_of(Code::kUnavailable);
+    const std::lock_guard lock(mutex_);
     if (ResponseCache* const cache = std::exchange(cache_, nullptr); cache != nullptr) {
       if (did_nothing) {
         cache->release(key_);
       } else {
         cache->store(key_, response, monotonic_now());
+        stored_ = true;
       }
     }
-    const std::lock_guard lock(mutex_);
     response_ = std::move(response);
     observed_ = std::move(observed);
     arrived_.notify();
+  }
+
+  // Keeps the response from being stored. False if it is too late, so that a retry would get it.
+  bool give_up() {
+    const std::lock_guard lock(mutex_);
+    if (ResponseCache* const cache = std::exchange(cache_, nullptr)) cache->release(key_);
+    return !stored_;
   }
 
   // Returns early if the request is interrupted.
@@ -99,6 +107,7 @@ class PendingResponse {
  private:
   ResponseCache* cache_ = nullptr;
   ChainHash key_{};
+  bool stored_ = false;
   WakeSignal arrived_;
   std::mutex mutex_;
   std::optional<Response> response_;
@@ -140,10 +149,12 @@ Response await_response(const Caller& caller, Member& member, const Request& req
   const Millis patience{caller.options.timeout_millis + 1'000};
   const Instant deadline = monotonic_now() + patience;
   while (true) {
-    if (auto response = pending.wait(has_timeout ? kResultRecheck : patience))
-      return *std::move(response);
+    std::optional<Response> response = pending.wait(has_timeout ? kResultRecheck : patience);
+    const bool takes = claim != nullptr && claim->verb == ClaimVerb::kTake;
+    // Nobody would receive a grant, and the member would renew it for ever.
+    if (response && !(takes && caller.is_gone(Millis{0}))) return *std::move(response);
     if (caller.is_gone(Millis{0})) {
-      if (waits || (claim != nullptr && claim->verb == ClaimVerb::kTake)) member.abandon(id);
+      if ((waits || takes) && pending.give_up()) member.abandon(id);
       return error_response({Code::kUnknown, "the request was interrupted, and may still apply"});
     }
     if (!has_timeout && monotonic_now() >= deadline && !member.state().connected)

@@ -81,6 +81,7 @@ ClaimReply: The result of changing a claim
   checkpoint? RegisterValue: Progress stored with the claim
   task_id? string: Id of the task, if the claim is on one
   task? TaskRecord: That task
+  cause? ClaimEndCause: Why the token is no longer valid
 
 GrantReply: A granted claim
   @reply claimed claim presence_claim
@@ -130,6 +131,7 @@ TaskFailure: A failed attempt at a task
   by string: Agent that made the attempt
   at integer: When it failed, in Unix milliseconds
   why string: The reported reason
+  output? string: The end of the work's output; only the last failure has it
 
 TaskRecord: A task as it is stored
   title string: Short description

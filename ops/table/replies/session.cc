@@ -48,6 +48,10 @@ WatchReply: Confirms that change events are on or off
   @reply watching watch unwatch
   on boolean: Whether they are on
 
+StopWaitingReply: The waits that were told to end; each answers `timeout`, unless it had a result
+  @reply stopped_waiting stop_waiting
+  stopped integer: Their number
+
 LeaveReply: The agent has left
   @reply left leave
   outbox@agent integer: Number of writes that remain unsettled
@@ -167,8 +171,12 @@ ClaimGainedEvent: A claim was handed over to this agent
   from string: The previous holder
   checkpoint? RegisterValue: Progress stored with the claim
 
+ClaimEndCause = 'lost'|'cancelled'|'deadline': Whether a claim was lost, its task was cancelled, or
+    the task's deadline passed
+
 ClaimLostEvent: A claim has ended; stop the work that it protected
   @event agent claim_lost
+  cause ClaimEndCause: Why it ended
   pattern string: The claimed pattern
   token integer: Its fencing token
   text string: Explanation for people

@@ -1,0 +1,109 @@
+// Cancels a task, and on request the tasks that depend on it.
+
+#include <algorithm>
+#include <cstddef>
+#include <functional>
+
+#include <fmt/format.h>
+
+#include "coordinator/services/task_service.h"
+#include "features/claims/claim_record.h"
+#include "features/tasks/limits.h"
+#include "protocol/actor.h"
+
+namespace waggle::coord {
+namespace {
+
+// A commit must fit in one frame.
+constexpr std::size_t kCancellationBytes = std::size_t{256} << 10;
+
+}  // namespace
+
+Outcome TaskService::cancel(const Session& session, const Entry& entry, const std::string& id,
+                            const Author& author) {
+  if (!active_.contains(id)) return not_open(entry.key, id);
+  if (auto denied = check_may_cancel(session, entry.key, active_.at(id))) return *std::move(denied);
+  if (const std::set<std::string>& direct = queue_.slots().at(id).waited_for_by;
+      !direct.empty() && !entry.metadata.contains(kDependentsMetadata))
+    return ledger_.refusal(
+        entry.key, Code::kConflict, Reason::kNone,
+        fmt::format("{} tasks depend on '{}', including '{}'; cancel them first, or give the "
+                    "argument 'dependents'",
+                    direct.size(), id, *direct.begin()));
+  const std::vector<std::string> dependents = dependents_of(id);
+  for (const std::string& other : dependents)
+    if (auto denied = check_may_cancel(session, entry.key, active_.at(other)))
+      return *std::move(denied);
+
+  std::vector<Change> changes;
+  std::size_t bytes = 0;
+  for (const std::string& other : dependents) {
+    cancel_one(other, actor_of(session), changes);
+    bytes += wire_size(changes.back());
+    if (bytes < kCancellationBytes && changes.size() < Ledger::kChangesPerChunk / 2) continue;
+    ledger_.commit_for_session(std::exchange(changes, {}));
+    bytes = 0;
+  }
+  cancel_one(id, actor_of(session), changes);
+  ledger_.commit(std::move(changes), author);
+  Outcome outcome = ledger_.committed();
+  if (ended_.bytes() > ended_bytes_max()) evict_ended();
+  serve_waiters();  // its group may have room now
+  return outcome;
+}
+
+std::optional<Outcome> TaskService::check_may_cancel(const Session& session, const Key& named,
+                                                     const Task& task) const {
+  const std::string key = task_key(task.id).value();
+  if (!session.rights->allows(act_of_write(key), key))
+    return ledger_.refusal(named, Code::kDenied, Reason::kNotAllowed,
+                           "the access rules do not allow cancelling one of its dependents");
+  if (acts_as_owner(session, task.by) || overrides_owner(session, key)) return std::nullopt;
+  return ledger_.refusal(
+      named, Code::kDenied, Reason::kReserved,
+      fmt::format(
+          "the task '{}' was added by {}; only its creator can cancel it, or a command without a "
+          "key, or an agent that an access rule allows to administer it",
+          task.id, is_client_agent(task.by) ? "a command" : task.by.value()));
+}
+
+std::vector<std::string> TaskService::dependents_of(const std::string& id) const {
+  const TaskQueue::Slots& slots = queue_.slots();
+  std::set<std::string_view> seen;
+  std::vector<const TaskQueue::Slot*> found{&slots.at(id)};
+  for (std::size_t i = 0; i < found.size(); ++i)
+    for (const std::string& next : found[i]->waited_for_by)
+      if (seen.insert(next).second) found.push_back(&slots.at(next));
+  found.erase(found.begin());
+  // A task was added after its dependencies.
+  std::ranges::sort(found, std::greater(), [](const auto* slot) { return slot->task.added; });
+  std::vector<std::string> ids;
+  ids.reserve(found.size());
+  for (const TaskQueue::Slot* slot : found) ids.push_back(slot->task.id);
+  return ids;
+}
+
+void TaskService::cancel_one(const std::string& id, const AgentId& by,
+                             std::vector<Change>& changes) {
+  const auto found = active_.find(id);
+  const std::string pattern = task_key(id).value();
+  const Claim* const claim = claims_.table().find(pattern);
+  const bool keeps_place = claim != nullptr && !found->second.group.empty();
+  if (claim != nullptr) {
+    changes.push_back(claims_.cancel(*claim, keeps_place));
+  } else if (const RecordPtr checkpoint = ledger_.find(claim_key(pattern));
+             checkpoint && checkpoint->live()) {
+    changes.push_back({claim_key(pattern), ledger_.system_record(std::nullopt, {})});
+  }
+  const auto deadline = deadlines_.find(id);
+  const std::optional<Instant> stopped_by =
+      deadline != deadlines_.end()
+          ? std::optional(deadline->second + Millis{limits::kTaskStopMillis})
+          : std::nullopt;
+  finish(found, TaskState::kCancelled, by, changes);
+  if (!keeps_place) return queue_.finish(id, false);
+  await_stop(id);
+  if (stopped_by) set_deadline(id, *stopped_by);
+}
+
+}  // namespace waggle::coord

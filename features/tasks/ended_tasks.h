@@ -1,0 +1,41 @@
+#pragma once
+
+// The done and cancelled tasks that a swarm still keeps, and which of them to delete next.
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace waggle {
+
+class EndedTasks {
+ public:
+  struct Ended {
+    std::string id;
+    std::int64_t wall_millis = 0;
+    std::size_t bytes = 0;
+  };
+
+  // Tasks are deleted in the order in which they were added.
+  void add(Ended task);
+  // A pinned task is not deleted. Pins are counted, and may be set before the task ends.
+  void pin(const std::string& id) { ++pins_[id]; }
+  void unpin(const std::string& id);
+
+  // Removes and returns up to `most` tasks that ended by `ended_by` or exceed `bytes_max`.
+  [[nodiscard]] std::vector<std::string> take_due(std::int64_t ended_by, std::uint64_t bytes_max,
+                                                  std::size_t most);
+  // Without the tasks that are kept only because they are pinned.
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  std::deque<Ended> kept_;  // oldest first
+  std::uint64_t bytes_ = 0;
+  std::map<std::string, std::size_t> pins_;
+  std::map<std::string, Ended> overdue_;  // were due while pinned
+};
+
+}  // namespace waggle
