@@ -41,11 +41,14 @@ inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
 inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 // Withdraw, notices of revoked claims, and the output of a failed task.
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
+// Writes without content; see is_empty_write().
+inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 inline constexpr std::uint64_t kFeatures =
-    kFeatureDependencies | kFeatureViews | kFeatureOfferHints | kFeatureSubscriptions |
-    kFeatureHistory | kFeaturePresence | kFeatureRealtime | kFeatureInspection | kFeatureTrees |
-    kFeatureMinOffers | kFeatureEntrySeen | kFeatureWholeObjects | kFeatureInstances |
-    kFeatureCompactMessages | kFeatureTeams | kFeatureRealtimePredictions |
-    kFeatureExtendedPresence | kFeatureOfferBases | kFeatureRebuilding | kFeatureWorkerLifeCycle;
+    kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
+    kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
+    kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen |
+    kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
+    kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
+    kFeatureRebuilding | kFeatureWorkerLifeCycle;
 
 }  // namespace waggle

@@ -10,6 +10,7 @@
 
 #include "base/element.h"
 #include "base/limits.h"
+#include "crdt/extensions.h"
 #include "protocol/counter_shares.h"
 #include "protocol/sealed.h"
 
@@ -28,7 +29,6 @@ Status check_bytes(std::string_view bytes) {
 }
 
 Status check_elements(const std::vector<std::string>& elements) {
-  if (elements.empty()) return refused("elements: expected at least one, got none");
   for (std::size_t i = 0; i < elements.size(); ++i) {
     if (Status element = check_element(elements[i]); !element) return element;
     if (i > 0 && elements[i - 1] >= elements[i])
@@ -57,6 +57,7 @@ Status check_type(ValueType found, std::initializer_list<ValueType> wanted) {
 }
 
 Status check_edits(const EditOp& op) {
+  if (is_empty_edit(op)) return check_number("position", op.edits.front().at, 0);
   if (op.edits.empty()) return refused("edits: expected at least one, got none");
   if (op.edits.size() > limits::kEdits)
     return refused(fmt::format("edits: expected at most {}, got {}; split the write",

@@ -34,6 +34,9 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
     return needs_upgrade("reclaim");
   if ((welcome().features & kFeatureDependencies) == 0 && has_dependencies(entries))
     return needs_upgrade("writes with dependencies");
+  if ((welcome().features & kFeatureEmptyWrites) == 0 &&
+      std::ranges::any_of(entries, is_empty_write, &Entry::op))
+    return needs_upgrade("empty writes");
   if ((welcome().features & kFeatureTeams) == 0) {
     for (const Entry& entry : entries) {
       if (is_mail_or_profile_key(entry.key.value())) return needs_upgrade("messages and profiles");

@@ -107,6 +107,8 @@ Status WriteClient::check(const std::vector<Entry>& entries) const {
     if (link_.lacks(kFeatureTeams) && uses_extensions(entry.op))
       return failed(Code::kUnsupported,
                     "the coordinator is too old for decimal amounts and long elements; upgrade it");
+    if (link_.lacks(kFeatureEmptyWrites) && is_empty_write(entry.op))
+      return failed(Code::kUnsupported, "the coordinator is too old for empty writes; upgrade it");
     if (!needs_current_value(entry)) continue;
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }

@@ -243,7 +243,7 @@ BOOST_AUTO_TEST_CASE(elements_are_sorted_unique_and_within_their_limits) {
   const std::string longest(limits::kElementBytes, '\xff');
   BOOST_CHECK(decodes(submit_of(SetAddOp{{std::string("\0", 1), "a", longest}})));
   BOOST_CHECK(decodes(submit_of(SetRemoveOp{{"a", "b"}})));
-  BOOST_CHECK(refused(submit_of(SetAddOp{{}}), "at least one"));
+  BOOST_CHECK(decodes(submit_of(SetAddOp{{}})));
   BOOST_CHECK(refused(submit_of(SetAddOp{{"b", "a"}}), "sorted"));
   BOOST_CHECK(refused(submit_of(SetRemoveOp{{"a", "a"}}), "sorted"));
   BOOST_CHECK(refused(submit_of(SetAddOp{{""}}), "element"));

@@ -12,7 +12,7 @@ Json typed_value(const Parameter& parameter, const Json::Array& words) {
   Json::Array readings;
   if (words.size() == 1) {
     if (parameter.type == ParameterType::kFlag && words.front().text()->empty()) return true;
-    if (parameter.type == ParameterType::kJson) return parsed.front();
+    if (parameter.type == ParameterType::kJson) return json_or_text(*words.front().text());
     if (parameter.type == ParameterType::kNumbers)  // "1,2", as on the command line
       if (auto list = parse_json('[' + *words.front().text() + ']'); list && parameter.check(*list))
         return *list;
