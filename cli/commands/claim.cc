@@ -98,11 +98,12 @@ int print_claims(const Invocation& call, const Arguments& reply) {
                     held ? duration_text(claim.integer("ttl_ms")) : "-", claim.text("since"),
                     claim.has("checkpoint") ? register_cell(*claim.find("checkpoint"), 60) : "-"});
   }
-  return print_table(rows,
-                     !call.line.arguments.has("glob")
-                         ? fmt::format("nothing is claimed in swarm '{}'", call.options.swarm)
-                         : fmt::format("no claim in swarm '{}' matches '{}'", call.options.swarm,
-                                       printable(call.arguments.text("glob"), 64)));
+  const int code =
+      print_table(rows, !call.line.arguments.has("glob")
+                            ? fmt::format("nothing is claimed in swarm '{}'", call.options.swarm)
+                            : fmt::format("no claim in swarm '{}' matches '{}'", call.options.swarm,
+                                          printable(call.arguments.text("glob"), 64)));
+  return code == kExitDone ? print_claim_waiters(reply) : code;
 }
 
 int run_claim(const CommandLine& line, const Config& config, const Request& request) {

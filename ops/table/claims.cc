@@ -12,6 +12,7 @@
 #include "features/claims/path_pattern.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
+#include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
@@ -70,7 +71,11 @@ Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) 
   const std::string glob = std::string(kClaimKeys) + request.arguments.text("glob");
   if (const auto valid = each_record(executor.client(), glob, executor.options(), add); !valid)
     return std::unexpected(valid.error());
-  return Reply{Json::object({{"claims", std::move(all)}})};
+  Json reply = Json::object({{"claims", std::move(all)}});
+  if (const Status added = add_claim_waiters(executor, request.arguments.text("glob"), reply);
+      !added)
+    return std::unexpected(added.error());
+  return Reply{std::move(reply)};
 }
 
 }  // namespace

@@ -116,6 +116,7 @@ ClaimInfo: A held claim, or the checkpoint of one that has ended
 ClaimListReply: Claims and stored checkpoints
   @reply result claim_list
   claims ClaimInfo[]: The matching claims
+  waiters? ClaimWaiter[]: The queued requests, oldest first; omitted if there are none
 
 BlockedPath: A file that another agent has claimed
   path string: Path from the repository's root

@@ -21,7 +21,7 @@ NEVER_DRAWN = {
         "guard_check",
     "The model has no tasks; the workloads task_pipeline and call_order check them":
         "task_add task_claim task_done task_fail task_wait task_list task_show task_retry "
-        "task_cancel",
+        "task_cancel stop_waiting",
     "The model has no messages or profiles; the workload mailbox checks messages":
         "message_send message_receive message_ack inbox agent_describe agent_forget",
     "The model has no proposals; the simulator checks them":
@@ -35,7 +35,8 @@ NEVER_DRAWN = {
         "node_delete node_undelete node_embed",
     "It only reports details that the model does not keep":
         "schedule_list conflict_show receipt_list receipt_show health swarm_summary agent_page "
-        "agent_show agent_history conflict_page task_page task_links task_attempts claim_page "
+        "agent_show agent_history conflict_page task_page why "
+        "task_links task_attempts claim_page "
         "proposal_page round_list round_show presence_spaces key_page key_history tree_page "
         "node_page receipt_page",
 }
