@@ -424,6 +424,8 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
 
 void Membership::on_bye(Session& session) {
   session.left = true;
+  if (Swarm* swarm = swarms_.find(session.swarm))
+    swarm->notify(&SwarmService::on_withdrawn, session, RequestId());
   if (session.wrote_all)
     swarms_.find(session.swarm)->ledger.writers().retire_others(session.agent, {}, step_.rows());
   step_.sessions().close(session.id);
@@ -432,7 +434,10 @@ void Membership::on_bye(Session& session) {
 void Membership::on_peer_lost(const PeerId& peer) {
   if (const Session* session = step_.sessions().by_peer(peer)) {
     step_.count("peers_lost");
-    if (Swarm* swarm = swarms_.find(session->swarm)) swarm->claimants.on_connection_lost(*session);
+    if (Swarm* swarm = swarms_.find(session->swarm)) {
+      swarm->claimants.on_connection_lost(*session);
+      swarm->notify(&SwarmService::on_withdrawn, *session, RequestId());
+    }
     step_.sessions().close(session->id);
   }
   contested_.erase(peer);

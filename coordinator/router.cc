@@ -81,6 +81,10 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
       [&](const CompactRequest& request) { admin_.on_compact(session, request); },
       [&](const DeleteSwarmRequest& request) { admin_.on_delete(session, request); },
       [&](const AgentHeartbeat& heartbeat) { membership_.on_heartbeat(session, heartbeat); },
+      [&](const Withdraw& withdraw) {
+        if (Swarm* swarm = swarms_.find(session.swarm); swarm != nullptr && withdraw.request)
+          swarm->notify(&SwarmService::on_withdrawn, session, withdraw.request);
+      },
       [&](const Bye&) { membership_.on_bye(session); },
       [&](const auto&) {
         step_.count("ignored_wrong_direction");

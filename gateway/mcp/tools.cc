@@ -55,9 +55,9 @@ std::vector<Tool> everyday_tools() {
 
 // Covers the rest of the table, except administration and the control of event streams.
 Tool advanced_tool(const std::vector<Tool>& others) {
-  std::set<std::string_view> omitted{"unwatch",         "leave",         "subscribe",
-                                     "unsubscribe",     "subscriptions", "presence_unwatch",
-                                     "realtime_unwatch"};
+  std::set<std::string_view> omitted{"unwatch",          "leave",         "subscribe",
+                                     "unsubscribe",      "subscriptions", "presence_unwatch",
+                                     "realtime_unwatch", "stop_waiting"};
   for (const Tool& other : others)
     for (const Operation* action : other.actions) omitted.insert(action->name);
   Tool tool{"advanced",
