@@ -23,8 +23,8 @@ constexpr std::size_t kMaxPatternScans = 100;
 constexpr std::size_t kMaxCycles = 2'000;
 // An agent with several callers can form a cycle that resolves itself.
 constexpr std::int64_t kDeadlockMillis = 2'000;
-// A waiter asks every two seconds, so it can be that silent when it gets its claim.
-constexpr std::int64_t kMinRenewalSilenceMillis = 4'000;
+// A client that attends its claim renews it at least every two seconds.
+constexpr std::int64_t kMinClientSilenceMillis = 6'000;
 
 // The wait-for graph has an edge from a waiter to each claim and earlier waiter in its way, and
 // from a claim to each request that its holder is waiting with.
@@ -108,9 +108,9 @@ class ClaimSurvey {
     return tokens;
   }
 
-  [[nodiscard]] bool renews(const Claim& claim) const {
+  [[nodiscard]] bool is_attended(const Claim& claim) const {
     const ClaimantNotes* notes = swarm_.claimants.find(claim.holder);
-    return notes != nullptr && notes->renews;
+    return notes != nullptr && notes->attended;
   }
 
   // `claim run` waits only for its own command, and not for others that use the same name.
@@ -118,7 +118,7 @@ class ClaimSurvey {
     std::vector<std::size_t> waits;
     if (const auto inner = by_enclosing_.find(claim.token); inner != by_enclosing_.end())
       waits = inner->second;
-    if (renews(claim)) return waits;
+    if (is_attended(claim)) return waits;
     if (const auto named = by_agent_.find(holding_agent(claim)); named != by_agent_.end())
       waits.insert(waits.end(), named->second.begin(), named->second.end());
     return waits;
@@ -286,13 +286,11 @@ class ClaimSurvey {
                      notes != nullptr ? notes->asked : step.now() + Millis{-step.uptime().count}};
     }
     // A client has no heartbeat, and one that made a single request is not expected to stay.
-    if (!renews(claim)) return std::nullopt;
+    if (!is_attended(claim)) return std::nullopt;
     if (session == nullptr && notes->lost) return Trouble{Cause::kCrashedWorker, *notes->lost};
     const Instant heard = session != nullptr ? session->heard : notes->asked;
-    const std::int64_t interval = claim.ttl_millis / 3;
-    const std::int64_t overdue =
-        std::max(interval + std::min(interval / 2, beat.degraded()), kMinRenewalSilenceMillis);
-    if ((step.now() - heard).count < overdue) return std::nullopt;
+    if ((step.now() - heard).count < std::max(beat.degraded(), kMinClientSilenceMillis))
+      return std::nullopt;
     return Trouble{Cause::kFrozenWorker, heard};
   }
 

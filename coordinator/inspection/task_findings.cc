@@ -90,7 +90,7 @@ class TaskSurvey {
 
   void collect_demands() {
     for (const auto& [claimant, notes] : swarm_.claimants.all())
-      if (!notes.lost || !notes.renews)
+      if (!notes.lost || !notes.attended)
         for (const TaskDemand& demand : notes.demands)
           demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
                            task_id_of(demand.pattern));

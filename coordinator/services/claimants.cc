@@ -23,6 +23,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   ClaimantNotes& notes = notes_[claimant];
   notes.asked = notes.active = step_.now();
   notes.lost.reset();
+  notes.attended = notes.attended || request.attended;
   if (request.verb != ClaimVerb::kTake || !check_claim_pattern(request.pattern) ||
       !session.rights->covers(Act::kClaim, request.pattern))
     return;

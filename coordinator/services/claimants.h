@@ -25,7 +25,7 @@ struct TaskDemand {
 struct ClaimantNotes {
   std::vector<TaskDemand> demands;  // the latest few
   FenceToken enclosing;             // it runs as the command of this claim
-  bool renews = false;              // see ClaimRequest::renews
+  bool attended = false;            // see ClaimRequest::attended
   Instant asked;
   Instant active;               // it last asked, or was seen holding a claim
   std::optional<Instant> lost;  // its connection closed, and it has not asked since
