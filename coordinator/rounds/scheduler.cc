@@ -18,6 +18,7 @@ constexpr std::int64_t kReconnectGraceMillis = 2'500;
 constexpr std::int64_t kNoAgentsRetryMillis = 15'000;
 // A faster schedule does not sync the store for every run, unless the outcome changes.
 constexpr std::int64_t kStoreIntervalMillis = 1'000;
+constexpr std::int64_t kShortestSleepMillis = 1'000;
 constexpr std::size_t kStoredTextBytes = 512;
 
 // Explains an unsuccessful run by its first problem.
@@ -99,10 +100,18 @@ Instant Scheduler::Timer::next_start() const {
 }
 
 std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
+  // The monotonic clock stands still while the machine sleeps. That time counts, as downtime does.
+  const std::int64_t offset = wall_millis - now.millis;
+  const std::int64_t slept = offset - std::exchange(wall_offset_millis_, offset).value_or(offset);
   std::vector<std::size_t> started;
   for (std::size_t index = 0; index < timers_.size(); ++index) {
     Timer& timer = timers_[index];
     if (!timer.due) timer.begin(now, wall_millis);
+    if (slept >= kShortestSleepMillis) {
+      timer.due = *timer.due + Millis{-slept};
+      timer.not_before =
+          now + Millis{std::min(timer.info.schedule.every_millis, kReconnectGraceMillis)};
+    }
     if (now < timer.next_start()) continue;
     timer.info.running = true;
     started.push_back(index);

@@ -55,6 +55,7 @@ class Scheduler {
   std::vector<Timer> timers_;
   bool changed_ = true;  // the configuration may differ from the stored schedules
   Instant stored_at_;
+  std::optional<std::int64_t> wall_offset_millis_;  // from the monotonic clock, at the last call
 };
 
 }  // namespace waggle

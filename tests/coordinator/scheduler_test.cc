@@ -71,6 +71,15 @@ BOOST_AUTO_TEST_CASE(missed_runs_happen_once_after_agents_could_reconnect) {
   BOOST_TEST(scheduler.status(Instant{3'000}, 613'000).at(0).next_wall_millis == 660'000);
 }
 
+BOOST_AUTO_TEST_CASE(a_run_that_was_missed_while_the_machine_slept_happens_once) {
+  Scheduler scheduler({every_minute()});
+  BOOST_TEST(scheduler.start_due(Instant{0}, 0).empty());
+  BOOST_TEST(scheduler.start_due(Instant{1'000}, 610'000).empty());
+  BOOST_TEST(scheduler.start_due(Instant{3'500}, 612'500).size() == 1U);
+  scheduler.finish(0, {}, Instant{4'000}, 613'000);
+  BOOST_TEST(scheduler.status(Instant{4'000}, 613'000).at(0).next_wall_millis == 660'000);
+}
+
 BOOST_AUTO_TEST_CASE(a_missed_run_that_finds_no_agents_is_tried_once_more) {
   Scheduler scheduler({every_minute()}, stored_after_one_run());
   SyncReport nobody;
