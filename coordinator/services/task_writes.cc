@@ -176,6 +176,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     for (const ProposedWrite& write : report->writes)
       changes.push_back(
           {write.key, ledger_.system_record(write.value, metadata, ledger_.find(write.key).get())});
+    task.reported_under = claim.token;
     task.result = std::move(report->result);
     task.retry_wall_millis = 0;
     task.retry_after_millis = 0;
@@ -183,6 +184,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     queue_.finish(id, true);
     changes.push_back({claim_key(claim.pattern), ledger_.system_record(std::nullopt, {})});
   } else {
+    task.reported_under = claim.token;
     fail_attempt(task, by, *std::move(report), changes);
     changes.push_back(claims_.ended_record(claim, "the attempt failed"));
   }

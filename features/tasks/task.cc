@@ -221,6 +221,8 @@ std::string to_json(const Task& task) {
   if (task.retry_after_millis > 0) out["retry_after_ms"] = json_number(task.retry_after_millis);
   if (task.ended_wall_millis > 0) out["ended_at"] = json_number(task.ended_wall_millis);
   if (!task.ended_by.empty()) out["ended_by"] = json_text(task.ended_by.value());
+  if (task.reported_under)
+    out["reported_under"] = json_number(static_cast<std::int64_t>(task.reported_under.value()));
   if (task.result) out["result"] = *task.result;
   return to_json(Json{std::move(out)});
 }
@@ -235,6 +237,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
   std::string ended_by;
   std::string state;
   std::uint64_t added = 0;
+  std::uint64_t reported_under = 0;
   for (const auto& read :
        {fields.read_text("by", 2 * limits::kIdBytes, by),
         fields.read_text("ended_by", 2 * limits::kIdBytes, ended_by),
@@ -244,6 +247,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
         fields.read_whole("retry_at", 0, kLatest, task->retry_wall_millis),
         fields.read_whole("retry_after_ms", 0, kLatest, task->retry_after_millis),
         fields.read_whole("ended_at", 0, kLatest, task->ended_wall_millis),
+        fields.read_whole("reported_under", 0, kLatest, reported_under),
         read_failures(fields, task->failures)})
     if (!read) return std::unexpected(read.error());
   const Result<TaskState> known = task_state_of(state);
@@ -252,6 +256,7 @@ Result<Task> recover_task(std::string_view id, std::string_view json) {
   task->ended_by = AgentId(ended_by);
   task->state = *known;
   task->added = Revision(added);
+  task->reported_under = FenceToken(reported_under);
   if (const Json* result = fields.find("result")) task->result = *result;
   return task;
 }

@@ -7,7 +7,7 @@
 //   given    title, body, needs, priority, after, retries, backoff_ms, deadline_ms,
 //            not_before or delay_ms, group, concurrency, traceparent
 //   added    by, added_at, added, state; attempts, failures, retry_at, retry_after_ms;
-//            ended_at, ended_by, result
+//            ended_at, ended_by, reported_under, result
 
 #include <cstdint>
 #include <optional>
@@ -67,6 +67,7 @@ struct Task {
   std::int64_t retry_after_millis = 0;  // the delay that the last failure asked for
   std::int64_t ended_wall_millis = 0;
   AgentId ended_by;
+  FenceToken reported_under;  // of the last attempt that reported its end itself
   std::optional<Json> result;
   bool body_omitted = false;  // its record has a body that this copy lacks
 

@@ -153,6 +153,7 @@ TaskRecord: A task as it is stored
   state 'open'|'done'|'dead'|'cancelled': Its state
   attempts? integer: Number of attempts that failed or lost their worker
   failures? TaskFailure[]: The last five failures
+  reported_under? integer: Fencing token of the last report that it is done or failed
   retry_at? integer: Earliest time of the next attempt, in Unix milliseconds
   retry_after_ms? integer: Delay that the last failure asked for
   ended_at? integer: When it ended, in Unix milliseconds
