@@ -11,6 +11,8 @@
 
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "protocol/calls/waits.h"
+#include "protocol/claim_end.h"
 #include "protocol/messages/writes.h"
 #include "tests/agent/bench_of_bounds.h"
 
@@ -569,6 +571,48 @@ BOOST_AUTO_TEST_CASE(what_was_asked_is_asked_anew_when_the_link_is_back) {
   BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
   BOOST_TEST((bench.up<ClaimRequest>()->request == number &&
               bench.up<ClaimRequest>()->session == SessionId(2)));
+}
+
+BOOST_AUTO_TEST_CASE(a_withdrawn_take_ends_and_its_late_grant_is_returned_with_the_checkpoint) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "k", 60'000);
+  const RequestId number = bench.up<ClaimRequest>()->request;
+  bench.feed(Command(WithdrawCommand{RequestId(bench.commands)}));
+  BOOST_REQUIRE(bench.up<Withdraw>() != nullptr);
+  BOOST_TEST((bench.up<Withdraw>()->request == number));
+  BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kTimeout));
+  bench.hear(
+      bench.update(0, 1, {Holder::record("k", 1, bench.claim("k", 5, bench.self()), "half")}));
+  const ClaimRequest* release = bench.up<ClaimRequest>();
+  BOOST_REQUIRE(release != nullptr && release->checkpoint);
+  BOOST_TEST((release->verb == ClaimVerb::kRelease && release->checkpoint->bytes == "half"));
+}
+
+BOOST_AUTO_TEST_CASE(the_place_of_a_cancelled_task_is_renewed_on_request_until_it_is_released) {
+  for (const bool keeps_place : {false, true}) {
+    Holder bench;
+    ClaimCommand take;
+    take.request = RequestId(++bench.commands);
+    take.pattern = "~task/t";
+    take.ttl_millis = kTtl;
+    take.keeps_place = keeps_place;
+    bench.feed(Command(take));
+    bench.answer(*bench.up<ClaimRequest>(), Code::kCommitted, 5);
+    ClaimResult notice;
+    notice.session = SessionId(1);
+    notice.pattern = "~task/t";
+    notice.token = FenceToken(5);
+    notice.text = kTaskCancelled;
+    bench.receive(notice);
+    BOOST_REQUIRE(bench.told<ClaimLost>() != nullptr);
+    bench.wait(kTtl / 3);
+    BOOST_TEST((bench.up<ClaimRequest>() != nullptr) == keeps_place);
+    bench.ask(ClaimVerb::kRelease, "~task/t");
+    BOOST_TEST((bench.up<ClaimRequest>()->verb == ClaimVerb::kRelease));
+    bench.answer(*bench.up<ClaimRequest>(), Code::kCommitted, 5);
+    bench.wait(kTtl / 3);
+    BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(what_can_be_seen_to_be_wrong_is_refused_at_once) {

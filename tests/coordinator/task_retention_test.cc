@@ -1,61 +1,76 @@
-// An ended task is kept for as long as an active task depends on it.
+// Ended tasks are kept for a time, within a bound in bytes, and for as long as they are needed.
 
 #include <string>
 
 #include <boost/test/unit_test.hpp>
 
-#include "features/tasks/limits.h"
-#include "tests/coordinator/write_bench.h"
+#include "tests/coordinator/task_bench.h"
 
 namespace waggle {
 
 BOOST_AUTO_TEST_SUITE(task_retention)
 
-void complete(WriteBench& bench, const std::string& key) {
-  BOOST_REQUIRE(
-      bench.put_json("a", key, R"({"state":"done"})", bench.take("a", key).token).changed);
+CoordinatorOptions keeping(std::int64_t millis) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.ended_task_millis = millis;
+  return options;
 }
 
-BOOST_AUTO_TEST_CASE(a_result_outlives_the_retention_limit_until_its_dependent_ends) {
-  WriteBench before;
-  before.connect("a");
-  before.put_json("a", "~task/part", R"({"title":"t"})");
-  complete(before, "~task/part");
-  before.put_json("a", "~task/sum", R"({"title":"t","after":["part"]})");
+BOOST_AUTO_TEST_CASE(an_ended_task_is_kept_for_a_day_and_a_dead_one_for_longer) {
+  constexpr std::int64_t kHour = 3'600'000;
+  TaskBench bench;
+  for (const char* id : {"done", "cancelled", "dead"}) bench.add(id);
+  bench.complete("done");
+  bench.cancel("cancelled");
+  bench.kill("dead");
+  bench.now.wall_millis += 23 * kHour;
+  bench.pass(2'000);
+  BOOST_TEST((bench.exists("~task/done") && bench.exists("~task/cancelled")));
+  bench.now.wall_millis += kHour;
+  bench.pass(2'000);
+  BOOST_TEST((!bench.exists("~task/done") && !bench.exists("~task/cancelled")));
+  BOOST_TEST(bench.exists("~task/dead"));
+}
 
-  WriteBench bench(CoreBench::defaults(), before.stored());
-  bench.checks = false;
-  bench.wait(10'000);
+BOOST_AUTO_TEST_CASE(ended_tasks_fill_neither_the_state_nor_a_key_quota) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.state_bytes_max = 400'000;
+  options.limits.keys = 5;
+  TaskBench bench(options);
   bench.connect("a");
-  for (std::size_t i = 0; i <= limits::kTasksKept; ++i) {
-    const std::string key = "~task/" + std::to_string(i);
-    bench.put_json("a", key, R"({"title":"t"})");
-    complete(bench, key);
+  bench.checks = false;
+  for (int i = 0; i < 200; ++i) {
+    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(10'000, 'x')));
+    bench.complete(std::to_string(i));
   }
+  BOOST_TEST((bench.exists("~task/199") && bench.exists("~task/193")));
+  BOOST_TEST(!bench.exists("~task/189"));
+  BOOST_TEST(bench.put("a", "k") == "committed");
+}
+
+BOOST_AUTO_TEST_CASE(a_result_outlives_its_time_until_its_dependent_ends) {
+  TaskBench before;
+  before.add("part");
+  before.complete("part");
+  before.add("sum", R"(,"after":["part"])");
+
+  TaskBench bench(keeping(5'000), before.stored());
+  bench.pass(20'000);
   BOOST_TEST(bench.exists("~task/part"));
-  BOOST_TEST(!bench.exists("~task/0"));
-  complete(bench, "~task/sum");
-  BOOST_TEST(!bench.exists("~task/part"));
+  bench.complete("sum");
+  bench.pass(2'000);
+  BOOST_TEST((!bench.exists("~task/part") && bench.exists("~task/sum")));
 }
 
 BOOST_AUTO_TEST_CASE(results_are_kept_after_a_restart_until_waiters_have_asked_again) {
-  WriteBench before;
-  before.connect("a");
-  before.put_json("a", "~task/awaited", R"({"title":"t"})");
-  complete(before, "~task/awaited");
+  TaskBench before;
+  before.add("awaited");
+  before.complete("awaited");
 
-  WriteBench bench(CoreBench::defaults(), before.stored());
-  bench.checks = false;
-  bench.connect("a");
-  for (std::size_t i = 0; i <= limits::kTasksKept; ++i) {
-    const std::string key = "~task/" + std::to_string(i);
-    bench.put_json("a", key, R"({"title":"t"})");
-    complete(bench, key);
-  }
+  TaskBench bench(keeping(1'000), before.stored());
+  bench.pass(8'000);
   BOOST_TEST(bench.exists("~task/awaited"));
-  bench.wait_with(10'000, {"a"});
-  bench.put_json("a", "~task/last", R"({"title":"t"})");
-  complete(bench, "~task/last");
+  bench.pass(4'000);
   BOOST_TEST(!bench.exists("~task/awaited"));
 }
 

@@ -420,15 +420,9 @@ BOOST_AUTO_TEST_CASE(what_is_open_held_late_and_dead_is_so_after_a_restart) {
   BOOST_TEST(place.state("dead") == "dead");
 }
 
-BOOST_AUTO_TEST_CASE(the_oldest_that_ended_go_and_there_are_so_many_at_most) {
+BOOST_AUTO_TEST_CASE(open_tasks_are_bounded) {
   Place place;
   place.checks = false;  // each looks at all
-  for (std::size_t n = 0; n <= limits::kTasksKept; ++n) {
-    (void)place.add(fmt::format("t{}", n));
-    (void)place.cancel("a", fmt::format("t{}", n));
-  }
-  BOOST_TEST(!place.core.swarm(SwarmId("s"))->find(task_key("t0"))->live());
-  BOOST_TEST(place.state("t1") == "cancelled");
   for (std::size_t n = 0; n < with_rules().tasks_max; ++n)
     BOOST_TEST_REQUIRE(place.add(fmt::format("u{}", n)) == "committed");
   BOOST_TEST(place.add("one-more") == "too_many");

@@ -424,6 +424,7 @@ void History::check_ruled(const RecordRow& row, const std::string& what) {
     const bool granted =
         claim && (held == claims_.held().end() || held->second.token != claim->token);
     if (granted && is_task_key(claim->pattern)) tasks_.take_claim(*claim, found_);
+    if (is_task_key(pattern_of(key))) tasks_.take_attempt(row.key, *row.record, found_);
     claims_.take(row.key, *row.record, timeline_->now(), found_);
     return;
   }

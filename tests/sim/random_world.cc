@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/calls/waits.h"
 #include "protocol/tree_keys.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/partial_replicas.h"
@@ -95,6 +96,19 @@ class Chaos {
     });
   }
 
+  // Some takes are withdrawn, often so soon that the grant is on its way.
+  void call(std::size_t n, Command command) {
+    const auto* claim = get_if<ClaimCommand>(&command);
+    const bool withdraws =
+        claim != nullptr && claim->verb == ClaimVerb::kTake && random_.chance(1, 4);
+    const RequestId request = world_.command(n, std::move(command));
+    if (!withdraws) return;
+    const std::int64_t longest = random_.chance(1, 2) ? 20 : 3'000;
+    world_.timeline().after(random_.between(0, longest), [this, n, request] {
+      if (!over()) (void)world_.command(n, WithdrawCommand{request});
+    });
+  }
+
   void write_later(std::size_t n) {
     world_.timeline().after(random_.between(1, 2 * plan_.write_every_millis), [this, n] {
       if (over()) return;
@@ -102,8 +116,7 @@ class Chaos {
       const std::uint64_t many =
           !plan_.smallest && random_.chance(1, 20) ? random_.below(30) + 1 : 1;
       for (std::uint64_t i = 0; i < many && world_.agent_runs(n); ++i)
-        (void)world_.command(
-            n, workload_.next(world_.agent(n), world_.agent_id(n), plan_.observes(n)));
+        call(n, workload_.next(world_.agent(n), world_.agent_id(n), plan_.observes(n)));
       if (!plan_.smallest && random_.chance(1, 20)) settle(n);
       if (random_.chance(1, 20)) write_together();
       write_later(n);

@@ -6,6 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "features/claims/claim_record.h"
+#include "protocol/claim_end.h"
+
 namespace waggle::sim {
 namespace {
 
@@ -27,6 +30,7 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
   if (!document) {
     found("tasks", fmt::format("the task {} is gone", id));
     tasks_.erase(id);
+    running_.erase(id);
     return;
   }
   Result<Task> task = recover_task(id, document->bytes);
@@ -106,6 +110,24 @@ void TaskTruth::take_claim(const Claim& claim, const Found& found) const {
   }
 }
 
+void TaskTruth::take_attempt(const Key& key, const Record& record, const Found& found) {
+  const std::string id(task_id_of(pattern_of(key.value())));
+  const auto task = tasks_.find(id);
+  if (task == tasks_.end() || task->second.group.empty()) return;
+  const bool stopping = stopping_claim_of(key, record).has_value();
+  if (!stopping && !claim_of(key, record)) {
+    const auto ended = running_.extract(id);
+    if (ended && !ended.mapped() && metadata_text(record.metadata, "ended") == kTaskCancelled)
+      found("tasks", fmt::format("{} is cancelled, and loses its place at once", id));
+    return;
+  }
+  running_[id] = stopping;
+  const auto in_group = std::ranges::count_if(
+      running_, [&](const auto& one) { return tasks_.at(one.first).group == task->second.group; });
+  if (std::cmp_greater(in_group, task->second.concurrency))
+    found("tasks", fmt::format("{} runs, although its group is full", id));
+}
+
 void TaskTruth::take_write(const Key& key, const Record& record, const Found& found) {
   const auto task = record.metadata.find("task");
   if (record.writer.agent != AgentId(kCoordinatorName) || task == record.metadata.end()) return;
@@ -119,6 +141,7 @@ void TaskTruth::take_write(const Key& key, const Record& record, const Found& fo
 void TaskTruth::clear() {
   tasks_.clear();
   effects_.clear();
+  running_.clear();
 }
 
 }  // namespace waggle::sim

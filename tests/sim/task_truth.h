@@ -28,6 +28,8 @@ class TaskTruth {
             const Found& found);
   // A claim was granted that nobody held before.
   void take_claim(const Claim& claim, const Found& found) const;
+  // Of the key of a task's claim. A cancelled attempt must keep its place in its group.
+  void take_attempt(const Key& key, const Record& record, const Found& found);
   // Of any other key.
   void take_write(const Key& key, const Record& record, const Found& found);
   void clear();
@@ -43,6 +45,7 @@ class TaskTruth {
 
   std::map<std::string, Task> tasks_;
   std::map<std::string, Effect> effects_;
+  std::map<std::string, bool> running_;  // tasks of a group, and whether each is stopping
 };
 
 }  // namespace waggle::sim

@@ -362,6 +362,7 @@ std::string Workload::task_document(const std::vector<Change>& seen) {
   constexpr const char* kNeeds[] = {"", R"(,"needs":["x"])", R"(,"needs":["x","y"])"};
   text += kNeeds[random_.below(3)];
   text += fmt::format(R"(,"priority":{})", random_.between(-2, 2));
+  if (random_.chance(1, 3)) text += R"(,"group":"g","concurrency":1)";
   if (!seen.empty() && random_.chance(1, 3)) {
     const Change& one = seen[random_.below(seen.size())];
     text += fmt::format(R"(,"after":["{}"])", task_id_of(one.key.value()));
@@ -369,7 +370,14 @@ std::string Workload::task_document(const std::vector<Change>& seen) {
   return text + "}";
 }
 
-// On a task that this agent holds: a report, renewed, given back, handed over.
+WriteCommand Workload::cancellation(const Key& task) {
+  WriteCommand command;
+  command.entries.push_back(entry(task, DeleteOp{}));
+  if (random_.chance(1, 2)) command.entries.front().metadata[kDependentsMetadata] = "true";
+  return command;
+}
+
+// On a task that this agent holds: a report, cancelled, renewed, given back, handed over.
 Command Workload::work_on(const std::string& key) {
   if (random_.chance(1, 4)) {
     ClaimCommand command;
@@ -380,6 +388,7 @@ Command Workload::work_on(const std::string& key) {
     if (random_.chance(1, 3)) command.checkpoint = Register{ContentType::kText, value()};
     return command;
   }
+  if (random_.chance(1, 5)) return cancellation(Key(key));
   std::string report = random_.chance(1, 3) ? R"({"state":"failed","retry":false})"
                                             : R"({"state":"failed","why":"so"})";
   if (random_.chance(2, 3)) {
@@ -415,6 +424,7 @@ Command Workload::task(const Agent& agent) {
     command.ttl_millis = random_.between(200, longest);
     command.wait_millis = random_.chance(2, 3) ? random_.between(100, 8'000) : 0;
     command.renews = random_.chance(2, 3);
+    command.keeps_place = random_.chance(1, 2);
     for (const char* name : {"x", "y"})
       if (random_.chance(2, 3)) command.can.emplace_back(name);
     return command;
@@ -423,9 +433,8 @@ Command Workload::task(const Agent& agent) {
   if (!seen.empty() && random_.chance(1, 4)) {
     const Key& key = seen[random_.below(seen.size())].key;
     if (random_.chance(1, 4)) return work_on(key.value());  // of which it holds nothing
-    const bool cancels = random_.chance(1, 2);
-    write.entries.push_back(entry(
-        key, cancels ? Op{DeleteOp{}} : Op{PutOp{ContentType::kJson, R"({"state":"open"})"}}));
+    if (random_.chance(1, 2)) return cancellation(key);
+    write.entries.push_back(entry(key, PutOp{ContentType::kJson, R"({"state":"open"})"}));
     return write;
   }
   const std::string id = fmt::format("t{}", random_.chance(1, 10) ? 1 : ++values_);

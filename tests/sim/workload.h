@@ -52,6 +52,7 @@ class Workload {
   [[nodiscard]] std::string proposal();
   [[nodiscard]] Command task(const Agent& agent);
   [[nodiscard]] std::string task_document(const std::vector<Change>& seen);
+  [[nodiscard]] WriteCommand cancellation(const Key& task);
   [[nodiscard]] Command work_on(const std::string& key);
   [[nodiscard]] WriteCommand write(const Agent& agent, const AgentId& id);
   [[nodiscard]] Key register_key();

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "protocol/all_sends.h"
+#include "protocol/calls/waits.h"
 #include "protocol/messages/session.h"
 #include "tests/sim/output_hash.h"
 #include "tests/sim/partial_replicas.h"
@@ -434,11 +435,7 @@ RequestId World::command(std::size_t n, Command command) {
   AgentNode& node = *agents_[n];
   if (!node.machine->running()) return {};
   const RequestId request(++node.requests);
-  visit_alternative(
-      [&](auto& c) {
-        if constexpr (requires { c.request; }) c.request = request;
-      },
-      command);
+  if (!holds_alternative<WithdrawCommand>(command)) set_request(command, request);
   if (auto* write = get_if<WriteCommand>(&command))
     truth_.ledger.write(node.id, node.machine->life(), request, write->entries);
   if (auto* update = get_if<UpdateCommand>(&command))

@@ -1,0 +1,224 @@
+// Cancelled tasks, withdrawn waits, dead dependencies and start times.
+
+#include <string>
+
+#include <boost/test/unit_test.hpp>
+
+#include "protocol/claim_end.h"
+#include "tests/coordinator/task_bench.h"
+
+namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(task_life_cycle)
+
+constexpr const char* kAlone = R"(,"group":"g","concurrency":1)";
+
+// "b" works on "first", which is cancelled; "second" is next in the group.
+struct Stopping : TaskBench {
+  explicit Stopping(Role role = Role::kMember, const std::string& fields = "") {
+    if (role != Role::kMember) enter("b", 1, role);
+    add("first", kAlone + fields);
+    add("second", kAlone);
+    taken = take("b", "~task/first");
+    BOOST_REQUIRE(cancel("first").changed);
+  }
+  ClaimResult renew() { return tell("b", ClaimVerb::kRenew, taken.pattern, taken.token); }
+
+  ClaimResult taken;
+};
+
+BOOST_AUTO_TEST_CASE(a_worker_is_told_at_once_and_keeps_its_place_until_it_releases_the_claim) {
+  for (const Role role : {Role::kMember, Role::kClient}) {
+    Stopping bench(role);
+    const auto* notice = bench.to<ClaimResult>("b");
+    BOOST_REQUIRE(notice != nullptr);
+    BOOST_TEST((!notice->request && notice->token == bench.taken.token));
+    BOOST_TEST(to_text(claim_end_cause(notice->text)) == "cancelled");
+    BOOST_TEST(!bench.held("~task/first"));  // which is what an agent of 0.2.0 looks at
+    BOOST_TEST(bench.put("b", "k", bench.taken.token) == "stale_token");
+    BOOST_TEST((bench.take("b", "~task/first").code == Code::kNotFound));
+    BOOST_TEST(!bench.starts("second"));
+    const auto released = bench.tell("b", ClaimVerb::kRelease, "~task/first", bench.taken.token);
+    BOOST_TEST((released.code == Code::kCommitted && !bench.exists("~claim/~task/first")));
+    BOOST_TEST(bench.starts("second"));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(only_a_report_under_the_token_frees_the_place) {
+  Stopping bench;
+  bench.put_json("c", "~task/first", R"({"state":"done"})");
+  BOOST_TEST(!bench.starts("second"));
+  BOOST_TEST((bench.report("b", bench.taken, R"({"state":"done"})").reason == Reason::kClosed));
+  BOOST_TEST(bench.starts("second"));
+}
+
+BOOST_AUTO_TEST_CASE(refused_renewals_keep_the_place_which_then_runs_out) {
+  Stopping bench;
+  for (int i = 0; i < 3; ++i) {
+    bench.pass(8'000);
+    const ClaimResult refusal = bench.renew();
+    BOOST_TEST((refusal.reason == Reason::kStaleToken));
+    BOOST_TEST(to_text(claim_end_cause(refusal.text)) == "cancelled");
+    BOOST_TEST(!bench.starts("second"));
+  }
+  bench.pass(ClaimBench::kTtl);
+  BOOST_TEST(bench.starts("second"));
+}
+
+BOOST_AUTO_TEST_CASE(the_place_does_not_outlast_the_deadline) {
+  Stopping bench(Role::kMember, R"(,"deadline_ms":3000)");
+  bench.pass(8'000);
+  bench.renew();
+  BOOST_TEST(!bench.starts("second"));
+  bench.pass(1'200);
+  BOOST_TEST(bench.starts("second"));
+}
+
+BOOST_AUTO_TEST_CASE(the_place_survives_a_restart_and_ends_when_its_worker_leaves) {
+  const Stopping before;
+  TaskBench bench(CoreBench::defaults(), before.stored());
+  BOOST_TEST(!bench.starts("second"));
+  BOOST_TEST(!bench.put_json("a", "~task/x", R"({"title":"t","after":["first"]})").changed);
+  bench.receive("b", Bye{bench.sessions.at("b").session});
+  bench.close();
+  BOOST_TEST(bench.starts("second"));
+}
+
+BOOST_AUTO_TEST_CASE(a_worker_is_told_that_its_deadline_has_passed) {
+  TaskBench bench;
+  bench.add("t", R"(,"deadline_ms":1000)");
+  const ClaimResult taken = bench.take("b", "~task/t");
+  bench.pass(1'200);
+  BOOST_TEST(to_text(claim_end_cause(bench.told.at("b").text)) == "deadline");
+  const ClaimResult refusal = bench.tell("b", ClaimVerb::kRenew, "~task/t", taken.token);
+  BOOST_TEST(to_text(claim_end_cause(refusal.text)) == "deadline");
+}
+
+BOOST_AUTO_TEST_CASE(a_claim_that_outlives_its_session_is_reported_by_the_next_process) {
+  TaskBench before;
+  before.add("t");
+  ClaimRequest request = CoreBench::takes(before.sessions.at("b"), "~task/t");
+  request.outlives_session = true;
+  const ClaimResult taken = before.ask("b", request);
+  TaskBench bench(CoreBench::defaults(), before.stored());
+  bench.enter("b", 2);
+  BOOST_TEST(bench.report("b", taken, R"({"state":"done"})").changed);
+  BOOST_TEST(bench.task("t").attempts == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(a_chain_is_cancelled_as_a_whole_or_not_at_all) {
+  TaskBench bench;
+  bench.checks = false;
+  bench.add("other");
+  bench.add("0");
+  for (int i = 1; i <= 1'200; ++i)
+    bench.add(std::to_string(i), fmt::format(R"(,"after":["{}","other"])", i - 1));
+  BOOST_TEST((bench.cancel("0").code == Code::kConflict));
+  BOOST_REQUIRE(bench.put_json("b", "~task/foreign", R"({"title":"t","after":["7"]})").changed);
+  BOOST_TEST((bench.cancel("0", true).code == Code::kDenied));
+  BOOST_TEST(to_text(bench.task("1200").state) == "open");
+  BOOST_REQUIRE(bench.write("b", {task_key("foreign"), {}, DeleteOp{}, {}}).changed);
+  BOOST_TEST(bench.cancel("0", true).changed);
+  for (int i = 0; i <= 1'200; ++i)
+    BOOST_TEST_REQUIRE(to_text(bench.task(std::to_string(i)).state) == "cancelled");
+  BOOST_TEST(bench.starts("other"));
+  bench.core.check_invariants();
+}
+
+BOOST_AUTO_TEST_CASE(a_withdrawn_request_leaves_its_queue) {
+  TaskBench bench;
+  const ClaimResult held = bench.take("a", "k");
+  BOOST_TEST(bench.take("b", "k", 60'000, 1).place == 1U);
+  BOOST_TEST(bench.take("b", "~task/*", 60'000, 2).place == 1U);
+  bench.await("b", 3, {.subject = AwaitSubject::kMessages});
+  for (const std::uint64_t request : {1, 2, 3}) bench.withdraw("b", request);
+  bench.tell("a", ClaimVerb::kRelease, "k", held.token);
+  bench.add("t");
+  BOOST_TEST((!bench.held("k") && !bench.held("~task/t")));
+  bench.wait(10'000);
+  BOOST_TEST(bench.to<QueryResult>("b") == nullptr);
+}
+
+BOOST_AUTO_TEST_CASE(a_client_that_goes_away_leaves_the_queue) {
+  TaskBench bench;
+  for (const char* client : {"polite", "killed"}) {
+    bench.enter(client, 1, Role::kClient);
+    BOOST_TEST(bench.take(client, "~task/*", 60'000).place > 0U);
+  }
+  bench.receive("polite", Bye{bench.sessions.at("polite").session});
+  bench.feed(PeerLost{PeerId("killed")});
+  BOOST_TEST(bench.take("b", "~task/*", 60'000).place == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(a_grant_that_crosses_the_withdrawal_of_a_client_is_returned) {
+  TaskBench bench;
+  bench.enter("client", 1, Role::kClient);
+  bench.add("t", R"(,"retries":0)");
+  bench.tell("a", ClaimVerb::kRelease, "k", bench.take("a", "k").token, "half");
+  bench.take("client", "~task/*", 0, 1);
+  bench.take("client", "k", 0, 2);
+  bench.withdraw("client", 1);
+  BOOST_TEST((bench.starts("t") && bench.task("t").attempts == 0 && bench.held("k")));
+  bench.withdraw("client", 2);
+  BOOST_TEST((!bench.held("k") && bench.checkpoint("k") == "half"));
+}
+
+BOOST_AUTO_TEST_CASE(a_wait_ends_when_all_its_tasks_are_behind_dead_ones_at_the_same_time) {
+  TaskBench bench;
+  for (const std::string chain : {"x", "y"}) {
+    bench.add(chain + "0");
+    bench.add(chain + "1", fmt::format(R"(,"after":["{}0"])", chain));
+    bench.add(chain + "2", fmt::format(R"(,"after":["{0}0","{0}1"])", chain));
+  }
+  bench.await_tasks({"x2", "y2"});
+  bench.kill("x0");
+  BOOST_TEST(bench.to<QueryResult>("c") == nullptr);
+  bench.put_json("a", "~task/x0", R"({"state":"open"})");
+  bench.kill("y0");
+  BOOST_TEST(bench.to<QueryResult>("c") == nullptr);
+  bench.kill("x0");
+  const auto* result = bench.to<QueryResult>("c");
+  BOOST_REQUIRE(result != nullptr && result->changes.size() == 2);
+  BOOST_TEST(result->changes[0].record->metadata.at("blocked_by") == "x0");
+  BOOST_TEST(result->changes[1].record->metadata.at("blocked_by") == "y0");
+}
+
+BOOST_AUTO_TEST_CASE(a_start_time_follows_the_wall_clock_both_ways) {
+  constexpr std::int64_t kHour = 3'600'000;
+  TaskBench bench;
+  bench.now.wall_millis += 10 * kHour;
+  bench.add("soon", R"(,"delay_ms":2000)");
+  bench.add("retried", R"(,"backoff_ms":2000)");
+  bench.report("b", bench.take("b", "~task/retried"), R"({"state":"failed"})");
+  bench.now.wall_millis -= kHour;
+  bench.pass(3'000);
+  BOOST_TEST(bench.starts("retried"));
+  BOOST_TEST(bench.take("b", "~task/soon", 60'000).place == 1U);
+  bench.now.wall_millis += 2 * kHour;
+  bench.pass(1'400);
+  BOOST_TEST(bench.held("~task/soon").has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_task_names_the_token_of_its_last_report_but_not_of_an_expired_claim) {
+  TaskBench bench;
+  bench.add("t", R"(,"backoff_ms":0)");
+  const ClaimResult first = bench.take("b", "~task/t");
+  bench.report("b", first, R"({"state":"failed"})");
+  bench.take("b", "~task/t");
+  bench.pass(ClaimBench::kTtl + 200);
+  BOOST_TEST((bench.task("t").attempts == 2 && bench.task("t").reported_under == first.token));
+}
+
+BOOST_AUTO_TEST_CASE(only_the_last_failure_keeps_its_output) {
+  TaskBench bench;
+  bench.add("t", R"(,"backoff_ms":0)");
+  for (const char* output : {"one", "two"})
+    bench.report("b", bench.take("b", "~task/t"),
+                 fmt::format(R"({{"state":"failed","output":"{}"}})", output));
+  const std::vector<TaskFailure> failures = bench.task("t").failures;
+  BOOST_TEST((failures.at(0).output.empty() && failures.at(1).output == "two"));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace waggle
