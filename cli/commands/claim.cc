@@ -62,7 +62,7 @@ int run_claimed(const CommandLine& line, const Config& config, const ClaimReques
   if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line.json);
   Environment environment;
   if (is_path_claim(request.pattern) && line.arguments.has("as"))
-    environment.emplace_back("WAGGLE_AGENT", request.label);
+    environment = holder_environment(request.label, !config.key.empty());
   const int code = run.run(line.arguments.texts("command"), std::move(environment));
   if (run.lost()) return exit_code(Code::kDenied);
   run.release(code == 0);

@@ -30,6 +30,9 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kWatchdogDelay{500};  // lets a running worker act first
+// The coordinator can announce a revoked claim only to a session that it has heard from lately.
+constexpr milliseconds kRenewalIntervalMax{2'000};
+constexpr milliseconds kRevocationPoll{100};
 constexpr int kRetryPauseMillis = 200;
 constexpr std::int64_t kGiveBackMillis = 2'000;
 // Linux refuses to start a program with an environment entry above 128 KiB.
@@ -154,8 +157,8 @@ Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis, bool quiet) {
   return taken;
 }
 
-int ClaimedRun::run(const std::vector<std::string>& command, Environment environment, int input,
-                    int output) {
+int ClaimedRun::run(const std::vector<std::string>& command, Environment environment,
+                    ChildFiles files) {
   environment.emplace_back("WAGGLE_FENCE_TOKEN", std::to_string(request_.token.value()));
   environment.emplace_back("WAGGLE_CLAIM", request_.pattern);
   // Empty where there is none, whatever a command around this one has in its environment.
@@ -168,11 +171,8 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
   std::ranges::move(environment_of(config_), std::back_inserter(environment));
   (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
   // At a terminal the command stays in its foreground group, so that it may read from it.
-  own_group_ = input >= 0 || isatty(STDIN_FILENO) != 1;
-  child_ = checkpoint_file < 0
-               ? -1
-               : start_child(command, environment,
-                             {.input = input, .output = output, .own_group = own_group_});
+  own_group_ = files.own_group = files.input >= 0 || isatty(STDIN_FILENO) != 1;
+  child_ = checkpoint_file < 0 ? -1 : start_child(command, environment, files);
   started_ = child_ >= 0;
   if (!started_) {
     const int error = errno;
@@ -194,13 +194,14 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
 // Until the command ended: its exit code. One that was told to end is waited for with all that it
 // started: nothing of it works on beside the next holder.
 int ClaimedRun::attend() {
-  auto renew_at = Clock::now() + ttl() / 3;
+  const milliseconds interval = std::min(ttl() / 3, kRenewalIntervalMax);
+  auto renew_at = Clock::now() + interval;
   Clock::time_point kill_at = Clock::time_point::max();
   Signals& signals = line_.signals();
   std::optional<int> code;
   const Watchdog watchdog(own_group_ ? -child_ : child_, watchdog_deadline());
   while (true) {
-    const auto look_at = Clock::now() + milliseconds(code ? 20 : 500);
+    const auto look_at = Clock::now() + (code ? milliseconds(20) : kRevocationPoll);
     const auto until =
         std::min({lost_ ? kill_at : std::min(renew_at, deadline_), kill_at, look_at});
     const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
@@ -218,10 +219,20 @@ int ClaimedRun::attend() {
       // HUP may mean something else to the command than its end.
       if (!told && signal != SIGHUP && std::exchange(signal_, signal) != 0) kill_at = Clock::now();
     }
-    if (!lost_ && Clock::now() >= std::min(renew_at, deadline_)) {
-      renew();
+    if (lost_ && cause_ == ClaimEndCause::kCancelled && Clock::now() >= renew_at) {
+      // It is refused, but keeps the task's place in its group.
+      (void)client_.claim(request_to(ClaimVerb::kRenew), kRetryPauseMillis);
+      renew_at = Clock::now() + interval;
+    }
+    const auto revoked = lost_ || over_ ? std::nullopt : client_.claim_ended(request_.token);
+    if (revoked || (!lost_ && Clock::now() >= std::min(renew_at, deadline_))) {
+      if (revoked) {
+        lose(*revoked, claim_end_cause(*revoked));
+      } else {
+        renew();
+      }
       watchdog.set_deadline(watchdog_deadline());
-      renew_at = Clock::now() + (renewed_ || over_ ? ttl() / 3 : milliseconds(200));
+      renew_at = Clock::now() + (renewed_ || over_ ? interval : milliseconds(200));
       if (lost_) {
         send(SIGTERM);
         kill_at = std::min(kill_at, Clock::now() + kStopGrace);
@@ -254,8 +265,18 @@ ClaimedRun::Clock::time_point ClaimedRun::watchdog_deadline() const {
   return over_ ? Clock::time_point::max() : lasts_until_ + kWatchdogDelay;
 }
 
-void ClaimedRun::lose(const std::string& why) {
+ClaimRequest ClaimedRun::request_to(ClaimVerb verb) const {
+  ClaimRequest request = request_;
+  request.request = RequestId();
+  request.verb = verb;
+  request.checkpoint.reset();
+  if (verb == ClaimVerb::kRelease) request.ttl_millis = 0;
+  return request;
+}
+
+void ClaimedRun::lose(const std::string& why, ClaimEndCause cause) {
   lost_ = true;
+  cause_ = cause;
   say("the claim is lost, stopping the command: " + why);
 }
 
@@ -263,7 +284,7 @@ void ClaimedRun::renew() {
   if (Clock::now() >= deadline_) {
     deadline_ = Clock::time_point::max();
     over_ = ended_by_command_();
-    if (!over_) lose("the task's deadline has passed");
+    if (!over_) lose("the task's deadline has passed", ClaimEndCause::kDeadline);
     return;
   }
   if (over_) {
@@ -271,19 +292,16 @@ void ClaimedRun::renew() {
     return;
   }
   const auto asked = Clock::now();
-  ClaimRequest request = request_;
-  request.request = RequestId();
-  request.verb = ClaimVerb::kRenew;
-  request.checkpoint.reset();
   const auto left = std::chrono::duration_cast<milliseconds>(lasts_until_ - asked).count();
-  const auto result = client_.claim(request, std::clamp<std::int64_t>(left, 1, 2'000));
+  const auto result =
+      client_.claim(request_to(ClaimVerb::kRenew), std::clamp<std::int64_t>(left, 1, 2'000));
   renewed_ = result && result->code == Code::kCommitted;
   if (renewed_) lasts_until_ = asked + ttl();
   const Error said = result ? Error{result->code, result->text} : result.error();
   if (said.code == Code::kDenied) {
     // An expired claim is recorded like a failure that the command reported.
     over_ = result && asked < lasts_until_ && ended_by_command_ && ended_by_command_();
-    if (!over_) lose(said.text);
+    if (!over_) lose(said.text, claim_end_cause(said.text));
   } else if (!renewed_ && Clock::now() >= lasts_until_) {
     lose("it could not be renewed before it expired: " + said.text);
   }
@@ -300,12 +318,14 @@ void ClaimedRun::retry(std::int64_t wait_millis, const std::function<bool()>& at
   }
 }
 
+void ClaimedRun::confirm_stop() {
+  // Any other claim may still be held, and a release would keep its attempt from counting.
+  if (cause_ == ClaimEndCause::kCancelled)
+    (void)client_.claim(request_to(ClaimVerb::kRelease), kGiveBackMillis);
+}
+
 void ClaimedRun::release(bool finished) {
-  ClaimRequest request = request_;
-  request.request = RequestId();
-  request.verb = ClaimVerb::kRelease;
-  request.ttl_millis = 0;
-  request.checkpoint.reset();
+  ClaimRequest request = request_to(ClaimVerb::kRelease);
   if (!finished) {
     const Key key = claim_key(request.pattern);
     const auto read = client_.query(GetQuery{{key}, {}}, config_.timeout_millis);

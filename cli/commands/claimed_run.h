@@ -19,10 +19,13 @@
 #include "cli/config/config.h"
 #include "cli/process/child.h"
 #include "cli/process/signals.h"
+#include "protocol/claim_end.h"
 #include "protocol/messages/claims.h"
 #include "runtime/request_client.h"
 
 namespace waggle::cli {
+
+struct CommandLine;
 
 // What a holder calls itself: as it was given, or this host and process. Errors: kRejected.
 [[nodiscard]] Result<std::string> label_of(const std::string& given);
@@ -65,10 +68,10 @@ class ClaimedRun {
   // With `quiet`, the position in the queue is not printed.
   [[nodiscard]] Result<ClaimResult> take(std::int64_t wait_millis, bool quiet = false);
   // Runs it and gives its exit code, 128 and more by a signal; 126 and 127 where it could not be
-  // started, which was said. `input`: a descriptor for its standard input; -1: ours. A signal is
-  // passed on to it; a second one that asks it to end kills it. REQUIRES: take() was granted.
+  // started, which was said. A signal is passed on to it; a second one that asks it to end kills
+  // it. REQUIRES: take() was granted.
   [[nodiscard]] int run(const std::vector<std::string>& command, Environment environment,
-                        int input = -1, int output = -1);
+                        ChildFiles files = {});
   // Stops the next command at this time, unless the function of ended_by() lets it continue.
   void set_deadline(std::chrono::steady_clock::time_point deadline) { deadline_ = deadline; }
   // Asked when a renewal is refused: whether the claim ended as it should, by the command itself.
@@ -76,12 +79,16 @@ class ClaimedRun {
   void ended_by(std::function<bool()> command) { ended_by_command_ = std::move(command); }
   // While the command ran, so that it was ended.
   [[nodiscard]] bool lost() const { return lost_; }
+  [[nodiscard]] ClaimEndCause cause() const { return cause_; }
   [[nodiscard]] int signal() const { return signal_ != 0 ? signal_ : line_.signal(); }
   [[nodiscard]] int signalled() const;
   // Whether the last command could be started.
   [[nodiscard]] bool started() const { return started_; }
   // `finished`: the work is done. Else how far it came waits for the next holder.
   void release(bool finished);
+  // After a loss: tells the coordinator that the command has stopped, which frees a task's place in
+  // its group.
+  void confirm_stop();
   // Calls `attempt` until it returns true or a signal arrives. Gives up when the claim has expired
   // and `wait_millis` have passed.
   void retry(std::int64_t wait_millis, const std::function<bool()>& attempt);
@@ -95,7 +102,8 @@ class ClaimedRun {
   [[nodiscard]] int code_of(int result);
   [[nodiscard]] bool others_live() const;
   void renew();
-  void lose(const std::string& why);
+  void lose(const std::string& why, ClaimEndCause cause = ClaimEndCause::kLost);
+  [[nodiscard]] ClaimRequest request_to(ClaimVerb verb) const;
   [[nodiscard]] Clock::time_point watchdog_deadline() const;
   void send(int signal) const;
 
@@ -116,6 +124,7 @@ class ClaimedRun {
   bool own_group_ = false;
   bool renewed_ = true;
   bool lost_ = false;
+  ClaimEndCause cause_ = ClaimEndCause::kLost;
   bool over_ = false;  // the command ended it
   std::function<bool()> ended_by_command_;
 };

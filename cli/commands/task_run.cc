@@ -14,6 +14,7 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "cli/process/output_capture.h"
+#include "cli/process/repository.h"
 #include "cli/process/worker_pool.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
@@ -38,7 +39,7 @@ std::string output_report(std::string output) {
   if (!complete || is_utf8(output)) {
     why = fmt::format("the command's output is too large for a result, whose limit is {} bytes",
                       limits::kTaskBytes);
-    const std::string result = output.empty() ? "" : parse_json(output).value_or(output).dump();
+    const std::string result = output.empty() ? "" : json_or_text(output).dump();
     if (const Result<std::string> report = task_done_report(result, ""); report && complete)
       return *report;
   }
@@ -135,11 +136,13 @@ class TaskWorker {
   }
 
   [[nodiscard]] Environment environment_for(const Result<Task>& task) const {
-    Environment environment = {{"WAGGLE_TASK", attempt_.task_id},
-                               {"WAGGLE_TASK_TOKEN", std::to_string(run_.token().value())}};
+    Environment environment;
+    if (line_.arguments.has("as"))
+      environment = holder_environment(name_.value(), !config_.key.empty());
+    environment.emplace_back("WAGGLE_TASK", attempt_.task_id);
+    environment.emplace_back("WAGGLE_TASK_TOKEN", std::to_string(run_.token().value()));
     if (task && !task->traceparent.empty())
       environment.emplace_back("TRACEPARENT", task->traceparent);
-    if (line_.arguments.has("as")) environment.emplace_back("WAGGLE_AGENT", name_.value());
     return environment;
   }
 
@@ -153,9 +156,9 @@ class TaskWorker {
     if (claimed && claimed->deadline_millis > 0)
       attempt_.deadline = Clock::now() + std::chrono::milliseconds(claimed->deadline_millis);
     run_.set_deadline(attempt_.deadline);
-    std::optional<OutputCapture> output;
-    if (line_.arguments.flag("keep_output")) output.emplace(limits::kTaskBytes + 1);
-    const int input = output && output->fd() < 0 ? -1 : memory_file(input_of(taken));
+    const bool keeps_output = line_.arguments.flag("keep_output");
+    OutputCapture output(keeps_output ? limits::kTaskBytes + 1 : 0, limits::kTaskOutputBytes);
+    const int input = output.started() ? memory_file(input_of(taken)) : -1;
     if (input < 0) {
       fatal_exit_code_ =
           fail({Code::kInternal,
@@ -163,19 +166,31 @@ class TaskWorker {
                line_.json);
       return give_back();
     }
-    const int code = run_.run(line_.arguments.texts("command"), environment_for(claimed), input,
-                              output ? output->fd() : -1);
+    const int code =
+        run_.run(line_.arguments.texts("command"), environment_for(claimed),
+                 {.input = input, .output = output.output_fd(), .errors = output.errors_fd()});
     close(input);
     if (run_.lost()) {
-      if (Clock::now() < attempt_.deadline) return "lost";
-      if (claimed && !claimed->group.empty()) min_wait_millis_ = kSlotWaitMillis;
-      return "timed out";
+      run_.confirm_stop();
+      if (run_.cause() == ClaimEndCause::kCancelled) return to_text(TaskState::kCancelled);
+      if (run_.cause() == ClaimEndCause::kDeadline || Clock::now() >= attempt_.deadline) {
+        if (claimed && !claimed->group.empty()) min_wait_millis_ = kSlotWaitMillis;
+        return "timed out";
+      }
+      return "lost";
     }
     if (!run_.started()) fatal_exit_code_ = code;
     if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
-    if (code == 0) return report_success(output ? output->finish() : std::string());
-    return report_exit(
-        *task_failed_report(fmt::format("the command ended with exit code {}", code), true));
+    if (code != 0) return report_failure(code, output.finish().end);
+    const OutputCapture::Output kept = keeps_output ? output.finish() : OutputCapture::Output();
+    if (kept.complete) return report_success(kept.start);
+    return report_exit(*task_failed_report("the command's output was lost", true));
+  }
+
+  std::string_view report_failure(int code, std::string_view output) {
+    if ((client_.welcome().features & kFeatureWorkerLifeCycle) == 0) output = {};
+    const std::string why = fmt::format("the command ended with exit code {}", code);
+    return report_exit(*task_failed_report(why, true, std::nullopt, output));
   }
 
   // Releases the task without counting a failed attempt.
@@ -220,7 +235,10 @@ class TaskWorker {
     // the report for a repeat of a write that it has forgotten.
     const Result<FenceToken> holder = refresh();
     if (!holder) return std::unexpected(holder.error());
-    if (attempt_.cancelled) return to_text(TaskState::kCancelled);
+    if (attempt_.cancelled) {
+      run_.release(true);  // frees the task's place in its group
+      return to_text(TaskState::kCancelled);
+    }
     if (*holder != run_.token())
       return attempt_.reported ? to_text(*attempt_.reported) : std::string_view("lost");
 
@@ -318,6 +336,12 @@ int run_task_worker(const CommandLine& line, const Config& config, ClaimRequest 
   const std::uint64_t workers = line.arguments.natural("workers");
   if (workers > kWorkersMax)
     return fail_usage(fmt::format("--workers: expected at most {}", kWorkersMax), line.json);
+  if (workers > 1 && line.arguments.has("as") &&
+      !label_of(fmt::format("{}~{}", request.label, workers)))
+    return fail_usage(
+        fmt::format("--as: the name is too long to add ~{} to it; the limit is {} bytes", workers,
+                    limits::kIdBytes),
+        line.json);
   // A command belongs to the trace of its task, or to none.
   for (const char* name : {"TRACEPARENT", "TRACESTATE"}) (void)unsetenv(name);
   return run_workers(workers, [&](std::size_t index, WorkerTally& tally) {

@@ -62,6 +62,7 @@ pid_t start_child(const std::vector<std::string>& words, const Environment& envi
   posix_spawn_file_actions_init(&actions);
   if (files.input >= 0) posix_spawn_file_actions_adddup2(&actions, files.input, STDIN_FILENO);
   if (files.output >= 0) posix_spawn_file_actions_adddup2(&actions, files.output, STDOUT_FILENO);
+  if (files.errors >= 0) posix_spawn_file_actions_adddup2(&actions, files.errors, STDERR_FILENO);
   posix_spawnattr_t how;
   posix_spawnattr_init(&how);
   sigset_t none;

@@ -17,6 +17,7 @@ struct ChildFiles {
   int input = -1;          // -1: ours
   int output = -1;         // -1: ours
   bool own_group = false;  // leads a process group, so that what it starts can be ended with it
+  int errors = -1;         // -1: ours
 };
 
 // Returns a descriptor from which `text` can be read, or -1 with errno set.

@@ -1,32 +1,43 @@
 #pragma once
-// Passes a child's standard output on to ours, and keeps the start of it.
+
+// Passes a command's standard output and error on to ours, and keeps parts of them. A separate
+// process does the copying, so the command and its background children can still write after this
+// process has ended. If ours is a terminal, the command writes to a pseudo-terminal.
 
 #include <cstddef>
 #include <string>
-#include <thread>
 
 namespace waggle::cli {
 
 class OutputCapture {
  public:
-  explicit OutputCapture(std::size_t bytes_max);
+  struct Output {
+    bool complete = true;  // false if the copying process was killed
+    std::string start{};   // of standard output
+    std::string end{};     // of both streams
+  };
+
+  // With `start_bytes` of 0, only the end is kept.
+  OutputCapture(std::size_t start_bytes, std::size_t end_bytes);
+  // Waits until the command's output has been passed on.
   ~OutputCapture();
   OutputCapture(const OutputCapture&) = delete;
   OutputCapture& operator=(const OutputCapture&) = delete;
 
-  // What the child writes to; -1 if no pipe could be made.
-  [[nodiscard]] int fd() const { return reader_.joinable() ? data_[1] : -1; }
-  // Call it once the child has ended. Processes that it left behind are not waited for.
-  [[nodiscard]] std::string finish();
+  // False, with errno set, if the copying could not be started.
+  [[nodiscard]] bool started() const { return control_ >= 0; }
+  // What the command writes to.
+  [[nodiscard]] int output_fd() const { return output_; }
+  [[nodiscard]] int errors_fd() const { return errors_ >= 0 ? errors_ : output_; }
+  // Call it once the command has ended. Processes that it left behind are not waited for.
+  [[nodiscard]] Output finish();
 
  private:
-  void read_until_stopped();
-
-  const std::size_t bytes_max_;
-  int data_[2] = {-1, -1};
-  int stop_ = -1;
-  std::string text_;
-  std::thread reader_;
+  int control_ = -1;
+  int output_ = -1;
+  int errors_ = -1;  // -1 if both streams lead to the same file, which keeps their order
+  std::size_t start_bytes_;
+  std::size_t end_bytes_;
 };
 
 }  // namespace waggle::cli

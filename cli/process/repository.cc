@@ -91,6 +91,11 @@ Result<std::vector<std::string>> staged_against(const std::string& commit) {
   return paths;
 }
 
+std::string variable_or_empty(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
+
 }  // namespace
 
 std::string Worktree::label() const {
@@ -109,15 +114,21 @@ std::optional<Worktree> current_worktree() {
   return worktree_around(working_directory());
 }
 
+Environment holder_environment(const std::string& name, bool has_key) {
+  return {{"WAGGLE_AGENT", name}, {"WAGGLE_HOLDER", has_key ? name : std::string()}};
+}
+
 std::string acting_name(const std::string& given) {
   if (!given.empty()) return given;
-  if (const char* name = std::getenv("WAGGLE_AGENT"); name != nullptr && *name != '\0') return name;
+  if (std::string name = variable_or_empty("WAGGLE_AGENT"); !name.empty())
+    return name == variable_or_empty("WAGGLE_HOLDER") ? std::string() : name;
   const std::optional<Worktree> worktree = current_worktree();
   return worktree ? first_line_of(worktree->agent_file()) : std::string();
 }
 
 std::string file_holder_name(const std::string& given) {
   if (std::string name = acting_name(given); !name.empty()) return name;
+  if (std::string name = variable_or_empty("WAGGLE_AGENT"); !name.empty()) return name;
   const std::optional<Worktree> worktree = current_worktree();
   return worktree ? worktree->label() : std::string();
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "cli/process/child.h"
 
 namespace waggle::cli {
 
@@ -23,9 +24,14 @@ struct Worktree {
 // The worktree that contains the current directory.
 [[nodiscard]] std::optional<Worktree> current_worktree();
 
-// `given`, or else WAGGLE_AGENT, or else the name of the current worktree's agent. May be empty.
+// What a command under `--as NAME` gets. A key decides which agent acts, so with one the name only
+// labels claims. WAGGLE_HOLDER then repeats it.
+[[nodiscard]] Environment holder_environment(const std::string& name, bool has_key);
+
+// `given`, or else WAGGLE_AGENT, or else the name of the current worktree's agent. Empty if there
+// is none, or if WAGGLE_AGENT is only a label.
 [[nodiscard]] std::string acting_name(const std::string& given);
-// The same, with the worktree's label as the last resort.
+// The same, but a label counts, and the worktree's label is the last resort.
 [[nodiscard]] std::string file_holder_name(const std::string& given);
 
 // Where a path starts that does not begin with "/", "./" or "../". With kRoot, a path that exists
