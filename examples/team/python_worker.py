@@ -3,7 +3,6 @@
 usage: python_worker.py [TASK]    with TASK, it takes that one and then waits to be killed
 """
 
-import contextlib
 import os
 import pathlib
 import subprocess
@@ -32,6 +31,10 @@ def summarize(agent: waggle.Agent, task: waggle.Task) -> None:
     task.result = f"{reply['from']} says: {reply['body']}"
 
 
+def do_task(agent: waggle.Agent, task: waggle.Task) -> None:
+    (summarize if task.id == "summary" else write_notes)(agent, task)
+
+
 def stall(agent: waggle.Agent, task_id: str) -> None:
     with (agent.next_task(["python"], of=task_id, ttl=2) as task,
           agent.hold(path=task.body["file"], ttl=2)):
@@ -45,9 +48,7 @@ def main() -> None:
             stall(agent, sys.argv[1])
         agent.agent_describe("writer", capabilities=["python"])
         while not agent.message_receive()["messages"]:  # the only other message is "stop"
-            with (contextlib.suppress(waggle.TaskTimeout),
-                  agent.next_task(["python"], wait=0.3) as task):
-                (summarize if task.id == "summary" else write_notes)(agent, task)
+            agent.work(lambda task: do_task(agent, task), ["python"], wait=0.3)
 
 
 if __name__ == "__main__":

@@ -9,8 +9,9 @@ from .claims import Claim, Task
 from .consensus import ConsensusManager, ConsensusResult
 from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
-from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, Rejected, RoundFailed,
-                     Stale, TaskTimeout, Timeout, Unavailable, Unsupported, WaggleError)
+from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, PermanentFailure,
+                     Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Timeout, Unavailable,
+                     Unsupported, WaggleError)
 from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
@@ -24,8 +25,8 @@ __version__ = _native.version
 __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
     "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Input", "Interval",
-    "MemoryProvider", "NotFound", "Offer", "Overloaded", "Rejected", "Reply", "RoundFailed",
-    "Scene", "Simulation", "Stale", "StateRequest", "StateSynchronizer", "StateVersion", "Stream",
-    "SwarmCoordinator", "Task", "TaskTimeout", "Timeout", "Unavailable", "Unsupported",
-    "WaggleError", "register_encoder", "value_of",
+    "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected", "Reply",
+    "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest", "StateSynchronizer",
+    "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped", "TaskTimeout", "Timeout",
+    "Unavailable", "Unsupported", "WaggleError", "register_encoder", "value_of",
 ]

@@ -3,7 +3,9 @@
 import contextlib
 import os
 import random
+import threading
 import time
+import uuid
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
@@ -11,10 +13,12 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, StateRequestFeed
 from ._nowait import NoWait
+from ._pool import Pool
 from ._session import Session, in_handler, log
 from .changes import ChangeFeed, matches_key
+from .claims import Task
 from .coordinator import SwarmCoordinator
-from .errors import Conflict, Rejected, Timeout, Unavailable
+from .errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, wait_ran_out
 from .interval import Interval
 from .offers import Offers, StateRequest
 from .operations import Operations
@@ -132,11 +136,10 @@ class AgentBase(Operations[R]):
 
     @contextlib.contextmanager
     def _waiting(self, ran_out: type[Timeout]) -> Iterator[None]:
-        """Tells a wait that ran out from a call that got no answer."""
         try:
             yield
         except Timeout as error:
-            if error.reason != "claimed" and not str(error).startswith("no task"):
+            if not wait_ran_out(error):
                 raise
             raise ran_out(str(error), error.reply) from None
 
@@ -150,6 +153,33 @@ class AgentBase(Operations[R]):
             yield
         finally:
             self._blocks.discard(grant["token"])
+
+    def _pool(self, function: object, can: Sequence[str] | None, of: str, ttl: Duration,
+              wake: Callable[[], object], *, workers: int, wait: Duration | None,
+              count: int | None, stop: threading.Event | None = None) -> Pool:
+        if not callable(function):
+            raise Rejected(f"work() needs a function, not {type(function).__name__}")
+
+        def claim_call(wait: float) -> Call:
+            return _CallBuilder().task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True,
+                                             caller=f"~worker-{uuid.uuid4().hex}")
+
+        return Pool(self._session, claim_call, workers=workers, wait=wait, count=count,
+                    patience=self._report_patience(ttl), stop=stop, wake=wake)
+
+    def _report_patience(self, ttl: Duration) -> float:
+        """A report is awaited for as long as its claim can last."""
+        return seconds(ttl) + self.timeout
+
+    @contextlib.contextmanager
+    def _fetching_result(self, task: Task) -> Iterator[None]:
+        try:
+            yield
+        except (Denied, NotFound):
+            pass
+        except (Timeout, Unavailable):
+            task._note_interrupt()  # an outage is not a failure of the work
+            raise
 
     def _handed_over(self, op: str, arguments: dict[str, Any], reply: Reply) -> Reply:
         """Counts the changes that delta_sync() returns as received."""

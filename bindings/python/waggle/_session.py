@@ -1,5 +1,6 @@
 """Routes a native agent's results and events. A thread or an event loop calls pump()."""
 
+import collections
 import contextlib
 import contextvars
 import itertools
@@ -21,6 +22,8 @@ from .values import Call, Reply, to_json
 
 Results: TypeAlias = list[dict[str, Any]]
 DRAIN_SECONDS = 5.0
+_OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
+                "claim_handover": "given back"}
 log = logging.getLogger("waggle")
 # True within on_state_request, whose calls must not wait for the round.
 in_handler = contextvars.ContextVar("in_handler", default=False)
@@ -44,6 +47,9 @@ class Session:
         self.closed = False
         self.forked = False
         self.failure: WaggleError | None = None
+        self.recent_losses: collections.deque[Reply] = collections.deque(maxlen=64)
+        # By claim pattern. Each is told the outcome if the application reports that task itself.
+        self.open_tasks: dict[str, Callable[[str], None]] = {}
         self._id = options["id"]
         self._why_not_kept = ("its data directory is gone" if options["data"]
                               else "pass data= to keep them")
@@ -68,7 +74,8 @@ class Session:
 
     def submit(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
         ticket = next(self._tickets)
-        self._waiting[ticket] = on_results
+        self._waiting[ticket] = (
+            self._noting_reports(calls, on_results) if self.open_tasks else on_results)
         if calls and isinstance(calls[0], ExactRead):
             self._exact.add(ticket)
         try:
@@ -154,6 +161,21 @@ class Session:
         self.closed = self.forked = True
         self.failure = Unavailable(_lifetime.FORKED)
 
+    def _noting_reports(self, calls: list[Call], on_results: Callable[[Results], object]
+                        ) -> Callable[[Results], object]:
+        reports = [
+            (index, note) for index, call in enumerate(calls) if call.get("op") in _OWN_REPORTS
+            if (note := self.open_tasks.get(str(
+                call.get("pattern") or f"~task/{call.get('task_id')}")))]
+
+        def note_and_pass_on(results: Results) -> None:
+            for index, note in reports:
+                if index < len(results) and results[index].get("ok"):
+                    note(_OWN_REPORTS[calls[index]["op"]])
+            on_results(results)
+
+        return note_and_pass_on if reports else on_results
+
     def _join(self, ticket: int, simulation: Simulation, **call: Any) -> None:
         thread = SimulationThread(call.get("category", ""), simulation)
         self.native.join(ticket, to_json(call), thread.native)
@@ -166,6 +188,8 @@ class Session:
 
     def _dispatch(self, event: Reply) -> None:
         name = event["event"]
+        if name == "claim_lost":
+            self.recent_losses.append(event)
         if name == "notice":
             log.info("%s: %s", self._id, event["text"])
         elif name in ("claim_lost", "writes_lost"):

@@ -1,32 +1,34 @@
 """The blocking agent. AsyncAgent mirrors it."""
 
+import collections
 import contextlib
 import copy
+import inspect
 import json
 import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
+from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
+from ._interrupts import on_interrupt
+from ._pool import STEP_SECONDS, Pool
 from ._session import Results
 from ._simulation import SimulationThread
 from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Rejected, TaskTimeout, Unavailable,
-                     WaggleError)
+from .errors import ClaimTimeout, Conflict, Rejected, TaskTimeout, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import Stream
 from .values import Call, Duration, Reply, checked, make_call, value_of
-
-C = TypeVar("C", bound=Claim)
 
 
 class Agent(AgentBase[Reply]):
@@ -111,12 +113,46 @@ class Agent(AgentBase[Reply]):
         Raises NotFound if no task is ready. After a `wait`, that exception is also a Timeout.
         """
         with self._waiting(TaskTimeout):
-            grant = self.task_claim(can, of=of, ttl=ttl, wait=wait)
-        with self._block(grant), self._holding(Task(self._session, grant)) as task:
-            for omitted in grant.get("results_omitted", ()):
-                with contextlib.suppress(Denied, NotFound):
-                    task.results[omitted] = self.task_show(omitted).get("result")
-            yield task
+            grant = self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
+        with self._block(grant):
+            task = Task(self._session, grant)
+            try:
+                self._fetch_results(task)
+                yield task
+            except BaseException as error:
+                Ending(task, error)
+                raise
+            ending = Ending(task, None)
+            try:
+                ending.outcome.result(self._report_patience(ttl))
+            except TimeoutError:
+                raise self._no_answer() from None
+            if ending.refusal:
+                raise ending.refusal
+
+    def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
+             of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
+             count: int | None = None, stop: threading.Event | None = None
+             ) -> collections.Counter[str]:
+        """Runs `function` on tasks, in up to `workers` threads. Returns a count of each outcome.
+
+        What the function returns is the task's result, and an exception fails the attempt. The call
+        ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
+        is set, or on SIGINT or SIGTERM. It always waits for the running functions first.
+        """
+        if inspect.iscoroutinefunction(function):
+            raise Rejected("a coroutine function needs an AsyncAgent")
+        wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # safe in a signal handler
+        pool = self._pool(function, can, of, ttl, partial(wakeups.put, None), workers=workers,
+                          wait=wait, count=count, stop=stop)
+        with on_interrupt(pool.stop, defers_exit=True), contextlib.closing(pool):
+            while True:
+                if task := pool.step():
+                    self._spawn(self._work_on, task, function, pool)
+                if pool.finished:
+                    return pool.outcomes()
+                with contextlib.suppress(queue.Empty):
+                    wakeups.get(timeout=STEP_SECONDS)
 
     def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
         """Waits until a proposal closes, and returns it with its `state`."""
@@ -151,13 +187,24 @@ class Agent(AgentBase[Reply]):
         return handles.SharedText(self, key)
 
     @contextlib.contextmanager
-    def _holding(self, claim: C) -> Iterator[C]:
+    def _holding(self, claim: Claim) -> Iterator[Claim]:
         try:
             yield claim
             checked(self._run([claim._ending()])[0])
-        except BaseException as error:
-            self._session.send(claim._ending(error))
+        except BaseException:
+            self._session.send(claim._ending())
             raise
+
+    def _fetch_results(self, task: Task) -> None:
+        for omitted in task._results_omitted:
+            with self._fetching_result(task):
+                task.results[omitted] = self.task_show(omitted).get("result")
+
+    def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool) -> None:
+        with pool.attempt(task):
+            self._fetch_results(task)
+            if (result := function(task)) is not None:
+                task.result = result
 
     def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
         def answer(event: Reply) -> None:

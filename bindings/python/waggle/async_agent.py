@@ -1,6 +1,7 @@
 """The asyncio agent. It mirrors Agent."""
 
 import asyncio
+import collections
 import contextlib
 import copy
 import inspect
@@ -12,20 +13,22 @@ from typing import Any, Self, TypeAlias, TypeVar
 
 from . import handles
 from ._agent_base import AgentBase, lost_race, retry_pause, values_by_key
+from ._cancellation import cancelled_on_stop
+from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerTasks
+from ._interrupts import on_interrupt
+from ._pool import STEP_SECONDS, Pool
 from ._session import Results
 from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Rejected, TaskTimeout, Unavailable,
-                     WaggleError)
+from .errors import ClaimTimeout, Conflict, Rejected, TaskTimeout, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import AsyncStream
 from .values import Call, Duration, Reply, checked, make_call, value_of
 
-C = TypeVar("C", bound=Claim)
 T = TypeVar("T")
 Async: TypeAlias = Coroutine[Any, Any, T]
 
@@ -149,16 +152,54 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                         ttl: Duration = 30, wait: Duration = 0) -> AsyncIterator[Task]:
         """Claims a task. It is done after the block, or failed if the block raises.
 
-        Raises NotFound if no task is ready. After a `wait`, that exception is also a Timeout.
+        If the task has to stop, the block is cancelled and raises TaskStopped. Raises NotFound if
+        no task is ready. After a `wait`, that exception is also a Timeout.
         """
         with self._waiting(TaskTimeout):
-            grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait)
+            grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
         with self._block(grant):
-            async with self._holding(Task(self._session, grant)) as task:
-                for omitted in grant.get("results_omitted", ()):
-                    with contextlib.suppress(Denied, NotFound):
-                        task.results[omitted] = (await self.task_show(omitted)).get("result")
-                yield task
+            task = Task(self._session, grant)
+            try:
+                with on_interrupt(task._note_interrupt), cancelled_on_stop(task):
+                    await self._fetch_results(task)
+                    yield task
+            except BaseException as error:
+                Ending(task, error)
+                raise
+            ending = Ending(task, None)
+            try:
+                async with asyncio.timeout(self._report_patience(ttl)):
+                    await asyncio.wrap_future(ending.outcome)
+            except TimeoutError:
+                raise self._no_answer() from None
+            if ending.refusal:
+                raise ending.refusal
+
+    async def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
+                   of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
+                   count: int | None = None) -> collections.Counter[str]:
+        """Runs `function` on up to `workers` tasks at once. Returns a count of each outcome.
+
+        What the function returns is the task's result, and an exception fails the attempt. The call
+        ends when no task has been ready for `wait` (None: never), after `count` tasks, when it is
+        cancelled, or on SIGINT or SIGTERM. It always waits for the running functions first.
+        """
+        loop, woken = self._attach(), asyncio.Event()
+        running: set[asyncio.Task[None]] = set()
+
+        def wake() -> None:
+            if not loop.is_closed():
+                loop.call_soon_threadsafe(woken.set)
+
+        pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count)
+        with on_interrupt(pool.stop, defers_exit=True), contextlib.closing(pool):
+            try:
+                await self._drive(pool, function, woken, running)
+            except asyncio.CancelledError:
+                pool.stop()
+                await self._drive(pool, function, woken, running)
+                raise
+            return pool.outcomes()
 
     async def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
         """Waits until a proposal closes, and returns it with its `state`."""
@@ -193,13 +234,49 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         return handles.SharedText(self, key)
 
     @contextlib.asynccontextmanager
-    async def _holding(self, claim: C) -> AsyncIterator[C]:
+    async def _holding(self, claim: Claim) -> AsyncIterator[Claim]:
         try:
             yield claim
             checked((await self._run([claim._ending()]))[0])
-        except BaseException as error:
-            self._session.send(claim._ending(error))
+        except BaseException:
+            self._session.send(claim._ending())
             raise
+
+    async def _fetch_results(self, task: Task) -> None:
+        for omitted in task._results_omitted:
+            with self._fetching_result(task):
+                task.results[omitted] = (await self.task_show(omitted)).get("result")
+
+    async def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool) -> None:
+        with pool.attempt(task), cancelled_on_stop(task):
+            try:
+                await self._fetch_results(task)
+                if (result := await _resolved(function(task))) is not None:
+                    task.result = result
+            except asyncio.CancelledError as error:
+                if self._ends_handler(error):  # for example, because the loop shuts down
+                    task._stop("interrupted")
+                raise
+
+    async def _drive(self, pool: Pool, function: Callable[[Task], Any], woken: asyncio.Event,
+                     running: set[asyncio.Task[None]]) -> None:
+        def ended(task: Task, runner: asyncio.Task[None]) -> None:
+            running.discard(runner)
+            if runner.cancelled():  # before it started
+                task._stop("interrupted")
+                pool.end(task, asyncio.CancelledError())
+
+        while True:
+            woken.clear()
+            if task := pool.step():
+                runner = asyncio.create_task(self._work_on(task, function, pool))
+                running.add(runner)
+                runner.add_done_callback(partial(ended, task))
+            if pool.finished:
+                return
+            timer = asyncio.get_running_loop().call_later(STEP_SECONDS, woken.set)
+            await woken.wait()
+            timer.cancel()
 
     async def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
         async def answer(event: Reply) -> None:

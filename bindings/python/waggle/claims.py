@@ -1,11 +1,13 @@
 """What the `with` blocks of hold() and next_task() work on."""
 
-import asyncio
-from typing import Any
+from collections.abc import Callable
+from typing import Any, Literal, TypeAlias
 
 from ._session import Session
-from .errors import WaggleError
-from .values import Call, Duration, Reply, make_call, value_of
+from .errors import TaskStopped, WaggleError
+from .values import Call, Duration, Reply, value_of
+
+StopReason: TypeAlias = Literal["cancelled", "deadline", "lost", "interrupted"]
 
 
 class Claim:
@@ -20,43 +22,68 @@ class Claim:
         self.lost = False
         self._session = session
         session.listen(self)
+        for event in session.recent_losses.copy():  # one may have followed the grant at once
+            self.on_event(event)
 
     def on_event(self, event: Reply) -> None:
         if event["event"] == "claim_lost" and event["token"] == self.token:
-            self.close()
+            self._lose(event["cause"])
 
     def close(self, error: WaggleError | None = None) -> None:
+        self._lose("lost")
+
+    def _lose(self, cause: StopReason) -> None:
         self.lost = True
 
-    def _ending(self, error: BaseException | None = None) -> Call:
-        """The call that ends the block."""
+    def _stop_listening(self) -> None:
         if not self._session.forked:
             self._session.listen(self, False)
+
+    def _ending(self) -> Call:
+        """The call that ends the block of hold()."""
+        self._stop_listening()
         return {"op": "claim_release", "pattern": self.pattern, "token": self.token}
 
 
 class Task(Claim):
-    """A claimed task. Its `result` and `writes`, both JSON, are committed after the block."""
+    """A claimed task. Its `result` and `writes`, both JSON, are committed after the work."""
 
     def __init__(self, session: Session, grant: Reply) -> None:
-        super().__init__(session, grant)
         self.id: str = grant["task_id"]
         self.title: str = grant["task"].get("title", "")
         self.body: Any = grant["task"].get("body")
         self.results: dict[str, Any] = grant.get("results", {})  # of its dependencies, by id
         self.traceparent: str | None = grant["task"].get("traceparent")
-        self.retry_after: Duration | None = None  # replaces the backoff if the block raises
+        self.retry_after: Duration | None = None  # replaces the backoff if the work raises
         self.result: Any = None
         self.writes: dict[str, Any] = {}
+        self.stop_reason: StopReason | None = None  # set once the work should stop
+        self._results_omitted: list[str] = grant.get("results_omitted", [])
+        self._interrupted = False  # an exception then does not count as an attempt
+        self._reported: str | None = None  # the outcome, if the work reported it itself
+        self._on_stop: Callable[[], None] | None = None
+        super().__init__(session, grant)
+        session.open_tasks[self.pattern] = self._note_report
 
-    def _ending(self, error: BaseException | None = None) -> Call:
-        release = super()._ending()
-        report = {"task_id": self.id, "token": self.token}
-        if error is None:
-            writes = [{"key": key, "value": value} for key, value in self.writes.items()]
-            return make_call("task_done", dict(report, result=self.result, writes=writes or None))
-        # Cancelling is how asyncio ends work that takes too long, which must not repeat for ever.
-        if isinstance(error, (Exception, asyncio.CancelledError)):
-            failure = dict(report, why=repr(error)[:200], retry_after=self.retry_after)
-            return make_call("task_fail", failure, ["retry_after"])
-        return release  # an exiting program does not count as an attempt
+    def check(self) -> None:
+        """Raises TaskStopped if the work should stop. Blocking work calls it between its steps."""
+        if self.stop_reason:
+            raise TaskStopped(f"task '{self.id}' has to stop: {self.stop_reason}",
+                              {"reason": "stale_token", "cause": self.stop_reason})
+
+    def _lose(self, cause: StopReason) -> None:
+        super()._lose(cause)
+        if not self._reported:
+            self._stop(cause)
+
+    def _stop(self, reason: StopReason) -> None:
+        if self.stop_reason is None:
+            self.stop_reason = reason
+            if self._on_stop:
+                self._on_stop()
+
+    def _note_interrupt(self) -> None:
+        self._interrupted = True
+
+    def _note_report(self, outcome: str) -> None:
+        self._reported = outcome

@@ -36,6 +36,14 @@ class Denied(WaggleError):
     code = "denied"
 
 
+class TaskStopped(Denied):
+    """The work on a task has to stop. `Task.stop_reason` says why."""
+
+
+class PermanentFailure(Exception):
+    """Raise it from the work on a task to fail the task without a retry."""
+
+
 class Stale(WaggleError):
     """The cursor or revision is outside the coordinator's history."""
     code = "stale"
@@ -85,6 +93,12 @@ _TYPES.update(overloaded=Overloaded, parked=Conflict, unknown=Timeout)
 
 def error_type(code: str) -> type[WaggleError]:
     return _TYPES.get(code, WaggleError)
+
+
+def wait_ran_out(error: WaggleError) -> bool:
+    """Tells a wait for a claim or task that ran out from a call that got no answer."""
+    return isinstance(error, Timeout) and (error.reason == "claimed"
+                                           or str(error).startswith("no task"))
 
 
 def _first_cause(report: Mapping[str, Any]) -> str:

@@ -1,0 +1,114 @@
+"""Ends an attempt as the life cycle in docs/features/tasks.md requires.
+
+It is driven by the session's results, so it completes even if nobody waits for it any more.
+"""
+
+import asyncio
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future
+from typing import Any
+
+from .claims import Task
+from .errors import PermanentFailure, Unavailable, WaggleError, error_from
+from .values import make_call
+
+_STOP_OUTCOMES = {"cancelled": "cancelled", "deadline": "timed out", "lost": "lost",
+                  "interrupted": "given back"}
+
+
+class Ending:
+    def __init__(self, task: Task, error: BaseException | None) -> None:
+        """Starts to report the task. `error` is what its work raised."""
+        self.outcome: Future[str] = Future()
+        self.outcome.set_running_or_notify_cancel()
+        self.refusal: Exception | None = None  # why the result was not stored
+        self.changed_at = time.monotonic()
+        self._task = task
+        self._session = task._session
+        self._session.open_tasks.pop(task.pattern, None)
+        if task._reported:
+            self._finish(task._reported)
+        elif error is None:
+            self._complete()
+        elif task.stop_reason:
+            self._release(_STOP_OUTCOMES[task.stop_reason])
+        # Cancelling is how asyncio ends work that takes too long, which must not repeat for ever.
+        elif task._interrupted or not isinstance(error, (Exception, asyncio.CancelledError)):
+            self._release("given back")
+        else:
+            self._fail(error, retry=not isinstance(error, PermanentFailure))
+
+    def _complete(self) -> None:
+        task = self._task
+        try:
+            writes = [{"key": key, "value": value} for key, value in task.writes.items()]
+            self._report("task_done", "done", self._result_refused,
+                         result=task.result, writes=writes or None)
+        except Exception as error:  # of an encoder
+            self.refusal = error
+            self._fail(error, retry=False)
+
+    def _result_refused(self, result: Mapping[str, Any]) -> None:
+        self.refusal = error_from(result)
+        if result["code"] in ("unavailable", "unknown", "timeout"):  # the agent has stopped
+            self._finish("unknown")
+        elif result.get("reason") in ("stale_token", "closed"):
+            self._report_refused(result)
+        else:
+            # A report that was never queued is invalid as it stands, and would be so again.
+            self._fail(self.refusal, retry=result["code"] != "rejected" or "seq" in result)
+
+    def _fail(self, error: BaseException, *, retry: bool) -> None:
+        arguments = {"why": repr(error)[:200], "retry": retry}
+        try:
+            self._report("task_fail", "failed", self._report_refused, **arguments,
+                         retry_after=self._task.retry_after if retry else None)
+        except (TypeError, ValueError):  # retry_after is not a duration
+            self._report("task_fail", "failed", self._report_refused, **arguments)
+
+    def _report_refused(self, result: Mapping[str, Any]) -> None:
+        if self._task._reported:
+            self.refusal = None
+            self._finish(self._task._reported)
+        else:
+            cause = self._task.stop_reason if self._task.lost else None
+            closed = result.get("reason") == "closed"
+            self._release(_STOP_OUTCOMES[cause or ("cancelled" if closed else "lost")])
+
+    def _report(self, op: str, outcome: str, refused: Callable[[Mapping[str, Any]], None],
+                **arguments: Any) -> None:
+        def answered(result: Mapping[str, Any]) -> None:
+            if result.get("ok") is False:
+                refused(result)
+            else:
+                self._finish(outcome)
+
+        self._send(op, dict(arguments, task_id=self._task.id), answered)
+
+    def _release(self, outcome: str) -> None:
+        """Also frees the group place of a cancelled task."""
+        waits = self._session.connected
+        self._send("claim_release", {"pattern": self._task.pattern},
+                   lambda result: self._finish(outcome) if waits else None)
+        if not waits:
+            self._finish(outcome)
+
+    def _send(self, op: str, arguments: dict[str, Any],
+              answered: Callable[[Mapping[str, Any]], None]) -> None:
+        call = make_call(op, dict(arguments, token=self._task.token), ["retry_after"])
+        try:
+            ticket = self._session.submit([call], lambda results: answered(results[0]))
+        except Unavailable as error:
+            answered(_failure(error))
+        else:
+            self._session.expedite(ticket)
+
+    def _finish(self, outcome: str) -> None:
+        self._task._stop_listening()
+        self.changed_at = time.monotonic()
+        self.outcome.set_result(outcome)
+
+
+def _failure(error: WaggleError) -> dict[str, Any]:
+    return {"ok": False, "code": error.code, "text": str(error)}

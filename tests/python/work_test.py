@@ -1,0 +1,203 @@
+"""work() as a pool, and the blocks of next_task(). tests/lifecycle has what all workers share."""
+
+import asyncio
+import signal
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import program
+import waggle
+from program import PATIENCE
+
+INTERRUPTED_BLOCK = """
+import asyncio, signal, sys, waggle
+signal.signal(signal.SIGINT, signal.default_int_handler)
+async def main():
+    async with waggle.AsyncAgent("eve", sys.argv[1], timeout=40) as eve, eve.next_task():
+        print("working", file=sys.stderr)
+        await asyncio.sleep(600)
+asyncio.run(main())
+"""
+STUBBORN_WORK = """
+import sys, time, waggle
+def work(task):
+    print("working", file=sys.stderr)
+    time.sleep(600)
+waggle.Agent("eve", sys.argv[1], timeout=40).work(work)
+"""
+
+
+class Work(program.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        self.server = self.serve()
+        self.ada = self.enterContext(waggle.Agent("ada", self.endpoint, timeout=PATIENCE))
+        self.background = self.enterContext(ThreadPoolExecutor())
+        self.addCleanup(self.ada.close)
+
+    def add(self, *ids: str) -> None:
+        for task_id in ids:
+            self.ada.task_add(task_id, task_id=task_id, retries=0)
+
+    def state(self, task_id: str) -> tuple[str, int]:
+        task = self.json("task", "show", task_id)
+        return task["stage"], task["attempts"]
+
+    def test_workers_run_at_once_and_wait_for_what_they_make_ready(self) -> None:
+        self.add("a", "b", "c")
+        self.ada.task_add("sum", task_id="sum", after=["a", "b", "c"])
+        together = threading.Barrier(3, timeout=PATIENCE)
+        outcomes = self.ada.work(lambda task: sum(task.results.values()) or together.wait() + 1,
+                                 workers=3)
+        self.assertEqual(outcomes, {"done": 4})
+        self.assertEqual(self.ada.task_show("sum").result, 6)
+
+    def test_asyncio_workers_keep_to_their_number_and_the_count(self) -> None:
+        async def run() -> None:
+            together, running = asyncio.Barrier(2), set()
+
+            async def work(task: waggle.Task) -> None:
+                running.add(task.id)
+                await together.wait()
+                self.assertLessEqual(len(running), 2)
+                running.remove(task.id)
+
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                self.assertEqual(await eve.work(work, workers=2, count=4), {"done": 4})
+
+        self.add(*"abcde")
+        asyncio.run(run())
+        self.assertEqual(self.state("e"), ("ready", 0))
+
+    def test_a_failure_is_logged_and_the_next_task_runs(self) -> None:
+        self.add("0", "1")
+        with self.assertLogs("waggle") as logs:
+            self.assertEqual(self.ada.work(lambda task: 1 / int(task.id)), {"done": 1, "failed": 1})
+        self.assertIn("ZeroDivisionError", "".join(logs.output))
+
+    def test_a_refused_write_fails_only_the_attempt(self) -> None:
+        self.ada.task_add("a", task_id="a", backoff="1h")
+        self.out("claim", "take", "k", "--ttl", "10m")
+        with self.assertLogs("waggle"):
+            self.assertEqual(self.ada.work(lambda task: task.writes.update(k=1)), {"failed": 1})
+        self.assertEqual(self.state("a"), ("later", 1))
+
+    def test_an_idle_pool_outlasts_an_outage_and_ends_when_told(self) -> None:
+        stop = threading.Event()
+        outcomes = self.background.submit(self.ada.work, lambda task: 7, wait=None, stop=stop)
+        self.server.end()
+        self.serve(listen=self.endpoint)
+        self.add("a")
+        self.assertEqual(self.out("task", "wait", "a"), "7\n")
+        stop.set()
+        self.assertEqual(outcomes.result(PATIENCE), {"done": 1})
+        self.add("b")
+        self.out("task", "claim", "--wait", "30s")
+
+    def test_closing_the_agent_ends_the_pool(self) -> None:
+        self.add("a")
+        outcomes = self.background.submit(self.ada.work, lambda task: 7, wait=None)
+        self.out("task", "wait", "a")
+        self.ada.close()
+        self.assertEqual(outcomes.result(PATIENCE).total(), 1)
+
+    def test_wrong_arguments_are_refused_before_a_task_is_taken(self) -> None:
+        self.add("a")
+        self.assertRaises(waggle.Rejected, self.ada.work, None)
+        self.assertRaises(waggle.Rejected, self.ada.work, asyncio.sleep)
+        for wrong in ({"workers": 0}, {"count": 1.5}, {"wait": -1}, {"ttl": 0}):
+            self.assertRaises(waggle.Rejected, self.ada.work, str, **wrong)
+        self.assertEqual(self.state("a"), ("ready", 0))
+
+    def test_cancelling_the_pool_returns_its_tasks(self) -> None:
+        async def run() -> None:
+            async def work(task: waggle.Task) -> None:
+                pool.cancel()
+                await asyncio.sleep(PATIENCE)
+
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                pool = asyncio.create_task(eve.work(work, workers=2, wait=None))
+                with self.assertRaises(asyncio.CancelledError):
+                    await pool
+                self.assertEqual(self.state("a"), ("ready", 0))
+
+        self.add("a")
+        handler = signal.getsignal(signal.SIGTERM)
+        asyncio.run(run())
+        self.assertIs(signal.getsignal(signal.SIGTERM), handler)
+
+    def test_a_second_signal_returns_work_that_does_not_stop(self) -> None:
+        self.add("a")
+        worker = self.start("-c", STUBBORN_WORK, self.endpoint, program=sys.executable)
+        for line in ("working", "waiting for the tasks a"):
+            worker.wait_for_message(line)
+            worker.signal(signal.SIGTERM)
+        self.assertEqual(worker.wait(), 128 + signal.SIGTERM)
+        self.assertEqual(self.state("a"), ("ready", 0))
+
+    def test_ctrl_c_in_an_asyncio_block_does_not_count(self) -> None:
+        self.add("a")
+        worker = self.start("-c", INTERRUPTED_BLOCK, self.endpoint, program=sys.executable)
+        worker.wait_for_message("working")
+        worker.signal(signal.SIGINT)
+        worker.wait()
+        self.assertIn("KeyboardInterrupt", worker.messages)
+        self.assertEqual(self.state("a"), ("ready", 0))
+
+    def test_the_asyncio_block_of_a_cancelled_task_raises(self) -> None:
+        async def run() -> None:
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                with self.assertRaisesRegex(waggle.TaskStopped, "cancelled"):
+                    async with eve.next_task():
+                        self.ada.task_cancel("a")
+                        await asyncio.sleep(PATIENCE)
+                await eve.put("still", "usable")
+
+        self.add("a")
+        with self.assertLogs("waggle"):
+            asyncio.run(run())
+
+    def test_a_block_may_report_by_itself_without_waiting(self) -> None:
+        self.add("a")
+        with self.ada.next_task():
+            self.ada.nowait.task_done("a", result=1)
+        self.assertEqual(self.ada.task_show("a").result, 1)
+
+    def test_a_block_raises_why_its_result_was_not_stored(self) -> None:
+        self.ada.task_add("a", task_id="a")
+        with self.assertRaisesRegex(waggle.Rejected, "encode"), self.ada.next_task() as task:
+            task.result = object()
+        self.assertEqual(self.state("a"), ("dead", 1))
+
+    def test_a_block_waits_for_its_report_beyond_the_timeout(self) -> None:
+        def serve_again() -> None:
+            time.sleep(0.5)
+            self.serve(listen=self.endpoint)
+
+        self.add("a")
+        with self.ada.next_task(ttl="10m") as task:
+            task.result = 7
+            self.ada.timeout = 0.1
+            self.server.end()
+            self.background.submit(serve_again)
+        self.assertEqual(self.out("task", "wait", "a"), "7\n")
+
+    def test_cancelled_waits_leave_the_queue(self) -> None:
+        async def run() -> None:
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                waiting = asyncio.create_task(eve.claim("k", wait="1h"))
+                await asyncio.to_thread(self.until, lambda: waiters() == 1, "it waits")
+                waiting.cancel()
+                await asyncio.to_thread(self.until, lambda: waiters() == 0, "it has left")
+
+        def waiters() -> int:
+            return len(self.ada.claim_list().claims[0].get("waiters", ()))
+
+        self.ada.claim("k")
+        asyncio.run(run())
+
+
+if __name__ == "__main__":
+    program.main()
