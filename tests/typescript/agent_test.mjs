@@ -124,7 +124,7 @@ await scenario("a lost claim aborts its signal and fences its writes", async (sw
 });
 
 await scenario(
-  "a claim that is granted after its wait was aborted is given back",
+  "a claim whose wait was aborted stays available",
   async (swarm) => {
     const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
     const count = (name) => swarm.requests.filter(({ url }) => url === `/v1/${name}`).length;
@@ -135,7 +135,6 @@ await scenario(
       controller.abort(new Error("enough"));
       await assert.rejects(waiting, /enough/);
     });
-    await until(() => count("claim_release") === 2);
     await ada.hold("plan", () => {}, { wait });
   },
 );

@@ -1,22 +1,25 @@
+import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
 import { Calls } from "./calls.js";
 import { abortable, ignore, onAbort, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { isTemporary, NotFound, Timeout, Unavailable } from "./errors.js";
+import { Closed, isTemporary, NotFound, Rejected, Timeout, Unavailable } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
 import { Fences } from "./fences.js";
 import type { CallOptions } from "./generated/operations.js";
-import type { Arguments, GrantReply, StateRequestEvent } from "./generated/types.js";
+import type { Arguments, OperationName, Replies, StateRequestEvent } from "./generated/types.js";
+import { stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
-import { Membership, type Session } from "./membership.js";
+import { LEAVE_TIMEOUT, Membership, type Session } from "./membership.js";
 import { encodeOffers, type Offers, type StateRequest } from "./offers.js";
 import { retry } from "./retry.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
-import { type Duration, encodeArguments, type Input, valueOf } from "./values.js";
+import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
 import { type ProposalHandler, Voter } from "./voter.js";
+import { type Outcomes, runPool } from "./worker_pool.js";
 
 export interface AgentOptions extends ClientOptions {
   /** The agent's name on a server without tokens. By default the server makes one up. */
@@ -35,6 +38,24 @@ export interface AgentOptions extends ClientOptions {
 export type HoldOptions = Pick<Arguments["claim"], "ttl" | "wait"> & CallOptions;
 export type TaskOptions = Pick<Arguments["task_claim"], "can" | "of"> & HoldOptions;
 
+export interface WorkOptions extends Pick<TaskOptions, "can" | "of" | "ttl"> {
+  /** How many tasks run at once. The default is 1. */
+  workers?: number;
+  /** End when no task has been ready for this long. The default is 0; Infinity never ends. */
+  wait?: Duration;
+  /** End after this many tasks. */
+  count?: number;
+  /** Stops the work, and returns its tasks without counting an attempt. */
+  signal?: AbortSignal;
+}
+
+const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
+  task_done: "done",
+  task_fail: "failed",
+  claim_release: "given back",
+  claim_handover: "given back",
+};
+
 export type WatchEvent = AgentEvent & {
   event: "enter" | "move" | "leave" | "watch_ready" | "watch_ended";
 };
@@ -44,6 +65,7 @@ export class Agent extends Client {
   private readonly membership: Membership;
   private readonly hub = new EventHub();
   private readonly fences = new Fences();
+  private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private closing: Promise<void> | undefined;
 
   private constructor(private readonly options: AgentOptions) {
@@ -75,6 +97,19 @@ export class Agent extends Client {
     return this.membership.latest!.swarm;
   }
 
+  override call<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Promise<Replies[Name]> {
+    const outcome = OWN_REPORTS[name];
+    const { pattern, task_id, token } = (args ?? {}) as JsonObject;
+    const lease = outcome && this.openTasks.get(String(pattern ?? `~task/${task_id}`));
+    if (!lease) return super.call(name, args);
+    const reply = super.call(name, { ...args, token: token ?? lease.grant.token });
+    lease.noteReport(reply, outcome);
+    return reply;
+  }
+
   /**
    * Runs `work` under a claim, and returns its result. Throws Conflict if the claim is still taken
    * after `wait`, and Denied if it was lost before `work` ended.
@@ -85,8 +120,24 @@ export class Agent extends Client {
     options: HoldOptions = {},
   ): Promise<T> {
     const grant = await this.claim(pattern, { ...options, renew: false });
-    const release = () => this.claimRelease(grant.pattern, { token: grant.token });
-    return this.runHolding(grant, options.signal, work, release, release);
+    const { token } = grant;
+    const release = () => this.claimRelease(grant.pattern, { token });
+    const lease = new Lease(grant, this.membership, this.hub, this.connection.closed);
+    const scope = new Scope(lease.signal, options.signal);
+    try {
+      const checkpoint = valueOf(grant.checkpoint ?? {});
+      const result = await work({ pattern: grant.pattern, token, checkpoint, signal: scope.signal });
+      scope.detach();
+      await release(); // the coordinator decides whether the claim has lasted
+      return result;
+    } catch (error) {
+      const released = release().catch(ignore);
+      if (!isTemporary(error) && !lease.signal.aborted) await released;
+      throw error;
+    } finally {
+      scope.detach();
+      lease.end();
+    }
   }
 
   /**
@@ -97,34 +148,40 @@ export class Agent extends Client {
     work: (task: Task<Body>) => T | Promise<T>,
     options: TaskOptions = {},
   ): Promise<T> {
-    const grant = await this.taskClaim({ ...options, renew: false });
-    const { task_id: id, pattern, token } = grant;
-    const { title, body, traceparent } = grant.task;
-    const results: Task["results"] = { ...grant.results };
-    const details = { id, title, body: body as Body, results, traceparent, writes: {} };
-    let task: Task<Body>;
-    const complete = (result: T) => {
-      const writes = Object.entries(task.writes).map(([key, value]) => ({ key, value }));
-      return this.taskDone(id, {
-        token,
-        result: result ?? undefined,
-        ...(writes.length > 0 && { writes }),
-      });
+    const grant = await this.claimTask(options);
+    const ending = await this.attempt(grant, work, { cancelled: options.signal });
+    if ("error" in ending) throw ending.error;
+    return ending.result;
+  }
+
+  /**
+   * Runs `work` on tasks as nextTask() does, up to `workers` at once, and returns a count of each
+   * outcome. Exceptions go to onError. It outlasts outages, and stops on SIGINT or SIGTERM.
+   */
+  async work<Body = Json>(
+    work: (task: Task<Body>) => Input | void | Promise<Input | void>,
+    { workers = 1, count = Infinity, wait = 0, signal, ...wanted }: WorkOptions = {},
+  ): Promise<Outcomes> {
+    if (typeof work !== "function") throw new Rejected("work() needs a function");
+    const { closed, report } = this.connection;
+    closed.throwIfAborted();
+    const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
+    const stop = new Scope(signal, closed);
+    const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
+    const attempt = async (grant: Replies["task_claim"]) => {
+      const ending = await this.attempt(grant, work, { interrupted: stop.signal });
+      if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
+      return ending.outcome;
     };
-    // Work that the caller cancels counts as an attempt. Losing the claim or closing does not.
-    const abandon = (error: unknown) =>
-      task.signal.aborted && !options.signal?.aborted
-        ? this.claimRelease(pattern, { token })
-        : this.taskFail(id, { token, why: [...String(error)].slice(0, 200).join("") });
-    const run = async (claim: Claim) => {
-      task = { ...claim, ...details };
-      for (const omitted of grant.results_omitted ?? []) {
-        const result = (await this.taskShow(omitted).catch(() => undefined))?.result;
-        if (result !== undefined) results[omitted] = result;
-      }
-      return work(task);
-    };
-    return this.runHolding(grant, options.signal, run, complete, abandon);
+    const worker = { stop: () => stop.abort(), close: () => this.close() };
+    try {
+      const run = () => runPool(claim, attempt, limits, stop.signal);
+      const outcomes = await stoppingOnSignals(worker, run);
+      if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;
+      return outcomes;
+    } finally {
+      stop.detach();
+    }
   }
 
   /** Follows events such as "claim_lost" or "rejoined", or all of them. */
@@ -161,7 +218,23 @@ export class Agent extends Client {
 
   /** Waits up to 5 s for pending calls, releases all claims and leaves the swarm. */
   override close(): Promise<void> {
-    return (this.closing ??= super.close().then(() => this.membership.leave()));
+    const tasks = [...this.openTasks.values()];
+    return (this.closing ??= super.close().then(async () => {
+      await this.returnTasks(tasks, this.membership.latest!.headers);
+      await this.membership.leave();
+    }));
+  }
+
+  /** Leaving does not return them, because their claims outlive the membership. */
+  private async returnTasks(leases: Lease[], headers: Record<string, string>): Promise<void> {
+    const { transport, timeout } = this.connection;
+    const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, timeout));
+    const release = ({ grant: { pattern, token } }: Lease) => {
+      const request: Request = { method: "POST", path: "claim_release", body: { pattern, token } };
+      return transport.exchange({ ...request, headers, keepalive: true }, limit.signal);
+    };
+    await Promise.allSettled(leases.map(release));
+    limit.detach();
   }
 
   private async start(): Promise<void> {
@@ -177,35 +250,29 @@ export class Agent extends Client {
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
     // A page that is closed or reloaded frees its name and claims at once.
-    const leave = () => void this.membership.leave();
+    const leave = () => {
+      void this.returnTasks([...this.openTasks.values()], {}); // may arrive after the membership ends
+      void this.membership.leave();
+    };
     globalThis.addEventListener?.("pagehide", leave);
     onAbort(closed, () => globalThis.removeEventListener?.("pagehide", leave));
   }
 
-  private async runHolding<T>(
-    grant: GrantReply,
-    cancelled: AbortSignal | undefined,
-    work: (claim: Claim) => T | Promise<T>,
-    complete: (result: T) => Promise<unknown>,
-    abandon: (error: unknown) => Promise<unknown>,
-  ): Promise<T> {
-    const lease = new Lease(grant, this.membership, this.hub);
-    const scope = new Scope(lease.signal, cancelled);
-    const { pattern, token } = grant;
-    try {
-      const checkpoint = valueOf(grant.checkpoint ?? {});
-      const result = await work({ pattern, token, checkpoint, signal: scope.signal });
-      scope.detach();
-      await complete(result); // the coordinator decides whether the claim has lasted
-      return result;
-    } catch (error) {
-      const abandoned = abandon(error).catch(ignore);
-      if (!isTemporary(error) && !lease.signal.aborted) await abandoned;
-      throw error;
-    } finally {
-      scope.detach();
-      lease.end();
-    }
+  private claimTask(options: TaskOptions): Promise<Replies["task_claim"]> {
+    return this.taskClaim({ ...options, renew: false, survive_rejoin: true });
+  }
+
+  private async attempt<Body, T extends Input | void>(
+    grant: Replies["task_claim"],
+    work: (task: Task<Body>) => T | Promise<T>,
+    options: Omit<AttemptOptions, "closed">,
+  ): Promise<Ending<T>> {
+    const { closed } = this.connection;
+    const lease = new Lease(grant, this.membership, this.hub, closed);
+    this.openTasks.set(grant.pattern, lease);
+    const ending = await new Attempt(this, grant, lease, { ...options, closed }).run(work);
+    if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
+    return ending;
   }
 
   private onEvent(event: AgentEvent, session: Session): void {

@@ -1,13 +1,13 @@
 // Runs operations in call order, with retries, fencing tokens and waits.
 
 import { CallOrder, roundPatternsOf } from "./call_order.js";
-import { abortable, ignore, pause, Scope } from "./cancellation.js";
+import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import { Conflict, isTemporary, NotFound, Rejected, Timeout, Unavailable } from "./errors.js";
 import type { Fences } from "./fences.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
-import type { JsonObject } from "./json.js";
+import type { Json, JsonObject } from "./json.js";
 import { retry, type RetryPolicy } from "./retry.js";
 import type { Channel, Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -19,6 +19,7 @@ const DEFAULT_TASK_WAIT = millis("24h");
 // Node's fetch() gives up on a response after five minutes.
 const LONGEST_WAIT = 240_000;
 const POLL_INTERVAL = 250;
+const WITHDRAWAL_TIMEOUT = 5_000;
 
 const ACQUIRING = new Set<OperationName>(["claim", "presence_claim", "task_claim"]);
 // A restart can make the server run them again despite their idempotency keys, which could do harm.
@@ -179,7 +180,7 @@ export class Calls {
     }
   }
 
-  /** An aborted request stays open, so that a late grant is seen and given back. */
+  /** A grant that arrives after an abort is given back. */
   private async acquire(
     name: OperationName,
     args: JsonObject,
@@ -215,16 +216,44 @@ export class Calls {
       const release = await this.connection.longRequests.tryAcquire();
       try {
         const wait = durationText(release ? Math.min(left(), LONGEST_WAIT) : 0);
-        return await this.send(name, { ...args, wait });
+        return await this.waitInQueue(name, { ...args, wait }, signal);
       } catch (error) {
         const ranOut = error instanceof Timeout && error.reply.code === "timeout";
         if (!ranOut && !isTaken(error)) throw error;
       } finally {
         release?.();
       }
-      await pause(Math.min(left(), POLL_INTERVAL), this.connection.closed);
+      if (!signal?.aborted) await pause(Math.min(left(), POLL_INTERVAL), this.connection.closed);
     }
     throw refusal;
+  }
+
+  /** A client ends its wait by closing the request. An agent asks first, so it misses no grant. */
+  private async waitInQueue(
+    name: OperationName,
+    args: JsonObject,
+    signal?: AbortSignal,
+  ): Promise<JsonObject> {
+    if (!this.fences) return this.send(name, args, signal);
+    const open = new Scope();
+    const unsubscribe = onAbort(signal, () => void this.withdraw(args.caller!, open));
+    try {
+      return await this.send(name, args, open.signal);
+    } finally {
+      unsubscribe();
+      open.abort();
+    }
+  }
+
+  private async withdraw(caller: Json, open: Scope): Promise<void> {
+    const { signal } = open.abortAfter(WITHDRAWAL_TIMEOUT);
+    const request: Request = { method: "POST", path: "stop_waiting", body: { caller } };
+    // It may overtake the request that it is meant to end.
+    for (let attempts = 1; !signal.aborted; attempts++) {
+      const reply = await this.channel.exchange(request, signal).catch(() => open.abort());
+      if (reply?.stopped) return;
+      await backOff(attempts, signal);
+    }
   }
 
   private async giveBack({ pattern, token, checkpoint, granted }: JsonObject): Promise<void> {

@@ -1,7 +1,8 @@
 // What the functions of hold() and nextTask() work on.
 
-import { backOff, onAbort, pause, Scope } from "./cancellation.js";
-import { Denied, isTemporary, Timeout } from "./errors.js";
+import type { Outcome } from "./attempt.js";
+import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
+import { Denied, isTemporary, Timeout, WaggleError } from "./errors.js";
 import type { EventHub } from "./events.js";
 import type { GrantReply } from "./generated/types.js";
 import type { Json } from "./json.js";
@@ -15,7 +16,7 @@ export interface Claim {
   readonly token: number;
   /** What the previous holder stored, if it lost the claim. */
   readonly checkpoint: Value | undefined;
-  /** Aborted when the claim is lost or cannot be renewed in time. Stop the work then. */
+  /** Aborted when the claim has ended or cannot be renewed in time. Stop the work then. */
   readonly signal: AbortSignal;
 }
 
@@ -31,6 +32,11 @@ export interface Task<Body = Json> extends Claim {
   writes: Record<string, Input>;
 }
 
+type Cause = "cancelled" | "deadline" | "lost";
+
+// A new membership is not told about earlier claims, so only a renewal reveals their end.
+const TASK_RENEWAL_INTERVAL = 2_000;
+
 /**
  * Renews a claim from here and not on the server. Each answer then proves how long the claim lasts,
  * and a claim whose grant or release was lost on the network expires by itself.
@@ -38,22 +44,37 @@ export interface Task<Body = Json> extends Claim {
 export class Lease {
   private readonly lost = new Scope();
   readonly signal: AbortSignal = this.lost.signal;
-  private readonly held: Scope;
+  /** Why the claim ended before the work did. */
+  cause: Cause | undefined;
+  /** The outcome, if the work has ended the claim itself. */
+  ownReport: Promise<Outcome | void> = Promise.resolve();
   private readonly session: Session;
+  private readonly held = new Scope();
+  private readonly isTask: boolean;
 
   constructor(
-    private readonly grant: GrantReply,
+    readonly grant: GrantReply,
     private readonly membership: Membership,
     events: EventHub,
+    closed: AbortSignal,
   ) {
     this.session = membership.latest!;
-    this.held = new Scope(this.signal);
+    this.isTask = "task_id" in grant;
     events.listen((event) => {
-      if (event.event === "claim_lost" && event.token === grant.token) this.lose(event.text);
+      if (event.event === "claim_lost" && event.token === grant.token)
+        this.lose(event.text, event.cause);
     }, this.held.signal);
-    const unsubscribe = onAbort(this.session.ended.signal, () => this.lose("the membership ended"));
+    // A task's claim outlives the membership.
+    const ended = this.isTask ? closed : this.session.ended.signal;
+    const unsubscribe = onAbort(ended, () => this.lose("the membership ended"));
     onAbort(this.held.signal, unsubscribe);
     void this.renewRegularly();
+  }
+
+  /** Takes a call with which the work may end the claim. */
+  noteReport(reply: Promise<unknown>, outcome: Outcome): void {
+    const reported = reply.then(() => (this.end(), outcome), ignore);
+    this.ownReport = this.ownReport.then((earlier) => earlier ?? reported);
   }
 
   /** Stops renewing. */
@@ -64,12 +85,13 @@ export class Lease {
 
   private async renewRegularly(): Promise<void> {
     const duration = Math.min(this.grant.ttl_ms, this.session.ttl_millis);
-    const expired = () => this.lossError("it could not be renewed before it expired");
+    const interval = Math.min(duration / 3, this.isTask ? TASK_RENEWAL_INTERVAL : Infinity);
+    const expired = () => this.lose("it could not be renewed before it expired");
     const { signal } = this.held;
     let confirmedAt = performance.now();
     while (!signal.aborted) {
       this.lost.abortAfter(confirmedAt + duration - performance.now(), expired);
-      await pause(confirmedAt + duration / 3 - performance.now(), signal);
+      await pause(confirmedAt + interval - performance.now(), signal);
       for (let failures = 1; !signal.aborted; failures++) {
         confirmedAt = performance.now();
         if (await this.renew(duration / 3)) break;
@@ -78,27 +100,33 @@ export class Lease {
     }
   }
 
+  /** Returns false if it got no answer. */
   private async renew(timeout: number): Promise<boolean> {
     const { pattern, token } = this.grant;
-    const request: Request = { method: "POST", path: "claim_renew", body: { pattern, token } };
+    const body = { pattern, token };
+    const request: Request = { method: "POST", path: "claim_renew", body, renewable: true };
     const limit = new Scope(this.held.signal).abortAfter(timeout, () => new Timeout("no answer"));
     try {
-      await this.membership.exchangeIn(this.session, request, limit.signal);
-      return true;
+      if (this.isTask) await this.membership.exchange(request, limit.signal);
+      else await this.membership.exchangeIn(this.session, request, limit.signal);
     } catch (error) {
-      if (!isTemporary(error) && !this.held.signal.aborted) this.lose((error as Error).message);
-      return false;
+      if (isTemporary(error)) return false;
+      await this.ownReport;
+      const cause = error instanceof WaggleError ? error.reply.cause : undefined;
+      if (!this.held.signal.aborted) this.lose((error as Error).message, cause);
     } finally {
       limit.detach();
     }
+    return true;
   }
 
-  private lose(why: string): void {
-    this.lost.abort(this.lossError(why));
-  }
-
-  private lossError(why: string): Denied {
+  private lose(why: string, given?: unknown): void {
+    if (this.cause) return;
+    const cause = given === "cancelled" || given === "deadline" ? given : "lost";
+    this.cause = cause;
+    // The refused renewals of a cancelled task keep its place in its group.
+    if (cause !== "cancelled") this.held.abort();
     const text = `the claim on '${this.grant.pattern}' was lost: ${why}`;
-    return new Denied(text, { reason: "stale_token" });
+    this.lost.abort(new Denied(text, { reason: "stale_token", cause }));
   }
 }

@@ -43,6 +43,11 @@ export class Denied extends WaggleError {
   override readonly name = "Denied";
 }
 
+/** Throw it from the work on a task to fail the task without a retry. */
+export class PermanentFailure extends Error {
+  override readonly name = "PermanentFailure";
+}
+
 /** The cursor or revision is outside the coordinator's history. */
 export class Stale extends WaggleError {
   protected static override readonly defaultCode = "stale";

@@ -3,7 +3,8 @@
 // The public interface. docs/clients/typescript.md describes it.
 
 export { Agent } from "./agent.js";
-export type { AgentOptions, HoldOptions, TaskOptions, WatchEvent } from "./agent.js";
+export type { AgentOptions, HoldOptions, TaskOptions, WatchEvent, WorkOptions } from "./agent.js";
+export type { Outcome } from "./attempt.js";
 export type { Change } from "./changes.js";
 export type { Claim, Task } from "./claims.js";
 export { type ChangesOptions, Client, type UpdateOptions } from "./client.js";
@@ -13,6 +14,7 @@ export {
   Denied,
   NotFound,
   Overloaded,
+  PermanentFailure,
   Rejected,
   RoundFailed,
   Stale,
@@ -30,3 +32,4 @@ export type { LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";
+export type { Outcomes } from "./worker_pool.js";

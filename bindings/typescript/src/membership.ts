@@ -7,7 +7,7 @@ import type { Membership as Welcome } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
 import type { Channel, Request } from "./transport.js";
 
-const LEAVE_TIMEOUT = 5_000;
+export const LEAVE_TIMEOUT = 5_000;
 
 /** One membership, from joining until it is gone. */
 export interface Session extends Welcome {

@@ -1,0 +1,153 @@
+// One attempt at a task, following the life cycle in docs/features/tasks.md.
+
+import { backOff, ignore, Scope } from "./cancellation.js";
+import type { Lease, Task } from "./claims.js";
+import { isTemporary, PermanentFailure, Rejected, Timeout, WaggleError } from "./errors.js";
+import type { Operations } from "./generated/operations.js";
+import type { Replies } from "./generated/types.js";
+import { type Input, valueOf } from "./values.js";
+
+export type Outcome =
+  | "done"
+  | "failed"
+  | "cancelled"
+  | "timed out"
+  | "lost"
+  | "given back"
+  | "unknown";
+
+export type Ending<T> = { outcome: Outcome } & ({ result: T } | { error: unknown });
+
+export interface AttemptOptions {
+  /** Aborts the work, which counts as an attempt. */
+  cancelled?: AbortSignal | undefined;
+  /** Aborts the work, which does not count. Until then, a report is retried without a limit. */
+  interrupted?: AbortSignal;
+  /** Aborted when the agent has been closed. */
+  closed: AbortSignal;
+}
+
+const STOP_OUTCOMES = { cancelled: "cancelled", deadline: "timed out", lost: "lost" } as const;
+
+function claimHasEnded(error: unknown): error is WaggleError {
+  return error instanceof WaggleError && ["stale_token", "closed"].includes(error.reason ?? "");
+}
+
+export class Attempt {
+  private inDoubt = false; // a report may have been committed although no answer came
+
+  constructor(
+    private readonly agent: Operations & { readonly id: string },
+    private readonly grant: Replies["task_claim"],
+    private readonly lease: Lease,
+    private readonly options: AttemptOptions,
+  ) {}
+
+  /** Never throws: the ending has the error of the work or of its report. */
+  async run<Body, T extends Input | void>(
+    work: (task: Task<Body>) => T | Promise<T>,
+  ): Promise<Ending<T>> {
+    const { cancelled, interrupted } = this.options;
+    const scope = new Scope(this.lease.signal, cancelled, interrupted);
+    let task: Task<Body> | undefined;
+    try {
+      task = await this.taskFor<Body>(scope.signal);
+      return await this.complete(await work(task), task);
+    } catch (error) {
+      const counts = task && !this.lease.signal.aborted && !interrupted?.aborted;
+      const retry = !(error instanceof PermanentFailure);
+      return { outcome: await (counts ? this.fail(error, retry) : this.release()), error };
+    } finally {
+      scope.detach();
+      this.lease.end();
+    }
+  }
+
+  private async taskFor<Body>(signal: AbortSignal): Promise<Task<Body>> {
+    const { task_id: id, pattern, token, task } = this.grant;
+    const results: Task["results"] = { ...this.grant.results };
+    for (const omitted of this.grant.results_omitted ?? []) {
+      const shown = await this.agent.taskShow(omitted).catch((error) => {
+        if (isTemporary(error)) throw error;
+      });
+      if (shown?.result !== undefined) results[omitted] = shown.result;
+    }
+    const checkpoint = valueOf(this.grant.checkpoint ?? {});
+    const { title, traceparent } = task;
+    const body = task.body as Body;
+    return { pattern, token, checkpoint, signal, id, title, body, results, traceparent, writes: {} };
+  }
+
+  /** Also reports work that has outlasted its lease. The coordinator decides whether it counts. */
+  private async complete<T extends Input | void>(
+    result: T,
+    task: Pick<Task, "writes">,
+  ): Promise<Ending<T>> {
+    const own = await this.lease.ownReport;
+    if (own) return { outcome: own, result };
+    const { task_id: id, token } = this.grant;
+    const writes = Object.entries(task.writes).map(([key, value]) => ({ key, value }));
+    const report = { token, result: result ?? undefined, ...(writes.length > 0 && { writes }) };
+    try {
+      await this.persist(() => this.agent.taskDone(id, report));
+      return { outcome: "done", result };
+    } catch (error) {
+      if (isTemporary(error)) return { outcome: "unknown", error };
+      if (claimHasEnded(error)) {
+        if (this.inDoubt && (await this.wasCompleted())) return { outcome: "done", result };
+        return { outcome: await this.release(error), error };
+      }
+      // A report that was never queued is invalid as it stands, and would be so again.
+      const invalid = error instanceof Rejected && !("seq" in error.reply);
+      return { outcome: await this.fail(error, !invalid), error };
+    }
+  }
+
+  private async wasCompleted(): Promise<boolean> {
+    const shown = await this.persist(() => this.agent.taskShow(this.grant.task_id)).catch(ignore);
+    const sameAttempt = shown?.attempts === this.grant.task.attempts;
+    return shown?.state === "done" && shown.ended_by === this.agent.id && sameAttempt;
+  }
+
+  private async fail(error: unknown, retry: boolean): Promise<Outcome> {
+    const own = await this.lease.ownReport;
+    if (own) return own;
+    const { task_id: id, token } = this.grant;
+    const why = [...String(error).replace(/\p{Surrogate}/gu, "\ufffd")].slice(0, 200).join("");
+    try {
+      await this.persist(() => this.agent.taskFail(id, { token, why, retry }));
+      return "failed";
+    } catch (refusal) {
+      if (isTemporary(refusal)) return "unknown";
+      return this.inDoubt ? "unknown" : this.release(refusal);
+    }
+  }
+
+  /** Also frees the group place of a cancelled task. */
+  private async release(refusal?: unknown): Promise<Outcome> {
+    const own = await this.lease.ownReport;
+    if (own) return own;
+    const refusedAs = claimHasEnded(refusal) && refusal.reason === "closed" ? "cancelled" : "lost";
+    const cause = this.lease.cause ?? (refusal ? refusedAs : undefined);
+    const { pattern, token } = this.grant;
+    const released = this.agent.claimRelease(pattern, { token }).catch(ignore);
+    if (cause !== "lost") await released; // otherwise the server may well be away
+    return cause ? STOP_OUTCOMES[cause] : "given back";
+  }
+
+  /** Repeats a call for as long as the claim can last. */
+  private async persist<T>(call: () => Promise<T>): Promise<T> {
+    const { closed, interrupted } = this.options;
+    const until = performance.now() + this.grant.ttl_ms;
+    for (let failures = 1; ; failures++) {
+      try {
+        return await call();
+      } catch (error) {
+        const patient = performance.now() < until || (interrupted && !interrupted.aborted);
+        if (!isTemporary(error) || closed.aborted || !patient) throw error;
+        this.inDoubt ||= error instanceof Timeout;
+      }
+      await backOff(failures, closed);
+    }
+  }
+}

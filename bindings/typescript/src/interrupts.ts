@@ -1,0 +1,54 @@
+// In Node, lets workers stop cleanly before SIGINT or SIGTERM ends the process.
+
+interface NodeProcess {
+  readonly pid: number;
+  on(signal: string, listener: (signal: string) => void): void;
+  off(signal: string, listener: (signal: string) => void): void;
+  listenerCount(signal: string): number;
+  kill(pid: number, signal: string): void;
+}
+
+export interface Worker {
+  stop(): void;
+  /** Returns its tasks. */
+  close(): Promise<void>;
+}
+
+const SIGNALS = ["SIGINT", "SIGTERM"];
+const { process } = globalThis as { process?: NodeProcess };
+const running = new Set<Worker>();
+const stopped = new Set<Worker>();
+let deferred: string | undefined; // the signal that would have ended the process
+
+function onSignal(signal: string): void {
+  const repeated = deferred !== undefined;
+  if (process?.listenerCount(signal) === 1) deferred = signal;
+  for (const worker of running) worker.stop();
+  if (repeated) void exit(signal);
+}
+
+function stopListening(): void {
+  for (const signal of SIGNALS) process?.off(signal, onSignal);
+}
+
+async function exit(signal: string): Promise<void> {
+  stopListening();
+  await Promise.all([...running, ...stopped].map((worker) => worker.close()));
+  process?.kill(process.pid, signal);
+}
+
+/** If the program does not handle the signal, the process ends once all workers have stopped. */
+export async function stoppingOnSignals<T>(worker: Worker, run: () => Promise<T>): Promise<T> {
+  if (typeof process?.listenerCount !== "function") return run();
+  if (running.size === 0) for (const signal of SIGNALS) process.on(signal, onSignal);
+  running.add(worker);
+  if (deferred) worker.stop();
+  try {
+    return await run();
+  } finally {
+    running.delete(worker);
+    if (deferred) stopped.add(worker);
+    if (running.size === 0) stopListening();
+    if (running.size === 0 && deferred) await exit(deferred);
+  }
+}

@@ -1,0 +1,65 @@
+// The loop of work(): claims tasks while there is room for them.
+
+import type { Outcome } from "./attempt.js";
+import { backOff } from "./cancellation.js";
+import { Conflict, isTemporary, NotFound, Rejected } from "./errors.js";
+
+export type Outcomes = Partial<Record<Outcome, number>>;
+
+export interface PoolLimits {
+  workers: number;
+  count: number;
+  /** The pool ends when no task has been ready for this many milliseconds. */
+  wait: number;
+}
+
+const BUSY_WAIT = 250; // while running tasks may still make others ready
+const LONGEST_WAIT = 3_600_000;
+
+export async function runPool<Grant>(
+  claim: (wait: number) => Promise<Grant>,
+  attempt: (grant: Grant) => Promise<Outcome>,
+  { workers, count, wait: idleLimit }: PoolLimits,
+  stop: AbortSignal,
+): Promise<Outcomes> {
+  for (const [name, number] of Object.entries({ workers, count }))
+    if (!(number >= 1 && Math.floor(number) === number))
+      throw new Rejected(`${name} must be a whole number above 0, not ${number}`);
+  const outcomes: Outcomes = {};
+  const running = new Set<Promise<void>>();
+  let idleSince = performance.now();
+  let wake: (() => void) | undefined;
+  const start = (grant: Grant) => {
+    const ended: Promise<void> = attempt(grant).then((outcome) => {
+      outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+      idleSince = performance.now();
+      running.delete(ended);
+      wake?.();
+    });
+    running.add(ended);
+  };
+  try {
+    for (let started = 0, failures = 0; started < count && !stop.aborted; ) {
+      if (running.size >= workers) {
+        await new Promise<void>((resolve) => (wake = resolve));
+        continue;
+      }
+      const idle = running.size === 0;
+      const idleLeft = Math.max(idleSince + idleLimit - performance.now(), 0);
+      const wait = idle ? idleLeft : Math.max(idleLimit, BUSY_WAIT);
+      try {
+        start(await claim(Math.min(wait, LONGEST_WAIT)));
+        started++;
+        failures = 0;
+      } catch (error) {
+        if (stop.aborted) break;
+        if (isTemporary(error)) await backOff(++failures, stop);
+        else if (!(error instanceof NotFound || error instanceof Conflict)) throw error;
+        else if (idle && wait <= LONGEST_WAIT) break;
+      }
+    }
+  } finally {
+    await Promise.all(running);
+  }
+  return outcomes;
+}

@@ -1,0 +1,99 @@
+// work() as a pool, and aborted waits. tests/lifecycle has what all workers share.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { aborted, PATIENCE, scenario, until } from "./fixture.mjs";
+
+const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
+
+await scenario("workers run at once, and wait for what they make ready", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  for (const task_id of ["a", "b", "c", "bad"]) await ada.taskAdd("add", { task_id, retries: 0 });
+  await ada.taskAdd("sum", { task_id: "sum", after: ["a", "b", "c"] });
+  let started = 0;
+  const work = async ({ id, results }) => {
+    assert.notEqual(id, "bad");
+    started++;
+    await until(() => started >= 3);
+    return Object.values(results).reduce((sum, one) => sum + one, 1);
+  };
+  assert.deepEqual(await ada.work(work, { workers: 3 }), { done: 4, failed: 1 });
+  assert.equal((await ada.taskShow("sum")).result, 4);
+  assert.equal(swarm.errors.splice(0).length, 1);
+  for (const wrong of [{ workers: 0 }, { count: 1.5 }, { ttl: 0 }])
+    await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
+});
+
+await scenario("an idle pool outlasts a restart, and its signal returns the task", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const controller = new AbortController();
+  const work = async ({ signal }) => {
+    controller.abort();
+    await aborted(signal);
+    signal.throwIfAborted();
+  };
+  const outcomes = ada.work(work, { workers: 2, wait: Infinity, signal: controller.signal });
+  await swarm.restart();
+  await swarm.client().taskAdd("job", { task_id: "a", retries: 0 });
+  assert.deepEqual(await outcomes, { "given back": 1 });
+  const { stage, attempts } = await ada.taskShow("a");
+  assert.deepEqual([stage, attempts], ["ready", 0]);
+});
+
+await scenario("a report whose answer is lost in a restart counts as done", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job");
+  swarm.loseAnswerTo("task_done", () => swarm.restart());
+  assert.equal(await ada.nextTask(() => 7), 7);
+});
+
+await scenario("closing returns a task that was taken before a restart", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job", { task_id: "a", retries: 0 });
+  const rejoined = ada.events("rejoined").next();
+  const work = async () => {
+    await swarm.restart();
+    await rejoined;
+    await ada.close();
+  };
+  await assert.rejects(ada.nextTask(work, { ttl: "10m" }), waggle.Unavailable);
+  assert.equal((await swarm.client().taskShow("a")).stage, "ready");
+});
+
+await scenario("a refused write fails only the attempt", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job", { task_id: "a", backoff: "1h" });
+  await swarm.client().claim("k", { ttl: "10m" });
+  const work = (task) => void (task.writes.k = 1);
+  await assert.rejects(ada.nextTask(work), waggle.WaggleError);
+  assert.equal((await ada.taskShow("a")).stage, "later");
+});
+
+await scenario("an aborted wait leaves the queue", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.claim("plan");
+  const waiters = async () => (await ada.claimList()).claims[0].waiters?.length ?? 0;
+  for (const waiter of [await swarm.agent("bob"), swarm.client()]) {
+    const controller = new AbortController();
+    const waiting = waiter.claim("plan", { wait: "1h", signal: controller.signal });
+    await until(async () => (await waiters()) === 1);
+    controller.abort();
+    await assert.rejects(waiting, { name: "AbortError" });
+    await until(async () => (await waiters()) === 0);
+  }
+});
+
+await scenario("an aborted wait for a task does not keep Node alive", async (swarm) => {
+  await swarm.client().put("exists", true);
+  const script = `
+    import { Client } from "${PACKAGE}";
+    const waiting = new Client({ url: "${swarm.directUrl}" })
+      .taskClaim({ wait: "1h", signal: AbortSignal.timeout(1000) });
+    console.log(await waiting.catch((error) => error.name));`;
+  const run = promisify(execFile);
+  const args = ["--input-type=module", "--eval", script];
+  assert.equal((await run("node", args, { timeout: PATIENCE })).stdout, "TimeoutError\n");
+});
