@@ -314,6 +314,7 @@ void AgentDesk::call_back(const Delivery& delivery) {
   } else if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
     if (events_.on_caught_up) events_.on_caught_up(to_report(*caught_up));
   } else if (const auto* claim_lost = get_if<ClaimLost>(&delivery)) {
+    running_tasks_.note_loss(claim_lost->token.value(), claim_lost->text);
     if (events_.on_claim_lost)
       events_.on_claim_lost({claim_lost->pattern, claim_lost->token.value(), claim_lost->text});
   } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {

@@ -20,6 +20,7 @@
 
 #include <waggle/agent.h>
 
+#include "bindings/cpp/running_tasks.h"
 #include "ops/call_scheduler.h"
 #include "ops/open_requests.h"
 #include "ops/running_handlers.h"
@@ -84,6 +85,7 @@ class AgentDesk {
   [[nodiscard]] Expected<void> wait_attached(Deadline deadline);
   [[nodiscard]] Expected<void> wait_ended(Deadline deadline);
   [[nodiscard]] LinkStatus link() const;
+  [[nodiscard]] RunningTasks& running_tasks() { return running_tasks_; }
   // No callback any more.
   void close();
 
@@ -110,6 +112,7 @@ class AgentDesk {
   const AgentEvents events_;
   const std::string coordinator_;
   const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();
+  RunningTasks running_tasks_;
   bool hands_over_changes_ = false;
   bool batches_ = false;  // in interval mode
 

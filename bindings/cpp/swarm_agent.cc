@@ -623,9 +623,14 @@ Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions opt
   command.ttl_millis = options.ttl.count();
   command.wait_millis = options.wait.count();
   command.renews = options.renew;
+  command.keeps_place = options.keep_place;
   command.can = std::move(options.can);
   command.caller = options.caller.empty() ? this_thread_name() : std::move(options.caller);
   return parts_->claim(std::move(command), pattern, {}, "claim()");
+}
+
+RunningTasks& SwarmAgent::running_tasks() {
+  return parts_->desk->running_tasks();
 }
 
 Expected<HeldClaim> SwarmAgent::renew_claim(std::string_view pattern,

@@ -1,15 +1,21 @@
 #include <algorithm>
+#include <array>
+#include <exception>
 #include <utility>
 
 #include <fmt/format.h>
 #include <waggle/agent.h>
 #include <waggle/tasks.h>
 
+#include "base/parse_number.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/proposed_values.h"
+#include "bindings/cpp/running_tasks.h"
+#include "features/claims/claim_record.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
 #include "ops/waits.h"
+#include "protocol/work_keys.h"
 #include "runtime/io/random.h"
 
 namespace waggle {
@@ -44,7 +50,88 @@ std::string key_of(std::string_view id) {
   return task_key(id).value();
 }
 
+Result<std::string> done_report(const TaskEnd& end) {
+  Result<Json> writes = writes_of(end.writes);
+  if (!writes) return std::unexpected(std::move(writes.error()));
+  return cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
+}
+
+std::expected<TaskEnd, WorkFailure> run_catching(const TaskWork& work, const HeldTask& task,
+                                                 std::stop_token stop) {
+  try {
+    return work(task, std::move(stop));
+  } catch (const std::exception& thrown) {
+    return std::unexpected(WorkFailure{thrown.what()});
+  } catch (...) {
+    return std::unexpected(WorkFailure{"the work threw an exception"});
+  }
+}
+
 }  // namespace
+
+// One run of a task's work, and its report.
+class TaskBoard::Attempt {
+ public:
+  Attempt(SwarmAgent& agent, HeldTask task, std::chrono::milliseconds ttl)
+      : agent_(agent),
+        task_(std::move(task)),
+        ttl_(ttl),
+        stop_(agent.running_tasks().add(task_.id, task_.token)) {}
+  ~Attempt() { agent_.running_tasks().remove(task_.token); }
+  Attempt(const Attempt&) = delete;
+  Attempt& operator=(const Attempt&) = delete;
+
+  TaskOutcome run(const TaskWork& work, const std::stop_token& interrupt) {
+    const std::stop_callback forward(interrupt, [this] { stop_.request_stop(); });
+    if (stop_.stop_requested()) return release(TaskOutcome::kGivenBack);
+    const auto end = run_catching(work, task_, stop_.get_token());
+    const RunningTasks::State now = state();
+    if (now.reported) return *now.reported;
+    // The agent would sign the report with the token of the newer attempt.
+    if (now.superseded) return now.ended.value_or(TaskOutcome::kLost);
+    if (!end) return stop_.stop_requested() ? release(TaskOutcome::kGivenBack) : fail(end.error());
+    const Result<std::string> report = done_report(*end);
+    return report ? send(*report, TaskOutcome::kDone) : fail({report.error().text, false});
+  }
+
+ private:
+  [[nodiscard]] RunningTasks::State state() const {
+    return agent_.running_tasks().state(task_.token);
+  }
+
+  TaskOutcome fail(const WorkFailure& failure) {
+    return send(*cli::task_failed_report(failure.why, failure.retry), TaskOutcome::kFailed);
+  }
+
+  TaskOutcome send(const std::string& report, TaskOutcome outcome) {
+    const Expected<WriteResult> written =
+        agent_.commit(WriteGroup().put_json(key_of(task_.id), report), ttl_ + kTaskTimeout);
+    if (!written) return TaskOutcome::kUnknown;
+    if (written->ok()) return outcome;
+    if (written->reason == "closed") return release(TaskOutcome::kCancelled);
+    if (written->reason == "stale_token" || outcome != TaskOutcome::kDone)
+      return release(TaskOutcome::kLost);
+    return fail({written->text});
+  }
+
+  // Also frees the group place of a cancelled task.
+  TaskOutcome release(TaskOutcome outcome) {
+    const RunningTasks::State now = state();
+    if (!now.superseded) (void)agent_.release_claim(key_of(task_.id));
+    return now.ended.value_or(outcome);
+  }
+
+  SwarmAgent& agent_;
+  const HeldTask task_;
+  const std::chrono::milliseconds ttl_;
+  std::stop_source stop_;
+};
+
+std::string_view name_of(TaskOutcome outcome) {
+  constexpr std::array<std::string_view, 7> kNames = {
+      "done", "failed", "cancelled", "timed out", "lost", "given back", "unknown"};
+  return kNames.at(static_cast<std::size_t>(outcome));
+}
 
 std::string_view name_of(TaskStage stage) {
   return to_text(static_cast<TaskState>(stage));
@@ -61,7 +148,20 @@ Expected<std::string> TaskBoard::add(const TaskDraft& task) {
 }
 
 Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
+  return take(wanted, /*keep_place=*/false);
+}
+
+Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask& wanted,
+                                          const std::stop_token& interrupt) {
+  if (!work) return failure(StatusCode::kRejected, "run_next() needs a function");
+  Expected<HeldTask> task = take(wanted, /*keep_place=*/true);
+  if (!task) return std::unexpected(std::move(task.error()));
+  return Attempt(agent_, *std::move(task), wanted.ttl).run(work, interrupt);
+}
+
+Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place) {
   ClaimOptions options;
+  options.keep_place = keep_place;
   options.ttl = wanted.ttl;
   options.wait = wanted.wait;
   options.can = wanted.can;
@@ -88,26 +188,37 @@ Expected<void> TaskBoard::put(std::string_view id, const std::string& json) {
   return outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), kTaskTimeout));
 }
 
+// Waits for as long as the claim can last.
+Expected<void> TaskBoard::report(std::string_view id, const std::string& json,
+                                 TaskOutcome outcome) {
+  if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
+  std::chrono::milliseconds ttl = WantedTask().ttl;
+  if (Expected<StateItem> claim = agent_.get(claim_key(key_of(id)).value()))
+    ttl = std::chrono::milliseconds(
+        parse_number<std::int64_t>(claim->metadata["ttl_ms"]).value_or(ttl.count()));
+  Expected<void> written =
+      outcome_of(agent_.commit(WriteGroup().put_json(key_of(id), json), ttl + kTaskTimeout));
+  if (written) agent_.running_tasks().note_report(id, outcome);
+  return written;
+}
+
 Expected<void> TaskBoard::done(std::string_view id, const TaskEnd& end) {
-  Result<Json> writes = writes_of(end.writes);
-  if (!writes) return failure_of(writes);
-  Result<std::string> report =
-      cli::task_done_report(end.result_json, end.writes.empty() ? "" : to_json(*writes));
-  if (!report) return failure_of(report);
-  return put(id, *report);
+  const Result<std::string> json = done_report(end);
+  if (!json) return failure_of(json);
+  return report(id, *json, TaskOutcome::kDone);
 }
 
 Expected<void> TaskBoard::fail(std::string_view id, std::string_view why, bool retry) {
-  Result<std::string> report = cli::task_failed_report(why, retry);
-  if (!report) return failure_of(report);
-  return put(id, *report);
+  const Result<std::string> json = cli::task_failed_report(why, retry);
+  if (!json) return failure_of(json);
+  return report(id, *json, TaskOutcome::kFailed);
 }
 
 Expected<void> TaskBoard::fail(std::string_view id, std::string_view why,
                                std::chrono::milliseconds retry_after) {
-  Result<std::string> report = cli::task_failed_report(why, true, retry_after.count());
-  if (!report) return failure_of(report);
-  return put(id, *report);
+  const Result<std::string> json = cli::task_failed_report(why, true, retry_after.count());
+  if (!json) return failure_of(json);
+  return report(id, *json, TaskOutcome::kFailed);
 }
 
 Expected<std::vector<TaskView>> TaskBoard::wait(const std::vector<std::string>& ids,
@@ -134,7 +245,9 @@ Expected<void> TaskBoard::checkpoint(std::string_view id, std::string_view text)
 }
 
 Expected<void> TaskBoard::give_back(std::string_view id, std::optional<std::string> checkpoint) {
-  return agent_.release_claim(key_of(id), std::move(checkpoint));
+  Expected<void> released = agent_.release_claim(key_of(id), std::move(checkpoint));
+  if (released) agent_.running_tasks().note_report(id, TaskOutcome::kGivenBack);
+  return released;
 }
 
 Expected<void> TaskBoard::retry(std::string_view id) {
@@ -144,6 +257,12 @@ Expected<void> TaskBoard::retry(std::string_view id) {
 Expected<void> TaskBoard::cancel(std::string_view id) {
   if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
   return outcome_of(agent_.commit(WriteGroup().erase(key_of(id)), kTaskTimeout));
+}
+
+Expected<void> TaskBoard::cancel_with_dependents(std::string_view id) {
+  if (const Status shape = check_task_id(id); !shape) return failure_of(shape);
+  return outcome_of(agent_.commit(
+      WriteGroup().erase(key_of(id)).metadata(kDependentsMetadata, "true"), kTaskTimeout));
 }
 
 Expected<TaskView> TaskBoard::view_of(const StateItem& item) const {

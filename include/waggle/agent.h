@@ -39,6 +39,7 @@
 namespace waggle {
 
 struct AwaitQuery;
+class RunningTasks;
 struct QueryResult;
 
 namespace tree {
@@ -187,6 +188,8 @@ struct ClaimOptions {
   std::vector<std::string> can = {};      // of a task: what this agent is capable of
   // Callers that share the agent exclude each other. Empty: the calling thread.
   std::string caller = {};
+  // A cancelled task keeps its place in its group until this agent releases or reports it.
+  bool keep_place = false;
 };
 // It ended without this agent's doing; what is written under it is refused.
 struct LostClaim {
@@ -407,6 +410,7 @@ class SwarmAgent {
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
   Expected<std::shared_ptr<const QueryResult>> await(const AwaitQuery& query);
+  RunningTasks& running_tasks();
   Expected<WriteTicket> edit_tree(tree::Call call);
   Expected<std::vector<tree::Node>> read_tree(tree::Call call);
   Expected<WriteTicket> write_ephemeral(const std::string& key, std::optional<ContentKind> content,

@@ -10,8 +10,11 @@
 
 #include <chrono>
 #include <cstdint>
+#include <expected>
+#include <functional>
 #include <map>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -63,6 +66,27 @@ struct TaskEnd {
   std::vector<ProposedValue> writes = {};  // committed with its end, all or none
 };
 
+// Why work did not succeed.
+struct WorkFailure {
+  std::string why;
+  bool retry = true;  // false: the task is dead at once
+};
+// The work on one task. It should return soon after a stop is requested.
+using TaskWork =
+    std::function<std::expected<TaskEnd, WorkFailure>(const HeldTask&, std::stop_token)>;
+
+// How an attempt ended. docs/features/tasks.md describes the life cycle.
+enum class TaskOutcome : std::uint8_t {
+  kDone,
+  kFailed,
+  kCancelled,
+  kTimedOut,
+  kLost,
+  kGivenBack,
+  kUnknown,  // the report is queued, but got no answer while the claim could last
+};
+[[nodiscard]] std::string_view name_of(TaskOutcome outcome);
+
 enum class TaskStage : std::uint8_t {
   kOpen,  // waits, is ready, or is worked on
   kDone,
@@ -98,6 +122,11 @@ class TaskBoard {
   // AgentEvents::on_claim_lost tells of "~task/ID". Failures: kNotFound when none is ready,
   // kTimeout when none was within `wait`.
   [[nodiscard]] Expected<HeldTask> claim(const WantedTask& wanted = {});
+  // Claims a task as claim() does, runs `work` on this thread, and reports its result, failure or
+  // exception. A stop is requested if the task is cancelled, misses its deadline or is lost, or
+  // through `interrupt`. Work that fails after an interrupt does not count as an attempt.
+  [[nodiscard]] Expected<TaskOutcome> run_next(const TaskWork& work, const WantedTask& wanted = {},
+                                               const std::stop_token& interrupt = {});
   // Failures: kDenied when it is not held any more, so that somebody else may do it; kConflict when
   // a write could not be made, and the task is held still.
   Expected<void> done(std::string_view id, const TaskEnd& end = {});
@@ -117,12 +146,18 @@ class TaskBoard {
   Expected<void> retry(std::string_view id);
   // Failures: kDenied for another agent's, kConflict while others come after it.
   Expected<void> cancel(std::string_view id);
+  // Also cancels all tasks that depend on it, directly or not, or else none.
+  Expected<void> cancel_with_dependents(std::string_view id);
 
   // As this agent's copy has them. Failures: kNotFound.
   [[nodiscard]] Expected<TaskView> task(std::string_view id) const;
   [[nodiscard]] Expected<std::vector<TaskView>> tasks() const;
 
  private:
+  class Attempt;
+
+  [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool keep_place);
+  Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);
   Expected<void> put(std::string_view id, const std::string& json);
   [[nodiscard]] Expected<TaskView> view_of(const StateItem& item) const;
 

@@ -1,0 +1,45 @@
+#pragma once
+
+// The tasks that TaskBoard::run_next() is working on, so that the agent can stop their work.
+// Thread-safe.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include <waggle/tasks.h>
+
+namespace waggle {
+
+class RunningTasks {
+ public:
+  struct State {
+    std::string id;
+    std::stop_source stop{};
+    std::optional<TaskOutcome> ended{};     // why the claim ended before the work did
+    std::optional<TaskOutcome> reported{};  // by the work itself
+    bool superseded = false;                // this agent has claimed the task again
+  };
+
+  [[nodiscard]] std::stop_source add(const std::string& id, std::uint64_t token);
+  [[nodiscard]] State state(std::uint64_t token) const;
+  void remove(std::uint64_t token);
+
+  void note_report(std::string_view id, TaskOutcome outcome);
+  // `text` is that of the ClaimLost.
+  void note_loss(std::uint64_t token, std::string_view text);
+
+ private:
+  mutable std::mutex mutex_;
+  std::map<std::uint64_t, State> by_token_;
+  // A loss can arrive before the thread that got the grant has added it.
+  std::deque<std::pair<std::uint64_t, TaskOutcome>> recent_losses_;
+};
+
+}  // namespace waggle
