@@ -1,0 +1,214 @@
+"""The life-cycle table of docs/features/tasks.md, against every kind of worker.
+
+Each program in workers/ runs the task `t`, and prints "t: OUTCOME" on standard error. It then stays
+in the swarm until its input ends. The work creates the file `started`, and does what its title says:
+
+    succeed         waits for the file `go`, creates `finished`, and returns 7
+    hang            waits until it is told to stop, creates `stopping`, waits for `go`, and fails
+    report          completes the task with the result 1, and continues as for "succeed"
+    fail, give up   fails the attempt, or the task for good
+    large, garbled  returns a result that is too large, or that cannot be encoded
+"""
+
+import dataclasses
+import os
+import pathlib
+import signal
+import sys
+import time
+import urllib.parse
+from collections.abc import Callable
+
+import program
+
+WORKERS = pathlib.Path(__file__).with_name("workers")
+TTL = "10m"  # so that no row passes merely because a claim expired or was renewed
+SHORT_TIMEOUT = 3
+
+
+class Scene(program.Case):
+    heartbeat = "1s"
+    worker: program.Process
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.server = self.serve("--http", "127.0.0.1:0")
+        self.url = self.server.ready["http"]
+
+    def start_worker(self, timeout: str) -> program.Process:
+        raise NotImplementedError
+
+    def reached(self, name: str) -> None:
+        self.until((self.directory / name).exists, f"the work creates '{name}'")
+
+    def go(self) -> None:
+        (self.directory / "go").touch()
+
+    def go_once_stopping(self) -> None:
+        self.reached("stopping")
+        self.go()
+
+    def cancel(self) -> None:
+        self.out("task", "add", "next", "--id", "next", "--group", "g", "--concurrency", 1)
+        self.out("task", "cancel", "t")
+        self.reached("stopping")
+        self.expect(3, "task", "claim")
+        self.go()
+        self.out("task", "claim", "--wait", "30s")
+
+    def cancel_and_go(self) -> None:
+        self.out("task", "cancel", "t")
+        self.go()
+
+    def take_away(self) -> None:
+        self.out("claim", "release", "~task/t", "--token", self.json("task", "show", "t")["token"])
+        self.go_once_stopping()
+
+    def serve_again(self) -> None:
+        self.serve("--http", urllib.parse.urlsplit(self.url).netloc, listen=self.endpoint)
+
+    def finish_during_outage(self) -> None:
+        self.server.end()
+        self.go()
+        self.reached("finished")
+        time.sleep(SHORT_TIMEOUT + 0.5)
+        self.serve_again()
+
+    def finish_after_outage(self) -> None:
+        self.server.end()
+        self.serve_again()
+        self.await_reconnect()
+        self.go()
+
+    def await_reconnect(self) -> None:
+        self.until(lambda: self.json("agent", "ls")["agents"], "the worker joins again")
+
+    def cancel_after_outage(self) -> None:
+        self.server.end()
+        self.serve_again()
+        self.await_reconnect()
+        self.cancel()
+
+    def interrupt(self, number: int = signal.SIGINT) -> None:
+        self.worker.signal(number)
+        self.go_once_stopping()
+
+    def terminate(self) -> None:
+        self.interrupt(signal.SIGTERM)
+
+    def interrupt_and_go(self) -> None:
+        self.worker.signal(signal.SIGINT)
+        self.go()
+
+
+@dataclasses.dataclass(frozen=True)
+class Row:
+    work: str
+    event: Callable[[Scene], None] | None
+    outcome: str | None  # None: not checked, as when a signal ends the worker
+    state: str
+    attempts: int = 0
+    result: int | None = None
+    why: str = ""
+    flags: tuple[str, ...] = ()
+    timeout: str = program.REQUEST_TIMEOUT
+
+
+TABLE = {
+    "work_that_returns_completes_the_task": Row("succeed", Scene.go, "done", "done", result=7),
+    "work_that_fails_counts_as_an_attempt": Row("fail", None, "failed", "open", 1, why="broken"),
+    "work_can_fail_the_task_for_good": Row("give up", None, None, "dead", 1, why="hopeless"),
+    "cancelled_work_stops_and_keeps_its_place_until_then": Row(
+        "hang", Scene.cancel, "cancelled", "cancelled"),
+    "the_result_of_cancelled_work_is_dropped": Row(
+        "succeed", Scene.cancel_and_go, "cancelled", "cancelled"),
+    "work_stops_at_its_deadline": Row(
+        "hang", Scene.go_once_stopping, "timed out", "open", 1, why="deadline",
+        flags=("--deadline", "3s")),
+    "work_stops_when_its_claim_is_lost": Row("hang", Scene.take_away, "lost", "open"),
+    "work_that_finishes_during_an_outage_is_reported": Row(
+        "succeed", Scene.finish_during_outage, "done", "done", result=7,
+        timeout=f"{SHORT_TIMEOUT}s"),
+    "work_continues_across_an_outage": Row(
+        "succeed", Scene.finish_after_outage, "done", "done", result=7),
+    "a_cancellation_arrives_after_an_outage": Row(
+        "hang", Scene.cancel_after_outage, "cancelled", "cancelled"),
+    "sigint_returns_the_task": Row("hang", Scene.interrupt, None, "open"),
+    "sigterm_returns_the_task": Row("hang", Scene.terminate, None, "open"),
+    "interrupted_work_that_succeeds_is_reported": Row(
+        "succeed", Scene.interrupt_and_go, None, "done", result=7),
+    "a_report_by_the_work_stands": Row("report", Scene.go, "done", "done", result=1),
+    "a_result_that_is_too_large_fails_the_task_for_good": Row("large", None, "failed", "dead", 1),
+    "a_result_that_cannot_be_encoded_fails_the_task_for_good": Row(
+        "garbled", None, "failed", "dead", 1),
+}
+
+
+def check(scene: Scene, row: Row) -> None:
+    scene.out("task", "add", row.work, "--id", "t", "--group", "g", "--concurrency", 1, *row.flags)
+    scene.worker = scene.start_worker(row.timeout)
+    scene.reached("started")
+    if row.event:
+        row.event(scene)
+    if row.outcome:
+        scene.worker.wait_for_message(f"t: {row.outcome}\n")
+    else:
+        scene.worker.close_input()
+        scene.worker.process.wait(program.PATIENCE)
+    task = scene.json("task", "show", "t")
+    scene.assertEqual((task["state"], task["attempts"], task.get("result"), task.get("holder")),
+                      (row.state, row.attempts, row.result, None), task)
+    scene.assertIn(row.why, str(task.get("failures")))
+    if row.work == "succeed" and row.state == "done" or row.work == "report":
+        scene.reached("finished")
+
+
+def with_table(front_end: type[Scene]) -> type[Scene]:
+    for name, row in TABLE.items():
+        setattr(front_end, f"test_{name}", lambda scene, row=row: check(scene, row))
+    return front_end
+
+
+@with_table
+class TaskRun(Scene):
+    def start_worker(self, timeout: str) -> program.Process:
+        return self.start("task", "run", "--coordinator", self.endpoint, "--timeout", timeout,
+                          "--ttl", TTL, "--count", 1, "--keep-output",
+                          "--", "sh", WORKERS / "work.sh", program.PROGRAM)
+
+    def await_reconnect(self) -> None:
+        """A command is not a member."""
+
+
+@with_table
+class Blocking(Scene):
+    def start_worker(self, timeout: str) -> program.Process:
+        return self.start(WORKERS / "blocking_worker.py", self.endpoint, timeout, TTL,
+                          program=sys.executable)
+
+
+@with_table
+class Asyncio(Scene):
+    def start_worker(self, timeout: str) -> program.Process:
+        return self.start(WORKERS / "asyncio_worker.py", self.endpoint, timeout, TTL,
+                          program=sys.executable)
+
+
+@with_table
+class TypeScript(Scene):
+    def start_worker(self, timeout: str) -> program.Process:
+        package = pathlib.Path(os.environ["WAGGLE_TYPESCRIPT"], "dist/index.js")
+        return self.start(WORKERS / "typescript_worker.mjs", package, self.url, timeout, TTL,
+                          program="node")
+
+
+@with_table
+class Cpp(Scene):
+    def start_worker(self, timeout: str) -> program.Process:
+        return self.start(self.endpoint, program=os.environ["WAGGLE_LIFECYCLE_WORKER"])
+
+
+if __name__ == "__main__":
+    # A shell starts its background jobs with SIGINT ignored, which the workers would inherit.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    program.main()

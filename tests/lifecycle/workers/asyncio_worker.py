@@ -1,0 +1,49 @@
+"""A worker for ../table_test.py.    usage: asyncio_worker.py ENDPOINT TIMEOUT TTL"""
+
+import asyncio
+import contextlib
+import functools
+import pathlib
+import sys
+
+import waggle
+
+
+async def wait_for_go() -> None:
+    while not pathlib.Path("go").exists():
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.sleep(0.01)
+
+
+async def work(agent: waggle.AsyncAgent, task: waggle.Task) -> object:
+    pathlib.Path("started").touch()
+    match task.title:
+        case "hang":
+            try:
+                await asyncio.Event().wait()
+            finally:
+                pathlib.Path("stopping").touch()
+                await wait_for_go()
+        case "report":
+            await agent.task_done(task.id, result=1)
+        case "fail":
+            raise RuntimeError("broken")
+        case "give up":
+            raise waggle.PermanentFailure("hopeless")
+        case "large":
+            return "x" * 20_000_000
+        case "garbled":
+            return object()
+    await wait_for_go()
+    pathlib.Path("finished").touch()
+    return 7
+
+
+async def main(endpoint: str, timeout: str, ttl: str) -> None:
+    async with waggle.AsyncAgent("worker", endpoint, timeout=timeout) as agent:
+        outcomes = await agent.work(functools.partial(work, agent), count=1, ttl=ttl)
+        print("t:", *outcomes, file=sys.stderr)
+        await asyncio.to_thread(sys.stdin.read)
+
+
+asyncio.run(main(*sys.argv[1:]))

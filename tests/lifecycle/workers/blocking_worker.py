@@ -1,0 +1,42 @@
+"""A worker for ../table_test.py.    usage: blocking_worker.py ENDPOINT TIMEOUT TTL"""
+
+import pathlib
+import sys
+import time
+from collections.abc import Callable
+
+import waggle
+
+
+def until(condition: Callable[[], object]) -> None:
+    while not condition():
+        time.sleep(0.01)
+
+
+def work(task: waggle.Task) -> object:
+    pathlib.Path("started").touch()
+    match task.title:
+        case "hang":
+            until(lambda: task.stop_reason)
+            pathlib.Path("stopping").touch()
+            until(pathlib.Path("go").exists)
+            task.check()
+        case "report":
+            agent.task_done(task.id, result=1)
+        case "fail":
+            raise RuntimeError("broken")
+        case "give up":
+            raise waggle.PermanentFailure("hopeless")
+        case "large":
+            return "x" * 20_000_000
+        case "garbled":
+            return object()
+    until(pathlib.Path("go").exists)
+    pathlib.Path("finished").touch()
+    return 7
+
+
+endpoint, timeout, ttl = sys.argv[1:]
+with waggle.Agent("worker", endpoint, timeout=timeout) as agent:
+    print("t:", *agent.work(work, count=1, ttl=ttl), file=sys.stderr)
+    sys.stdin.read()

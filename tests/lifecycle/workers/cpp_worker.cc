@@ -1,0 +1,81 @@
+// A worker for ../table_test.py.    usage: waggle_lifecycle_worker ENDPOINT
+
+#include <chrono>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <limits>
+#include <stdexcept>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include <waggle/agent.h>
+#include <waggle/tasks.h>
+
+namespace {
+
+using namespace std::chrono_literals;
+
+void until(const auto& condition) {
+  while (!condition()) std::this_thread::sleep_for(10ms);
+}
+
+void touch(const char* name) {
+  const std::ofstream file(name);
+}
+
+std::expected<waggle::TaskEnd, waggle::WorkFailure> work(waggle::TaskBoard& board,
+                                                         const waggle::HeldTask& task,
+                                                         const std::stop_token& stop) {
+  const auto may_go = [] { return std::filesystem::exists("go"); };
+  touch("started");
+  if (task.title == "hang") {
+    until([&] { return stop.stop_requested(); });
+    touch("stopping");
+    until(may_go);
+    return std::unexpected(waggle::WorkFailure{"stopped"});
+  }
+  if (task.title == "report") (void)board.done(task.id, {.result_json = "1"});
+  if (task.title == "fail") throw std::runtime_error("broken");
+  if (task.title == "give up") return std::unexpected(waggle::WorkFailure{"hopeless", false});
+  if (task.title == "large") return waggle::TaskEnd{'"' + std::string(2'000'000, 'x') + '"'};
+  if (task.title == "garbled") return waggle::TaskEnd{"{"};
+  until(may_go);
+  touch("finished");
+  return waggle::TaskEnd{"7"};
+}
+
+// Call it before any other thread starts.
+std::stop_token stop_on_signal() {
+  sigset_t signals;
+  sigemptyset(&signals);
+  sigaddset(&signals, SIGINT);
+  sigaddset(&signals, SIGTERM);
+  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
+  std::stop_source source;
+  std::thread([signals, source]() mutable {
+    int number = 0;
+    sigwait(&signals, &number);
+    source.request_stop();
+  }).detach();
+  return source.get_token();
+}
+
+}  // namespace
+
+int main(int count, char** arguments) {
+  if (count != 2) return 2;
+  const std::stop_token interrupt = stop_on_signal();
+  const auto agent = waggle::SwarmAgent::open(
+      {.coordinator = arguments[1], .swarm = "default", .agent = "worker"});
+  if (!agent || !(*agent)->wait_attached(40s)) return 1;
+  waggle::TaskBoard board(**agent);
+  const auto outcome =
+      board.run_next([&](const waggle::HeldTask& task,
+                         const std::stop_token& stop) { return work(board, task, stop); },
+                     {.ttl = 10min}, interrupt);
+  std::cerr << "t: " << (outcome ? name_of(*outcome) : outcome.error().text) << '\n';
+  std::cin.ignore(std::numeric_limits<std::streamsize>::max());
+}

@@ -1,0 +1,32 @@
+#!/bin/sh
+# The command of `task run` for ../table_test.py.    usage: work.sh PROGRAM
+
+await() {
+    for _ in $(seq 3000); do
+        [ -e "$1" ] && return
+        sleep 0.02
+    done
+}
+
+succeed() {
+    await go
+    touch finished
+    echo 7
+}
+
+title=$(sed 's/.*"title":"\([^"]*\)".*/\1/')
+if [ "$title" = hang ]; then
+    trap 'touch stopping; await go; exit 1' INT TERM
+else
+    trap '' INT
+fi
+touch started
+case $title in
+succeed) succeed ;;
+hang) await never ;;
+report) "$1" task "done" t --result 1 >&2 && succeed ;;
+fail) echo broken >&2 && exit 1 ;;
+"give up") "$1" task fail t --no-retry --why hopeless >&2 ;;
+large) seq 100000 ;;
+garbled) printf '\377' ;;
+esac
