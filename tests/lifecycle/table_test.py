@@ -1,7 +1,7 @@
 """The life-cycle table of docs/features/tasks.md, against every kind of worker.
 
 Each program in workers/ runs the task `t`, and prints "t: OUTCOME" on standard error. It then stays
-in the swarm until its input ends. The work creates the file `started`, and does what its title says:
+in the swarm until its input ends. The work creates the file `started`, and does as its title says:
 
     succeed         waits for the file `go`, creates `finished`, and returns 7
     hang            waits until it is told to stop, creates `stopping`, waits for `go`, and fails

@@ -37,7 +37,7 @@ export class Attempt {
   private inDoubt = false; // a report may have been committed although no answer came
 
   constructor(
-    private readonly agent: Operations & { readonly id: string },
+    private readonly agent: Operations,
     private readonly grant: Replies["task_claim"],
     private readonly lease: Lease,
     private readonly options: AttemptOptions,
@@ -94,7 +94,7 @@ export class Attempt {
     } catch (error) {
       if (isTemporary(error)) return { outcome: "unknown", error };
       if (claimHasEnded(error)) {
-        if (this.inDoubt && (await this.wasCompleted())) return { outcome: "done", result };
+        if (await this.wasReported()) return { outcome: "done", result };
         return { outcome: await this.release(error), error };
       }
       // A report that was never queued is invalid as it stands, and would be so again.
@@ -103,10 +103,10 @@ export class Attempt {
     }
   }
 
-  private async wasCompleted(): Promise<boolean> {
+  private async wasReported(): Promise<boolean> {
+    if (!this.inDoubt) return false;
     const shown = await this.persist(() => this.agent.taskShow(this.grant.task_id)).catch(ignore);
-    const sameAttempt = shown?.attempts === this.grant.task.attempts;
-    return shown?.state === "done" && shown.ended_by === this.agent.id && sameAttempt;
+    return shown?.reported_under === this.grant.token;
   }
 
   private async fail(error: unknown, retry: boolean): Promise<Outcome> {
@@ -119,7 +119,7 @@ export class Attempt {
       return "failed";
     } catch (refusal) {
       if (isTemporary(refusal)) return "unknown";
-      return this.inDoubt ? "unknown" : this.release(refusal);
+      return (await this.wasReported()) ? "failed" : this.release(refusal);
     }
   }
 
