@@ -13,6 +13,12 @@ PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
 class TypeScriptDriver(MemberDriver):
     has_view = False  # it ends with each membership, so applications use if_version
 
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        # It must have joined before a fault begins: Node.js 20 does not notice when the first
+        # connection of a process is closed at once, and waits out the timeout.
+        self.session().call("status")
+
     def launch(self, endpoint):
         urls = [f"http://{address}" for address in self.service.http_addresses]
         return self.case.start(SCRIPT, PACKAGE, self.name, MEMBER_TTL, *urls, program="node")
