@@ -706,9 +706,10 @@ class Operations(ABC, Generic[R]):
     def realtime_set(
         self, category: str, key: str, value: Any = OMITTED, *, expected_version: int | None = None,
         clock: Mapping[str, float] | None = None,
-        strategy: Literal["last_write_wins", "merge", "keep_old", "manual"] | None = None,
-        tick: int | None = None, predicted: bool | None = None, confidence: float | None = None,
-        predicted_for: Duration | None = None,
+        strategy: Literal[
+            "last_write_wins", "merge", "keep_old", "manual", "lww", "keep"
+        ] | None = None, tick: int | None = None, predicted: bool | None = None,
+        confidence: float | None = None, predicted_for: Duration | None = None,
     ) -> R:
         """Set the real-time state of a key."""
         return self._call("realtime_set", locals(), "predicted_for")
@@ -717,8 +718,9 @@ class Operations(ABC, Generic[R]):
     def realtime_remove(
         self, category: str, key: str, *, expected_version: int | None = None,
         clock: Mapping[str, float] | None = None,
-        strategy: Literal["last_write_wins", "merge", "keep_old", "manual"] | None = None,
-        tick: int | None = None,
+        strategy: Literal[
+            "last_write_wins", "merge", "keep_old", "manual", "lww", "keep"
+        ] | None = None, tick: int | None = None,
     ) -> R:
         """Remove a real-time key."""
         return self._call("realtime_remove", locals())
@@ -734,7 +736,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.RealtimeUpdateReply)
     def realtime_resolve(
         self, category: str, key: str, conflict: int,
-        strategy: Literal["last_write_wins", "merge", "keep_old"],
+        strategy: Literal["last_write_wins", "merge", "keep_old", "lww", "keep"],
     ) -> R:
         """Resolve a parked real-time conflict."""
         return self._call("realtime_resolve", locals())

@@ -1221,7 +1221,7 @@ export type Arguments = {
     /** The key's vector clock as last seen; a difference is a conflict */
     clock?: { [name: string]: number };
     /** How to resolve a conflict */
-    strategy?: "last_write_wins" | "merge" | "keep_old" | "manual";
+    strategy?: "last_write_wins" | "merge" | "keep_old" | "manual" | "lww" | "keep";
     /** Client tick; the current tick by default */
     tick?: number | bigint;
     /** A prediction; needs confidence and predicted_for */
@@ -1241,7 +1241,7 @@ export type Arguments = {
     /** The key's vector clock as last seen; a difference is a conflict */
     clock?: { [name: string]: number };
     /** How to resolve a conflict */
-    strategy?: "last_write_wins" | "merge" | "keep_old" | "manual";
+    strategy?: "last_write_wins" | "merge" | "keep_old" | "manual" | "lww" | "keep";
     /** Client tick; the current tick by default */
     tick?: number | bigint;
   };
@@ -1265,7 +1265,7 @@ export type Arguments = {
     /** Conflict id */
     conflict: number | bigint;
     /** How to resolve a conflict */
-    strategy: "last_write_wins" | "merge" | "keep_old";
+    strategy: "last_write_wins" | "merge" | "keep_old" | "lww" | "keep";
   };
   realtime_snapshot: {
     /** Category name */
@@ -2791,7 +2791,7 @@ export type TaskInfo = {
   id: string;
   /** Version of its record */
   version: number;
-  /** Its place in the queue, in a list */
+  /** Its place in the queue */
   stage?: TaskStage;
   /** The holding agent */
   holder?: string;
