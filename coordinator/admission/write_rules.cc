@@ -203,7 +203,7 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   // Ephemeral writes carry no fencing token, so only the holder may write under a claim.
   Attempt attempt{Origin::kEphemeral};
   if (const Claim* claim = claims_.over(entry.key.value());
-      claim != nullptr && claim->holder == Claimant{session.agent, session.process})
+      claim != nullptr && claim->holder == Claimant{session.holder_id(), session.process})
     attempt.fence = claim->token;
   Candidate change =
       entry.value ? Candidate::of(entry.key, *entry.value) : Candidate::deletion(entry.key);

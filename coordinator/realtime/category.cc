@@ -116,8 +116,7 @@ void Category::on_update(const Session& session, std::uint64_t sequence, Update 
   if (valid && update.kind == UpdateKind::kInput)
     return on_input(session, sequence, std::move(update));
   if (!valid) return answer(session.id, sequence, update.key, refusal(valid.error()));
-  const std::string agent =
-      session.acts_for.empty() ? session.agent.value() : client_for(0, session.acts_for).value();
+  const std::string agent = session.holder_id().value();
   answer(session.id, sequence, update.key,
          update.predicted ? store_.predict(update, agent, {now_.millis})
                           : store_.apply(update, agent, tick()));

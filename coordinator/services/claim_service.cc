@@ -42,9 +42,8 @@ ClaimResult claim_refusal(Code code, Reason reason, std::string text) {
 Claim requested_claim(const Session& session, const ClaimRequest& request) {
   Claim wanted;
   wanted.pattern = request.pattern;
-  wanted.holder = {session.agent, session.process};
+  wanted.holder = {session.holder_id(), session.process};
   wanted.label = request.label;
-  if (!session.acts_for.empty()) wanted.label = session.acts_for.value();
   wanted.ttl_millis = request.ttl_millis;
   wanted.of_session = session.role == Role::kMember;
   wanted.key = fingerprint_of(session);
@@ -89,7 +88,8 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   end_expired();
   // Tokens are not secret, so knowing one grants no permission.
   const Claim* claim = table_.find(request.pattern);
-  if (request.verb == ClaimVerb::kTake || claim == nullptr || claim->holder.agent != session.agent)
+  if (request.verb == ClaimVerb::kTake || claim == nullptr ||
+      claim->holder.agent != session.holder_id())
     if (std::optional<std::string> text =
             access_.check_pattern(session, Act::kClaim, request.pattern))
       return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
@@ -154,7 +154,7 @@ const ClaimService::EndedWait* ClaimService::find_ended_wait(const Session& sess
   if (request.wait_millis <= 0) return nullptr;
   for (const EndedWait& ended : ended_waits_)
     if (ended.result.request == request.request && step_.now() < ended.forget_at &&
-        ended.claimant == Claimant{session.agent, session.process})
+        ended.claimant == Claimant{session.holder_id(), session.process})
       return &ended;
   return nullptr;
 }
@@ -171,7 +171,7 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
   if (held == nullptr || held->holder != wanted.holder)
     held = queued != nullptr ? table_.find(queued->told_of) : table_.overlapping(wanted.pattern);
   // Claims of an earlier process of the same agent do not block it.
-  while (held != nullptr && held->holder.agent == session.agent &&
+  while (held != nullptr && held->holder.agent == session.holder_id() &&
          held->holder.process != session.process) {
     end(Claim(*held), ClaimEnd::kLost, "taken over by a later process");
     held = table_.overlapping(wanted.pattern);
@@ -195,7 +195,7 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
   // Such claims may also be hidden behind the one that blocks this request.
   if (queued == nullptr) {
     std::vector<Claim> superseded;
-    for (const Claim* claim : table_.held_by(session.agent))
+    for (const Claim* claim : table_.held_by(session.holder_id()))
       if (claim->holder.process != session.process &&
           claims_overlap(claim->pattern, wanted.pattern))
         superseded.push_back(*claim);
@@ -426,7 +426,7 @@ void ClaimService::on_stall(Millis duration) {
 void ClaimService::on_session_opened(const Session& session) {
   if (!session.process) return;
   std::vector<Claim> superseded;
-  for (const Claim* claim : table_.held_by(session.agent)) {
+  for (const Claim* claim : table_.held_by(session.holder_id())) {
     if (!claim->of_session) continue;
     if (claim->holder.process != session.process) {
       superseded.push_back(*claim);

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/hash.h"
+#include "protocol/actor.h"
 #include "protocol/features.h"
 
 namespace waggle {
@@ -22,6 +24,10 @@ Health Beat::health(Millis silence) const {
   if (silence.count < critical()) return Health::kDegraded;
   if (silence.count < failed()) return Health::kCritical;
   return Health::kFailed;
+}
+
+AgentId Session::holder_id() const {
+  return acts_for.empty() ? agent : client_for(hash128(agent.value()).low, acts_for);
 }
 
 Session& Sessions::open(Session session) {

@@ -76,6 +76,9 @@ struct Session {
 
   // The id that its records carry.
   [[nodiscard]] const AgentId& writer() const { return acts_for.empty() ? agent : acts_for; }
+  // The id under which it holds claims and real-time keys. That is never sent as an id, so it
+  // includes a name of any length.
+  [[nodiscard]] AgentId holder_id() const;
 };
 
 // A name whose latest member had kFeatureAssignedName.

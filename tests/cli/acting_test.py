@@ -79,6 +79,14 @@ class Acting(IntervalCase):
                    {"op": "delta", "id": 3})
         self.until(lambda: "structure" in self.out("conflict", "ls", *key("ada")), "it is parked")
 
+    def test_a_claim_has_a_long_name_and_keeps_its_label(self) -> None:
+        self.serve_with_keys()
+        token = self.out("claim", "take", "plan", "--as", "w1", "--ttl", "10m", *key(LONG)).strip()
+        (claim,) = self.json("claim", "ls", *key("ada"))["claims"]
+        self.assertEqual((claim["holder"], claim["label"]), (LONG, "w1"))
+        self.expect(7, "claim", "release", "plan", "--token", token, *key("ada"))
+        self.out("claim", "release", "plan", "--token", token, *key(LONG))
+
     def test_a_command_with_a_long_name_cannot_spend_its_agents_reserve(self) -> None:
         self.serve_with_keys()
         self.out("state", "incr", "stock", "5", "--type", "bounded-counter", *key(LONG))
