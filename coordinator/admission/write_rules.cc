@@ -308,9 +308,9 @@ std::optional<Outcome> WriteRules::check_signatures(const Session& session,
                    *entry.signature)))
       return ledger_.refusal(
           entry.key, Code::kDenied, Reason::kNotSigned,
-          fmt::format("cannot verify the signature on '{}' with the key of '{}'; signatures "
-                      "require a coordinator that uses keys",
-                      entry.key.value(), session.agent.value()));
+          fmt::format("cannot verify the signature on '{}' with the key of '{}'{}",
+                      entry.key.value(), actor_of(session).value(),
+                      session.who ? "" : "; signatures require a coordinator that uses keys"));
   }
   return std::nullopt;
 }
