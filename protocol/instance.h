@@ -7,12 +7,19 @@
 #include <string>
 
 #include "base/ids.h"
+#include "base/limits.h"
+#include "base/status.h"
 
 namespace waggle {
 
-// Instance 1 is the agent itself.
-[[nodiscard]] inline AgentId instance_of(const AgentId& agent, unsigned number) {
-  return number <= 1 ? agent : AgentId(agent.value() + "~" + std::to_string(number));
+// Instance 1 is the agent itself. Fails if the number does not fit into an id behind the name.
+[[nodiscard]] inline Result<AgentId> instance_of(const AgentId& agent, unsigned number) {
+  if (number <= 1) return agent;
+  AgentId id(agent.value() + "~" + std::to_string(number));
+  if (id.value().size() <= limits::kIdBytes) return id;
+  return failed(Code::kConflict, "agent '" + agent.value() +
+                                     "' is already running, and its name leaves no room for the "
+                                     "number of another instance; use a shorter name");
 }
 
 // Returns `id` itself if it does not name an instance.

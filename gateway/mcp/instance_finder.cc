@@ -38,8 +38,9 @@ Result<AgentId> InstanceFinder::find(std::chrono::milliseconds wait) {
   AgentId first = agent_.empty() ? roster->key_owner : agent_;
   if (first.empty()) first = AgentId(std::string(kDefaultAgent));
   for (unsigned number = 1; number <= kInstancesMax; ++number) {
-    AgentId id = number == 1 ? first : instance_of(owner_of_instance(first), number);
-    if (!avoided_.contains(id) && !roster->present.contains(id) && try_lock(id)) return id;
+    Result<AgentId> id = instance_of(number == 1 ? first : owner_of_instance(first), number);
+    if (!id || (!avoided_.contains(*id) && !roster->present.contains(*id) && try_lock(*id)))
+      return id;
     if (!roster->allows_instances)
       return failed(Code::kUnsupported,
                     fmt::format("agent '{}' is already running, and this coordinator is too old to "

@@ -118,9 +118,11 @@ Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const Agen
   if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
   if (!thread_.joinable()) thread_ = std::jthread(std::bind_front(&MemberHost::run, this));
   if (options.exact_id && names_.contains({caller.swarm(), name})) return exact_id_in_use(name);
-  while (!names_.emplace(caller.swarm(), instance_of(name, number)).second) ++number;
+  Result<AgentId> id = instance_of(name, number);
+  while (id && !names_.emplace(caller.swarm(), *id).second) id = instance_of(name, ++number);
+  if (!id) return std::unexpected(id.error());
   const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };
-  auto member = std::make_shared<Member>(caller, instance_of(name, number), options, wake);
+  auto member = std::make_shared<Member>(caller, *id, options, wake);
   members_.emplace(last_number_, member);
   numbers_.emplace(token_hash(member->secret()), last_number_);
   wake();

@@ -52,6 +52,11 @@ class InstanceShares(HttpCase):
         self.join("ada~2")
         self.assertEqual(self.offer("ada~2", 1), 8)
 
+    def test_a_name_without_room_for_a_number_joins_once(self) -> None:
+        self.join("n" * 64)
+        with self.assertRaisesRegex(AssertionError, "leaves no room for the number"):
+            Member(self, id="n" * 64)
+
     def test_an_unchanged_share_follows_too(self) -> None:
         self.leave_a_share(5)
         self.join("ada")
