@@ -162,8 +162,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   RoundDecision decision = decide(q);
   RecordPtr handed_over;
   if (sessions_ != nullptr)
-    handed_over =
-        hand_over_shares(*sessions_, survey.round(), key, present.get(), decision.merge_state);
+    handed_over = hand_over_shares(*sessions_, survey.round(), key, q, decision.merge_state);
   if (handed_over && !decide_again(q, *handed_over, decision)) handed_over = nullptr;
   if (asked.named.skipped > 0) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;

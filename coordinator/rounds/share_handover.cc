@@ -17,6 +17,18 @@ namespace {
 using ShareId = std::pair<PathHash, AgentId>;
 using Newcomers = std::map<ShareId, std::vector<const Session*>>;  // by counter and owning agent
 
+// A process that offers to a key takes over the shares that its name has there.
+void note_offers(Sessions& sessions, const Round& round, std::uint64_t key_hash,
+                 const std::vector<RoundInput>& answers) {
+  for (const RoundInput& answer : answers) {
+    AssignedName* const name = sessions.assigned(round.swarm, answer.agent);
+    if (name == nullptr || answer.kind != AnswerKind::kOffer) continue;
+    for (auto share = name->shares.lower_bound({key_hash, 0});
+         share != name->shares.end() && share->first.first == key_hash; ++share)
+      share->second = Instant::never();
+  }
+}
+
 // Records each share that an assigned name begins, and returns the sessions that began them.
 Newcomers note_new_shares(Sessions& sessions, const Round& round, std::uint64_t key_hash,
                           const MergeState::Shares& before, const MergeState::Shares& after) {
@@ -27,7 +39,7 @@ Newcomers note_new_shares(Sessions& sessions, const Round& round, std::uint64_t 
     if (fractions.contains(id.first) || before.find(id) != before.end()) continue;
     AssignedName* const name = sessions.assigned(round.swarm, id.second);
     if (name == nullptr) continue;
-    sessions.note_share(*name, key_hash + id.first);
+    sessions.note_share(*name, {key_hash, id.first});
     if (const Session* session = sessions.holder(round.swarm, id.second))
       newcomers[{id.first, owner_of_instance(id.second)}].push_back(session);
   }
@@ -42,8 +54,12 @@ std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& roun
   for (const auto& [id, total] : before) {
     if (!newcomers.contains({id.first, owner_of_instance(id.second)})) continue;
     const AssignedName* const name = sessions.assigned(round.swarm, id.second);
-    if (name != nullptr && name->shares.contains(key_hash + id.first) &&
-        sessions.holder(round.swarm, id.second) == nullptr && round.answer_of(id.second) == nullptr)
+    if (name == nullptr) continue;
+    const auto share = name->shares.find({key_hash, id.first});
+    if (share == name->shares.end()) continue;
+    if (share->second != Instant::never())
+      departed.emplace(share->second, id);
+    else if (!sessions.holder(round.swarm, id.second) && !round.answer_of(id.second))
       departed.emplace(name->heard, id);
   }
 
@@ -62,13 +78,15 @@ std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& roun
 }  // namespace
 
 RecordPtr hand_over_shares(Sessions& sessions, const Round& round, const Key& key,
-                           const Record* current, const MergeState& joined) {
-  if (!sessions.has_assigned_names()) return nullptr;
+                           const RoundQuestion& question, const MergeState& joined) {
+  if (!sessions.has_assigned_names() || joined.shares.empty()) return nullptr;
+  const std::uint64_t key_hash = hash128(key.value()).low;
+  note_offers(sessions, round, key_hash, question.answers);
+  const Record* const current = question.present;
   const MergeState::Shares none{};
   const bool has_state = current != nullptr && current->live() && current->merge_state;
   const MergeState::Shares& before = has_state ? current->merge_state->shares : none;
   if (joined.shares.size() <= before.size()) return nullptr;
-  const std::uint64_t key_hash = hash128(key.value()).low;
   Newcomers newcomers = note_new_shares(sessions, round, key_hash, before, joined.shares);
   const auto successors = find_successors(sessions, round, key_hash, before, std::move(newcomers));
   if (!has_state || successors.empty()) return nullptr;

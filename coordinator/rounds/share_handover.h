@@ -9,10 +9,10 @@
 
 namespace waggle {
 
-// Notes each share that an assigned name begins in `joined`, and looks in `current`, which may be
-// null, for a noted share of a sibling that has been silent since the newcomer connected. Returns
-// `current` with those shares renamed, or null if there are none.
+// Notes each share that an assigned name begins in `joined`, and looks in the current record for a
+// noted share whose process has been silent since the newcomer connected. Returns that record with
+// those shares renamed, or null if there are none.
 [[nodiscard]] RecordPtr hand_over_shares(Sessions& sessions, const Round& round, const Key& key,
-                                         const Record* current, const MergeState& joined);
+                                         const RoundQuestion& question, const MergeState& joined);
 
 }  // namespace waggle

@@ -43,10 +43,15 @@ Session& Sessions::open(Session session) {
     assigned_notes_ = 0;
   }
   if (session.role == Role::kMember) {
-    if ((session.features & kFeatureAssignedName) == 0)
+    if ((session.features & kFeatureAssignedName) == 0) {
       assigned_.erase({session.swarm, session.agent});
-    else if (assigned_.try_emplace({session.swarm, session.agent}).second)
-      ++assigned_notes_;
+    } else {
+      const auto [entry, is_new] = assigned_.try_emplace({session.swarm, session.agent});
+      if (is_new) ++assigned_notes_;
+      AssignedName& name = entry->second;
+      if (std::exchange(name.process, session.process) != session.process)
+        for (auto& [counter, left] : name.shares) left = std::min(left, name.heard);
+    }
   }
   by_peer_[session.peer] = session.id;
   return by_id_[session.id] = std::move(session);
@@ -100,8 +105,9 @@ AssignedName* Sessions::assigned(const SwarmId& swarm, const AgentId& agent) {
   return found == assigned_.end() ? nullptr : &found->second;
 }
 
-void Sessions::note_share(AssignedName& name, std::uint64_t counter) {
-  if (assigned_notes_ < kAssignedNotesMax && name.shares.insert(counter).second) ++assigned_notes_;
+void Sessions::note_share(AssignedName& name, AssignedName::Counter counter) {
+  if (assigned_notes_ < kAssignedNotesMax && name.shares.emplace(counter, Instant::never()).second)
+    ++assigned_notes_;
 }
 
 std::vector<SessionId> Sessions::expired(Instant now) const {

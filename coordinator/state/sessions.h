@@ -83,8 +83,13 @@ struct Session {
 
 // A name whose latest member had kFeatureAssignedName.
 struct AssignedName {
-  Instant heard;                   // when its last closed session was last heard from
-  std::set<std::uint64_t> shares;  // hashes of the counters in which such members began its share
+  using Counter = std::pair<std::uint64_t, std::uint64_t>;  // the hashes of its key and its path
+
+  Incarnation process;  // of its latest member
+  Instant heard;        // when its last closed session was last heard from
+  // The counters in which such members began its share, and when the process that last offered to
+  // each was last heard from. That is `never` for `process`.
+  std::map<Counter, Instant> shares;
 };
 
 class Sessions {
@@ -105,7 +110,7 @@ class Sessions {
   [[nodiscard]] bool has_assigned_names() const { return !assigned_.empty(); }
   // Null if the user chose the name, or if that is not known.
   AssignedName* assigned(const SwarmId& swarm, const AgentId& agent);
-  void note_share(AssignedName& name, std::uint64_t counter);
+  void note_share(AssignedName& name, AssignedName::Counter counter);
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);

@@ -57,6 +57,22 @@ class InstanceShares(HttpCase):
         with self.assertRaisesRegex(AssertionError, "leaves no room for the number"):
             Member(self, id="n" * 64)
 
+    def test_a_share_follows_past_an_idle_process_that_took_its_name(self) -> None:
+        self.join("ada")
+        self.offer("ada", 5)
+        self.leave("ada")
+        self.join("ada", "ada~2")
+        self.assertEqual(self.offer("ada~2", 7), 7)
+        self.assertEqual(self.offer("ada", 1), 8)
+
+    def test_a_share_stays_with_a_new_process_that_has_offered_to_it(self) -> None:
+        self.join("ada")
+        self.offer("ada", 5)
+        self.leave("ada")
+        self.join("ada", "ada~2")
+        self.assertEqual(self.offer("ada", 5), 5)
+        self.assertEqual(self.offer("ada~2", 7), 12)
+
     def test_an_unchanged_share_follows_too(self) -> None:
         self.leave_a_share(5)
         self.join("ada")
