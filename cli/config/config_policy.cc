@@ -38,6 +38,10 @@ Status as_voters(const RawValue& raw, std::set<AgentId>& voters) {
 }
 
 Status set_strategy(Strategy& out, const RawValue& raw, const std::vector<std::string>& choices) {
+  const auto* text = std::get_if<std::string>(&raw.value);
+  // The names that real-time updates use.
+  if (text != nullptr && *text == "last_write_wins") return store(strategy_of("lww"), out);
+  if (text != nullptr && *text == "keep_old") return store(strategy_of("keep"), out);
   std::string choice;
   if (const Status status = as_choice(raw, choices, choice); !status) return status;
   return store(strategy_of(choice), out);

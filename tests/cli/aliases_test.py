@@ -42,6 +42,11 @@ class Aliases(program.Case):
         server.end()
         self.out("doctor", "--data", store)
 
+    def test_policies_take_the_strategy_names_of_real_time_updates(self):
+        self.serve("--memory", config='[[policy]]\nprefix = "a"\nstrategy = "last_write_wins"\n'
+                                      'otherwise = ["merge", "keep_old"]\n')
+        self.out("state", "put", "a", "1")
+
     def test_real_time_updates_take_the_strategy_names_of_policies(self):
         self.serve("--memory")
         agent = self.attached_agent("ada")
