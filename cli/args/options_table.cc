@@ -73,7 +73,8 @@ CLI::Option* add_parameter(CLI::App& app, const Parameter& parameter) {
   if (parameter.type == ParameterType::kFlag) return app.add_flag(name)->description(help);
   const bool positional = !name.starts_with('-');
   if (takes_many_words(parameter) && !positional) help += " (repeatable)";
-  if (const Json& value = parameter.default_value; !value.is_null())
+  if (const Json& value = parameter.default_value;
+      !value.is_null() && !parameter.is_required_on_cli)
     help += fmt::format(" [{}]", value.text() != nullptr ? *value.text() : value.dump());
   if (parameter.name == "token") help += fmt::format(" [{}]", kTokenVariable);
 
