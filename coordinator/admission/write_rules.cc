@@ -203,7 +203,7 @@ std::optional<WriteRefusal> WriteRules::check_ephemeral(const Session& session,
   // Ephemeral writes carry no fencing token, so only the holder may write under a claim.
   Attempt attempt{Origin::kEphemeral};
   if (const Claim* claim = claims_.over(entry.key.value());
-      claim != nullptr && claim->holder == Claimant{session.agent, session.process})
+      claim != nullptr && claim->holder == Claimant{session.holder_id(), session.process})
     attempt.fence = claim->token;
   Candidate change =
       entry.value ? Candidate::of(entry.key, *entry.value) : Candidate::deletion(entry.key);
@@ -308,9 +308,9 @@ std::optional<Outcome> WriteRules::check_signatures(const Session& session,
                    *entry.signature)))
       return ledger_.refusal(
           entry.key, Code::kDenied, Reason::kNotSigned,
-          fmt::format("cannot verify the signature on '{}' with the key of '{}'; signatures "
-                      "require a coordinator that uses keys",
-                      entry.key.value(), session.agent.value()));
+          fmt::format("cannot verify the signature on '{}' with the key of '{}'{}",
+                      entry.key.value(), actor_of(session).value(),
+                      session.who ? "" : "; signatures require a coordinator that uses keys"));
   }
   return std::nullopt;
 }
