@@ -70,6 +70,31 @@ class Anonymous(MemberCase):
         super().setUp()
         self.serve_http("--memory", config='[[policy]]\nprefix = "careful"\nstrategy = "manual"\n')
 
+    def test_a_wait_for_a_claim_ends_with_its_request_or_when_it_is_stopped(self):
+        def waiters():
+            return self.call("/v1/claim_list").get("waiters")
+
+        self.out("claim", "take", "k", "--ttl", "1h")
+        ada = Member(self, id="ada")
+        for headers in (ada.headers, {}):
+            request = self.begin("/v1/claim", {"pattern": "k", "wait": "1h"}, headers)
+            self.until(waiters, "the claim is awaited")
+            request.close()
+            self.until(lambda: not waiters(), "the claim is no longer awaited")
+        request = self.begin("/v1/claim", {"pattern": "k", "wait": "1h", "caller": "x"},
+                             ada.headers)
+        self.until(waiters, "the claim is awaited")
+        self.assertEqual(ada("stop_waiting", caller="y")["stopped"], 0)
+        self.assertEqual(ada("stop_waiting", caller="x")["stopped"], 1)
+        self.assertEqual(json.load(request.getresponse())["code"], "timeout")
+
+    def test_a_member_is_told_that_its_task_was_cancelled(self):
+        ada = Member(self, id="ada").listen()
+        self.out("task", "add", "t", "--id", "t")
+        ada("task_claim", ttl="1h")
+        self.out("task", "cancel", "t")
+        self.assertEqual(ada.wait_for("claim_lost")["cause"], "cancelled")
+
     def test_a_member_joins_a_crdt_round_beside_another_agent(self):
         bob = self.attached_agent("bob")
         bob.ask(id=1, op="offer", key="seen", value=4, crdt="counter")
