@@ -552,7 +552,7 @@ class Operations(ABC, Generic[R]):
     def agent_forget(
         self, agent: str,
     ) -> R:
-        """Delete an agent's profile and mailbox."""
+        """Delete the profile and mailbox of an agent and its instances."""
         return self._call("agent_forget", locals())
 
     @returns(replies.ProposalWriteReply)
@@ -804,6 +804,13 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Count the swarm's keys, agents, conflicts and open work."""
         return self._call("swarm_summary", locals())
+
+    @returns(replies.WhyReply)
+    def why(
+        self, subject: str | None = None, *, min_age: Duration | None = None,
+    ) -> R:
+        """Explain what is stuck, and what to do."""
+        return self._call("why", locals(), "min_age")
 
     @returns(replies.AgentPageReply)
     def agent_page(
@@ -1082,7 +1089,7 @@ class Operations(ABC, Generic[R]):
     def agent_list(
         self,
     ) -> R:
-        """List the swarm's agents, their health and their profiles."""
+        """List the swarm's agents, their health, profiles and mail."""
         return self._call("agent_list", locals())
 
     @returns(replies.CompactReply)

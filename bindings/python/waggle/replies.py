@@ -1215,6 +1215,8 @@ Message = TypedDict("Message", {
     "body": Any,
     "reply_to": NotRequired[str],
     "broadcast": NotRequired[bool],
+    "sent_to": NotRequired[str],
+    "deliveries": NotRequired[int],
     "revision": int,
     "sent_at": str,
     "expires_at": NotRequired[str],
@@ -2127,6 +2129,67 @@ class SwarmSummaryReply(Reply):
         return super().__getitem__(name)
 
 
+FindingCause: TypeAlias = Literal[
+    "deadlock", "crashed_worker", "frozen_worker", "dead_dependency", "missing_capability",
+    "no_worker", "full_group", "parked_conflict", "missing_voters", "missing_offers",
+    "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait"
+]
+
+
+class Thing(TypedDict):
+    """Something that a finding is about."""
+
+    type: Literal[
+        "task", "agent", "claim", "key", "mailbox", "conflict", "proposal", "round", "capability"
+    ]
+    name: str
+
+
+class Finding(TypedDict):
+    """Something that is blocked."""
+
+    cause: FindingCause
+    text: str
+    blocked: list[Thing]
+    blocked_count: int
+    on: list[Thing]
+    since_ms: int
+    age_ms: int
+    advice: str
+    commands: list[str]
+
+
+class SubjectState(TypedDict):
+    """One fact about the subject of `why`."""
+
+    type: Literal["task", "agent", "claim", "key"]
+    text: str
+
+
+class WhyReply(Reply):
+    """What is stuck."""
+
+    findings: list[Finding]
+    omitted: int
+    short_waits: int
+    subject: list[SubjectState]
+
+    @overload
+    def __getitem__(self, name: Literal["findings"]) -> list[Finding]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["omitted", "short_waits"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["subject"]) -> list[SubjectState]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
 Role: TypeAlias = Literal["member", "observer", "client"]
 
 
@@ -2144,6 +2207,8 @@ class AgentItem(TypedDict):
     over_limit: int
     lag: int
     connected: bool
+    status: NotRequired[str]
+    unread: NotRequired[int]
 
 
 class AgentPageReply(Reply):
@@ -2186,11 +2251,13 @@ class AgentShowReply(Reply):
     over_limit: int
     lag: int
     connected: bool
+    status: str
+    unread: int
     claims: list[ClaimItem]
     claim_count: int
 
     @overload
-    def __getitem__(self, name: Literal["agent"]) -> str: ...
+    def __getitem__(self, name: Literal["agent", "status"]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["role"]) -> Role: ...
@@ -2203,7 +2270,7 @@ class AgentShowReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "heard_ms_ago", "over_limit", "lag", "claim_count"
+        "heard_ms_ago", "over_limit", "lag", "unread", "claim_count"
     ]) -> int: ...
 
     @overload
@@ -3031,13 +3098,16 @@ class AgentInfo(TypedDict):
     cursor: str
     session: str
     profile: NotRequired[AgentProfile]
+    unread: NotRequired[int]
 
 
 class OfflineAgent(TypedDict):
-    """An agent that has a profile but no session, such as one that only runs CLI commands."""
+    """An agent that has a profile or mail but no session, such as one that only runs CLI
+    commands."""
 
     agent: str
     profile: AgentProfile
+    unread: NotRequired[int]
 
 
 class AgentListReply(Reply):

@@ -91,6 +91,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   conflict_resolve: { reads: false, fenced: true, durations: [] },
   receipt_list: { reads: true, fenced: false, durations: [] },
   swarm_summary: { reads: true, fenced: false, durations: [] },
+  why: { reads: true, fenced: false, durations: ["min_age"] },
   agent_page: { reads: true, fenced: false, durations: [] },
   agent_show: { reads: true, fenced: false, durations: [] },
   agent_history: { reads: true, fenced: false, durations: [] },
@@ -619,7 +620,7 @@ export abstract class Operations {
     return this.call("agent_describe", { ...options });
   }
 
-  /** Delete an agent's profile and mailbox. */
+  /** Delete the profile and mailbox of an agent and its instances. */
   agentForget(
     agent: Arguments["agent_forget"]["agent"],
     options?: Options<"agent_forget", "agent">,
@@ -840,6 +841,13 @@ export abstract class Operations {
     options?: Options<"swarm_summary">,
   ): Promise<Replies["swarm_summary"]> {
     return this.call("swarm_summary", { ...options });
+  }
+
+  /** Explain what is stuck, and what to do. */
+  why(
+    options?: Options<"why">,
+  ): Promise<Replies["why"]> {
+    return this.call("why", { ...options });
   }
 
   /** List a page of agents, the least healthy first. */
@@ -1122,7 +1130,7 @@ export abstract class Operations {
     return this.call("health", { ...options });
   }
 
-  /** List the swarm's agents, their health and their profiles. */
+  /** List the swarm's agents, their health, profiles and mail. */
   agentList(
     options?: Options<"agent_list">,
   ): Promise<Replies["agent_list"]> {

@@ -874,7 +874,7 @@ export type Arguments = {
     agent?: string;
   };
   message_ack: {
-    /** One or more message ids */
+    /** Message ids */
     message_id: string | readonly string[];
     /** Act as this agent */
     agent?: string;
@@ -1312,6 +1312,12 @@ export type Arguments = {
     key?: string;
   };
   swarm_summary: object;
+  why: {
+    /** Only this task, key or agent */
+    subject?: string;
+    /** Skip shorter waits; 30s without a subject */
+    min_age?: Duration;
+  };
   agent_page: {
     /** Only ids or keys that contain this text */
     match?: string;
@@ -1709,6 +1715,7 @@ export type Replies = {
   conflict_resolve: ConflictResolveReply;
   receipt_list: ReceiptListReply;
   swarm_summary: SwarmSummaryReply;
+  why: WhyReply;
   agent_page: AgentPageReply;
   agent_show: AgentShowReply;
   agent_history: AgentHistoryReply;
@@ -3249,6 +3256,18 @@ export type SwarmSummaryReply = {
   proposals?: number;
 };
 
+/** What is stuck */
+export type WhyReply = {
+  /** At most 5 of each cause, and 32 KiB in all */
+  findings: Finding[];
+  /** Number of further findings */
+  omitted: number;
+  /** Number of waits that are shorter than `min_age` */
+  short_waits: number;
+  /** The state of the subject */
+  subject?: SubjectState[];
+};
+
 /** A page of agents */
 export type AgentPageReply = {
   /** The agents, the least healthy first */
@@ -3275,6 +3294,10 @@ export type AgentShowReply = {
   lag?: number;
   /** Whether it has a session */
   connected: boolean;
+  /** The status in its profile */
+  status?: string;
+  /** Number of its unacknowledged messages; omitted if the caller may not open its mailbox */
+  unread?: number;
   /** The first of its claims */
   claims: ClaimItem[];
   /** Number of its claims */
@@ -3575,7 +3598,7 @@ export type AgentListReply = {
   cursor: string;
   /** The agents */
   agents: AgentInfo[];
-  /** The other agents that have a profile */
+  /** The other agents that have a profile or mail */
   offline?: OfflineAgent[];
 };
 
@@ -4486,6 +4509,10 @@ export type Message = {
   reply_to?: string;
   /** True if it was sent to several agents */
   broadcast?: boolean;
+  /** The instance that it was sent to, if that has left */
+  sent_to?: string;
+  /** How many receives have returned it since the coordinator started; 1 at first */
+  deliveries?: number;
   /** Revision at which it arrived */
   revision: number;
   /** Timestamp of that commit */
@@ -4727,6 +4754,36 @@ export type ConflictSide = {
   why?: "no_key" | "forged" | "not_sealed";
 };
 
+/** Something that is blocked */
+export type Finding = {
+  /** Why it is blocked */
+  cause: FindingCause;
+  /** The finding in words */
+  text: string;
+  /** The first 8 things that are blocked */
+  blocked: Thing[];
+  /** Number of blocked things; a lower bound for over 2,000 dependents */
+  blocked_count: number;
+  /** The first 8 things that they wait for */
+  on: Thing[];
+  /** When it began, in Unix milliseconds */
+  since_ms: number;
+  /** How long it has lasted */
+  age_ms: number;
+  /** What to do */
+  advice: string;
+  /** Shell commands for the advice */
+  commands: string[];
+};
+
+/** One fact about the subject of `why` */
+export type SubjectState = {
+  /** What the name stands for */
+  type: "task" | "agent" | "claim" | "key";
+  /** Its state in words */
+  text: string;
+};
+
 /** An agent on a page */
 export type AgentItem = {
   /** Agent id */
@@ -4745,6 +4802,10 @@ export type AgentItem = {
   lag: number;
   /** False if it disappeared without leaving */
   connected: boolean;
+  /** The status in its profile */
+  status?: string;
+  /** Number of its unacknowledged messages; omitted if the caller may not open its mailbox */
+  unread?: number;
 };
 
 /** How an agent takes part in a swarm */
@@ -5111,14 +5172,18 @@ export type AgentInfo = {
   session: string;
   /** Its profile */
   profile?: AgentProfile;
+  /** Number of its unacknowledged messages, if it has any and the caller may open its mailbox */
+  unread?: number;
 };
 
-/** An agent that has a profile but no session, such as one that only runs CLI commands */
+/** An agent that has a profile or mail but no session, such as one that only runs CLI commands */
 export type OfflineAgent = {
   /** Agent id */
   agent: string;
-  /** Its profile */
+  /** Its profile; its fields are empty if it has none */
   profile: AgentProfile;
+  /** Number of its unacknowledged messages, if it has any and the caller may open its mailbox */
+  unread?: number;
 };
 
 /** The value of an entity's attribute */
@@ -5170,6 +5235,17 @@ export type GeoPoint = {
   type: "Point";
   /** Longitude and latitude */
   coordinates: number[];
+};
+
+/** Why something is blocked */
+export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait";
+
+/** Something that a finding is about */
+export type Thing = {
+  /** What it is */
+  type: "task" | "agent" | "claim" | "key" | "mailbox" | "conflict" | "proposal" | "round" | "capability";
+  /** Its id, key or pattern */
+  name: string;
 };
 
 /** Agents that gave the same answer in a round */
