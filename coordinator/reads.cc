@@ -275,8 +275,13 @@ void Reads::on_query(const Session& session, const Query& query) {
     swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);
     for (const ParkedConflict& one : result.conflicts) extra_bytes += value_bytes(one);
   } else if (const auto* inspect = std::get_if<InspectQuery>(&query.ask)) {
-    extra_bytes =
-        inspection::answer({step_, access_, *swarm, rounds_.rounds(), session, *inspect}, result);
+    if (inspect->view == "probe_holders") {
+      swarm->claimants.probe_holders();
+      result.document = "{}";
+    } else {
+      extra_bytes =
+          inspection::answer({step_, access_, *swarm, rounds_.rounds(), session, *inspect}, result);
+    }
   } else if (is_history_query(query.ask)) {
     Violation too_old = check_older_history_reader(*swarm, session, query.ask);
     if (!too_old) return send_history(session, query.ask, std::move(result));

@@ -31,7 +31,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       writes(step, ledger, access, filter, rules, key_writer, dry_runs),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id()),
-      claimants(step, claims.table()) {
+      claimants(step, ledger.id(), claims.table()) {
   services = {&claims,   &proposals,     &waits,     &tasks,       &retention, &ephemeral,
               &presence, &subscriptions, &conflicts, &expiry,      &publisher, &journal,
               &realtime, &trees,         &ancestors, &lost_agents, &mail,      &claimants};

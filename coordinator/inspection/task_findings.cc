@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -115,8 +116,13 @@ class TaskSurvey {
     return &supply;
   }
 
-  [[nodiscard]] bool is_full(const std::string& group) const {
-    return !group.empty() && swarm_.tasks.queue().groups().at(group).full();
+  // Null unless the task has a group that is full.
+  [[nodiscard]] FullGroup* full_group_of(const QueuedTask& task) {
+    if (task.group.empty()) return nullptr;
+    const auto [known, is_new] = group_cache_.try_emplace(task.group);
+    if (is_new && swarm_.tasks.queue().groups().at(task.group).full())
+      known->second = &groups_[task.group];
+    return known->second;
   }
 
   void examine(const TaskSlot& slot) {
@@ -128,7 +134,7 @@ class TaskSurvey {
     if (slot.held || !slot.waits_for.empty() || slot.not_before > context_.step.now() ||
         !is_visible(task.id))
       return;
-    if (is_full(task.group)) groups_[task.group].waiting.add(slot);
+    if (FullGroup* group = full_group_of(task)) group->waiting.add(slot);
     Supply* supply = has_unknown_worker_ ? nullptr : supply_for(task.needs);
     const auto takes = [&](std::string_view glob) { return glob_match(glob, task.id); };
     if (supply != nullptr && !supply->takes_any && std::ranges::none_of(supply->globs, takes))
@@ -362,6 +368,7 @@ class TaskSurvey {
   std::optional<std::map<AgentId, Capabilities>> profiles_;
   std::map<Capabilities, Supply> supplies_;
   std::map<std::string, FullGroup> groups_;
+  std::unordered_map<std::string_view, FullGroup*> group_cache_;
   std::vector<const TaskSlot*> dead_;
 };
 

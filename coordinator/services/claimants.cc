@@ -5,6 +5,7 @@
 
 #include "base/glob.h"
 #include "features/claims/limits.h"
+#include "protocol/messages/session.h"
 #include "protocol/work_keys.h"
 
 namespace waggle::coord {
@@ -12,6 +13,7 @@ namespace {
 
 constexpr Millis kClaimantKept{8'000};
 constexpr Millis kClaimantScanInterval{4'000};
+constexpr Millis kHolderProbeInterval{500};
 constexpr std::size_t kMaxClaimants = 2 * limits::kClaims;
 constexpr std::size_t kMaxDemands = 8;  // per claimant
 
@@ -42,6 +44,25 @@ void Claimants::on_connection_lost(const Session& session) {
   if (found != notes_.end()) found->second.lost = step_.now();
 }
 
+void Claimants::probe_holders() {
+  if (step_.now() < next_probe_) return;
+  next_probe_ = step_.now() + kHolderProbeInterval;
+  std::set<Claimant> holders;
+  for (const Claim* claim : claims_.all()) {
+    const ClaimantNotes* notes = find(claim->holder);
+    if (claim->of_session || (notes != nullptr && notes->attended)) holders.insert(claim->holder);
+  }
+  probe(holders);
+}
+
+// Peers of every version ignore a message that does not name their session.
+void Claimants::probe(const std::set<Claimant>& holders) {
+  if (holders.empty()) return;
+  for (const auto& [id, session] : step_.sessions().all())
+    if (session.swarm == swarm_ && holders.contains({session.agent, session.process}))
+      step_.send(session.peer, make_message(HeartbeatAck{}));
+}
+
 const ClaimantNotes* Claimants::find(const Claimant& claimant) const {
   const auto found = notes_.find(claimant);
   return found == notes_.end() ? nullptr : &found->second;
@@ -50,9 +71,17 @@ const ClaimantNotes* Claimants::find(const Claimant& claimant) const {
 void Claimants::sweep() {
   if (notes_.empty() || step_.now() < next_scan_) return;
   next_scan_ = step_.now() + kClaimantScanInterval;
-  for (const Claim* claim : claims_.all())
-    if (const auto found = notes_.find(claim->holder); found != notes_.end())
-      found->second.active = step_.now();
+  // Once the session of a silent client has expired, it is too late to tell whether it crashed.
+  std::set<Claimant> silent;
+  for (const Claim* claim : claims_.all()) {
+    const auto found = notes_.find(claim->holder);
+    if (found == notes_.end()) continue;
+    ClaimantNotes& notes = found->second;
+    notes.active = step_.now();
+    if (notes.attended && step_.now() - notes.asked > kClaimantScanInterval)
+      silent.insert(claim->holder);
+  }
+  probe(silent);
   std::erase_if(
       notes_, [&](const auto& entry) { return step_.now() - entry.second.active > kClaimantKept; });
 }

@@ -5,7 +5,9 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/state/step_context.h"
@@ -33,10 +35,14 @@ struct ClaimantNotes {
 
 class Claimants final : public SwarmService {
  public:
-  Claimants(StepContext& step, const Claims& claims) : step_(step), claims_(claims) {}
+  Claimants(StepContext& step, SwarmId swarm, const Claims& claims)
+      : step_(step), swarm_(std::move(swarm)), claims_(claims) {}
 
   void on_request(const Session& session, const ClaimRequest& request);
   void on_connection_lost(const Session& session);
+  // Sends a message to the holders that should be connected, because the transport notices a closed
+  // connection only when it sends.
+  void probe_holders();
 
   // Null if it has not asked since the coordinator started.
   [[nodiscard]] const ClaimantNotes* find(const Claimant& claimant) const;
@@ -45,10 +51,14 @@ class Claimants final : public SwarmService {
   void sweep() override;
 
  private:
+  void probe(const std::set<Claimant>& holders);
+
   StepContext& step_;
+  SwarmId swarm_;
   const Claims& claims_;
   std::map<Claimant, ClaimantNotes> notes_;
   Instant next_scan_;
+  Instant next_probe_;
 };
 
 }  // namespace waggle::coord
