@@ -96,10 +96,9 @@ void CoordinatorPlace::send(const Send& send) {
       arrive(ChannelOpened{open->swarm, open->wanted.empty() ? "tcp:4711" : open->wanted});
     else
       arrive(ChannelFailed{open->swarm, "no port is free"});
-  } else if (const auto* closed = get_if<CloseChannel>(&send)) {
-    readers_.erase(closed->swarm);
   } else {
-    const bool known = holds_alternative<DropPeer>(send) || holds_alternative<IgnorePeer>(send);
+    const bool known = holds_alternative<DropPeer>(send) || holds_alternative<IgnorePeer>(send) ||
+                       holds_alternative<CloseChannel>(send);
     WAGGLE_CHECK(known, "an action that is no coordinator's");
   }
 }
