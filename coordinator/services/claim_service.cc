@@ -370,7 +370,7 @@ void ClaimService::notify_holder(const Claim& claim, const char* why) {
   notice.pattern = claim.pattern;
   notice.token = claim.token;
   const auto send = [&](const Session& session) {
-    if (session.process != claim.holder.process || session.agent != claim.holder.agent ||
+    if (session.process != claim.holder.process || session.holder_id() != claim.holder.agent ||
         session.swarm != ledger_.id() || (session.features & kFeatureWorkerLifeCycle) == 0)
       return;
     notice.session = session.id;
@@ -535,7 +535,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
 }
 
 void ClaimService::on_withdrawn(const Session& session, RequestId request) {
-  const Claimant claimant{session.agent, session.process};
+  const Claimant claimant{session.holder_id(), session.process};
   bool changed = false;
   for (ClaimLine* line : {&table_.line(), &delegate_->waiters()}) {
     const std::size_t before = line->size();
