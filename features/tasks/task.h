@@ -103,6 +103,8 @@ struct TaskReport {
 // What to_json() made. Errors: the same, for what this program can't have written.
 [[nodiscard]] Result<Task> recover_task(std::string_view id, std::string_view json);
 [[nodiscard]] std::string to_json(const Task& task);
+// Whether what to_json() made is of a done or cancelled task. Much faster than recover_task().
+[[nodiscard]] bool has_ended(std::string_view json);
 
 // Before the next attempt, after so many failed ones: limits::kTaskBackoffMillisMax at most.
 [[nodiscard]] std::int64_t backoff_of(const Task& task);

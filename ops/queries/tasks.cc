@@ -89,12 +89,12 @@ Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
   std::map<std::string, Task> by_id;
   std::vector<FoundTask> tasks;
   for (const FoundDocument& stored : *documents) {
+    // Ended tasks can far outnumber the others, and hold none of them up.
+    if (!all && has_ended(stored.text)) continue;
     Result<FoundTask> found = decode_task(stored);
     if (!found) continue;
     by_id.emplace(stored.id, found->task);
-    const TaskState state = found->task.state;
-    if (all || state == TaskState::kOpen || state == TaskState::kDead)
-      tasks.push_back(*std::move(found));
+    tasks.push_back(*std::move(found));
   }
   for (FoundTask& one : tasks) {
     one.stage = stage_of(one.task, holders->contains(one.task.id), by_id);

@@ -70,7 +70,7 @@ class LifeCycle(program.Case):
 
     def test_a_chain_is_cancelled_on_request(self) -> None:
         self.serve("--memory")
-        self.add("a")
+        self.add("a", "--body", '{"state":"done"}')
         self.add("b", "--after", "a")
         self.add("c", "--after", "b")
         self.assertIn("--dependents", self.expect(4, "task", "cancel", "b").stderr)
