@@ -42,7 +42,7 @@ class ClaimSurvey {
     context_.scanned += table_.size() + table_.line().size();
     for (const auto& [id, session] : context_.step.sessions().all())
       if (session.swarm == swarm_.ledger.id())
-        sessions_[{session.agent, session.process}] = &session;
+        sessions_[{session.holder_id(), session.process}] = &session;
     for (const Waiter& waiter : table_.line().places())
       if (may_see_claim(context_, waiter.waiting.wanted.pattern)) add_waiter(waiter);
     if (diagnosis_.subject.empty()) {

@@ -20,7 +20,7 @@ constexpr std::size_t kMaxDemands = 8;  // per claimant
 }  // namespace
 
 void Claimants::on_request(const Session& session, const ClaimRequest& request) {
-  const Claimant claimant{session.agent, session.process};
+  const Claimant claimant{session.holder_id(), session.process};
   if (notes_.size() >= kMaxClaimants && !notes_.contains(claimant)) return;
   ClaimantNotes& notes = notes_[claimant];
   notes.asked = notes.active = step_.now();
@@ -40,7 +40,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
 }
 
 void Claimants::on_connection_lost(const Session& session) {
-  const auto found = notes_.find({session.agent, session.process});
+  const auto found = notes_.find({session.holder_id(), session.process});
   if (found != notes_.end()) found->second.lost = step_.now();
 }
 
@@ -59,7 +59,7 @@ void Claimants::probe_holders() {
 void Claimants::probe(const std::set<Claimant>& holders) {
   if (holders.empty()) return;
   for (const auto& [id, session] : step_.sessions().all())
-    if (session.swarm == swarm_ && holders.contains({session.agent, session.process}))
+    if (session.swarm == swarm_ && holders.contains({session.holder_id(), session.process}))
       step_.send(session.peer, make_message(HeartbeatAck{}));
 }
 
