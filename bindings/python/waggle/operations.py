@@ -452,8 +452,9 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskGrantReply)
     def task_claim(
         self, can: Sequence[str] | None = None, *, of: str | None = None,
-        task_id: str | None = None, ttl: Duration | None = None, wait: Duration | None = None,
-        renew: bool | None = None, caller: str | None = None,
+        task_id: str | None = None, keep_place: bool | None = None,
+        survive_rejoin: bool | None = None, ttl: Duration | None = None,
+        wait: Duration | None = None, renew: bool | None = None, caller: str | None = None,
     ) -> R:
         """Claim the next ready task."""
         return self._call("task_claim", locals(), "ttl", "wait")
@@ -469,7 +470,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskWriteReply)
     def task_fail(
         self, task_id: str, why: str | None = None, *, token: int | None = None,
-        retry: bool | None = None, retry_after: Duration | None = None,
+        retry: bool | None = None, retry_after: Duration | None = None, output: str | None = None,
     ) -> R:
         """Report a failed attempt."""
         return self._call("task_fail", locals(), "retry_after")
@@ -504,7 +505,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.TaskWriteReply)
     def task_cancel(
-        self, task_id: str,
+        self, task_id: str, *, dependents: bool | None = None,
     ) -> R:
         """Cancel an open or dead task."""
         return self._call("task_cancel", locals())
@@ -1070,6 +1071,13 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Report the agent's connection, cursor and outbox."""
         return self._call("status", locals())
+
+    @returns(replies.StopWaitingReply)
+    def stop_waiting(
+        self, call: Any = None, *, caller: str | None = None,
+    ) -> R:
+        """End this agent's waits for a claim, task or message."""
+        return self._call("stop_waiting", locals())
 
     @returns(replies.CoordinatorStatusReply)
     def coordinator_status(

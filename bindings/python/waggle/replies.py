@@ -742,6 +742,7 @@ class TaskFailure(TypedDict):
     by: str
     at: int
     why: str
+    output: NotRequired[str]
 
 
 class TaskRecord(TypedDict):
@@ -765,11 +766,15 @@ class TaskRecord(TypedDict):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
+    reported_under: NotRequired[int]
     retry_at: NotRequired[int]
     retry_after_ms: NotRequired[int]
     ended_at: NotRequired[int]
     ended_by: NotRequired[str]
     result: NotRequired[Any]
+
+
+ClaimEndCause: TypeAlias = Literal["lost", "cancelled", "deadline"]
 
 
 class GrantReply(Reply):
@@ -785,6 +790,7 @@ class GrantReply(Reply):
     checkpoint: RegisterValue
     task_id: str
     task: TaskRecord
+    cause: ClaimEndCause
     granted: bool
 
     @overload
@@ -806,6 +812,9 @@ class GrantReply(Reply):
     def __getitem__(self, name: Literal["task"]) -> TaskRecord: ...
 
     @overload
+    def __getitem__(self, name: Literal["cause"]) -> ClaimEndCause: ...
+
+    @overload
     def __getitem__(self, name: str) -> Any: ...
 
     def __getitem__(self, name: str) -> Any:
@@ -825,6 +834,7 @@ class ClaimReply(Reply):
     checkpoint: RegisterValue
     task_id: str
     task: TaskRecord
+    cause: ClaimEndCause
 
     @overload
     def __getitem__(self, name: Literal["pattern", "reason", "text", "task_id"]) -> str: ...
@@ -843,6 +853,9 @@ class ClaimReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["task"]) -> TaskRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["cause"]) -> ClaimEndCause: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -865,13 +878,26 @@ class ClaimInfo(TypedDict):
     checkpoint: NotRequired[RegisterValue]
 
 
+class ClaimWaiter(TypedDict):
+    """A queued request for a claim."""
+
+    pattern: str
+    agent: str
+    place: int
+    waited_ms: int
+
+
 class ClaimListReply(Reply):
     """Claims and stored checkpoints."""
 
     claims: list[ClaimInfo]
+    waiters: list[ClaimWaiter]
 
     @overload
     def __getitem__(self, name: Literal["claims"]) -> list[ClaimInfo]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["waiters"]) -> list[ClaimWaiter]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -974,6 +1000,7 @@ class TaskGrantReply(Reply):
     checkpoint: RegisterValue
     task_id: str
     task: TaskRecord
+    cause: ClaimEndCause
     granted: bool
     results: dict[str, Any]
     results_omitted: list[str]
@@ -995,6 +1022,9 @@ class TaskGrantReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["task"]) -> TaskRecord: ...
+
+    @overload
+    def __getitem__(self, name: Literal["cause"]) -> ClaimEndCause: ...
 
     @overload
     def __getitem__(self, name: Literal["results"]) -> dict[str, Any]: ...
@@ -1068,6 +1098,7 @@ class TaskInfo(TypedDict):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: NotRequired[int]
     failures: NotRequired[list[TaskFailure]]
+    reported_under: NotRequired[int]
     retry_at: NotRequired[int]
     retry_after_ms: NotRequired[int]
     ended_at: NotRequired[int]
@@ -1117,6 +1148,7 @@ class TaskInfoReply(Reply):
     state: Literal["open", "done", "dead", "cancelled"]
     attempts: int
     failures: list[TaskFailure]
+    reported_under: int
     retry_at: int
     retry_after_ms: int
     ended_at: int
@@ -1131,7 +1163,8 @@ class TaskInfoReply(Reply):
     @overload
     def __getitem__(self, name: Literal[
         "version", "token", "priority", "retries", "backoff_ms", "deadline_ms", "not_before",
-        "concurrency", "added_at", "added", "attempts", "retry_at", "retry_after_ms", "ended_at"
+        "concurrency", "added_at", "added", "attempts", "reported_under", "retry_at",
+        "retry_after_ms", "ended_at"
     ]) -> int: ...
 
     @overload
@@ -2949,6 +2982,21 @@ class WatchReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["on"]) -> bool: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class StopWaitingReply(Reply):
+    """The waits that were told to end; each answers `timeout`, unless it had a result."""
+
+    stopped: int
+
+    @overload
+    def __getitem__(self, name: Literal["stopped"]) -> int: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

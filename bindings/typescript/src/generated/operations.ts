@@ -126,6 +126,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   node_embed: { reads: false, fenced: true, durations: [] },
   delta: { reads: true, fenced: false, durations: [] },
   status: { reads: true, fenced: false, durations: [] },
+  stop_waiting: { reads: true, fenced: false, durations: [] },
   coordinator_status: { reads: true, fenced: false, durations: [] },
   health: { reads: true, fenced: false, durations: [] },
   agent_list: { reads: true, fenced: false, durations: [] },
@@ -1114,6 +1115,13 @@ export abstract class Operations {
     options?: Options<"status">,
   ): Promise<Replies["status"]> {
     return this.call("status", { ...options });
+  }
+
+  /** End this agent's waits for a claim, task or message. */
+  stopWaiting(
+    options?: Options<"stop_waiting">,
+  ): Promise<Replies["stop_waiting"]> {
+    return this.call("stop_waiting", { ...options });
   }
 
   /** Show the coordinator and its swarms. */

@@ -790,6 +790,10 @@ export type Arguments = {
     of?: string;
     /** Only this task */
     task_id?: string;
+    /** If it is cancelled, keep its place in the group until you release it */
+    keep_place?: boolean;
+    /** The claim outlives this membership, and ends only by its ttl */
+    survive_rejoin?: boolean;
     /** The claim expires after this time unless renewed */
     ttl?: Duration;
     /** How long to wait if none is available */
@@ -820,6 +824,8 @@ export type Arguments = {
     retry?: boolean;
     /** Delay before the next attempt */
     retry_after?: Duration;
+    /** The work's output; its last 4 KiB are stored */
+    output?: string;
   };
   task_wait: {
     /** One or more task ids */
@@ -842,6 +848,8 @@ export type Arguments = {
   task_cancel: {
     /** Task id */
     task_id: string;
+    /** Also cancel all tasks that depend on it */
+    dependents?: boolean;
   };
   message_send: {
     /** Recipient */
@@ -1606,6 +1614,12 @@ export type Arguments = {
   };
   delta: object;
   status: object;
+  stop_waiting: {
+    /** The id of the waiting call, in JSON lines */
+    call?: Input;
+    /** All requests for claims and tasks by this caller */
+    caller?: string;
+  };
   coordinator_status: object;
   health: {
     /** Fail on warnings too */
@@ -1750,6 +1764,7 @@ export type Replies = {
   node_embed: WriteReply;
   delta: DeltaReply;
   status: StatusReply;
+  stop_waiting: StopWaitingReply;
   coordinator_status: CoordinatorStatusReply;
   health: HealthReply;
   agent_list: AgentListReply;
@@ -2668,6 +2683,8 @@ export type GrantReply = {
   task_id?: string;
   /** That task */
   task?: TaskRecord;
+  /** Why the token is no longer valid */
+  cause?: ClaimEndCause;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
 };
@@ -2694,12 +2711,16 @@ export type ClaimReply = {
   task_id?: string;
   /** That task */
   task?: TaskRecord;
+  /** Why the token is no longer valid */
+  cause?: ClaimEndCause;
 };
 
 /** Claims and stored checkpoints */
 export type ClaimListReply = {
   /** The matching claims */
   claims: ClaimInfo[];
+  /** The queued requests, oldest first; omitted if there are none */
+  waiters?: ClaimWaiter[];
 };
 
 /** Whether files may be changed */
@@ -2770,6 +2791,8 @@ export type TaskGrantReply = {
   task_id: string;
   /** The task */
   task: TaskRecord;
+  /** Why the token is no longer valid */
+  cause?: ClaimEndCause;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
   /** Results of the tasks that it waited for, by id */
@@ -2842,6 +2865,8 @@ export type TaskInfo = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
+  /** Fencing token of the last report that it is done or failed */
+  reported_under?: number;
   /** Earliest time of the next attempt, in Unix milliseconds */
   retry_at?: number;
   /** Delay that the last failure asked for */
@@ -3560,6 +3585,12 @@ export type StatusReply = {
   counters: { [name: string]: number };
 };
 
+/** The waits that were told to end; each answers `timeout`, unless it had a result */
+export type StopWaitingReply = {
+  /** Their number */
+  stopped: number;
+};
+
 /** The coordinator and its swarms */
 export type CoordinatorStatusReply = {
   /** The address that was asked */
@@ -3924,6 +3955,8 @@ export type ClaimGainedEvent = {
 export type ClaimLostEvent = {
   /** Name of the event */
   event: "claim_lost";
+  /** Why it ended */
+  cause: ClaimEndCause;
   /** The claimed pattern */
   pattern: string;
   /** Its fencing token */
@@ -4422,6 +4455,8 @@ export type TaskRecord = {
   attempts?: number;
   /** The last five failures */
   failures?: TaskFailure[];
+  /** Fencing token of the last report that it is done or failed */
+  reported_under?: number;
   /** Earliest time of the next attempt, in Unix milliseconds */
   retry_at?: number;
   /** Delay that the last failure asked for */
@@ -4433,6 +4468,9 @@ export type TaskRecord = {
   /** The reported result */
   result?: Json;
 };
+
+/** Whether a claim was lost, its task was cancelled, or the task's deadline passed */
+export type ClaimEndCause = "lost" | "cancelled" | "deadline";
 
 /** A held claim, or the checkpoint of one that has ended */
 export type ClaimInfo = {
@@ -4454,6 +4492,18 @@ export type ClaimInfo = {
   since: string;
   /** Progress stored with the claim */
   checkpoint?: RegisterValue;
+};
+
+/** A queued request for a claim */
+export type ClaimWaiter = {
+  /** The pattern that it asks for */
+  pattern: string;
+  /** Who asks */
+  agent: string;
+  /** Its place among the overlapping requests, from 1 */
+  place: number;
+  /** How long it has waited */
+  waited_ms: number;
 };
 
 /** A file that another agent has claimed */
@@ -4495,6 +4545,8 @@ export type TaskFailure = {
   at: number;
   /** The reported reason */
   why: string;
+  /** The end of the work's output; only the last failure has it */
+  output?: string;
 };
 
 /** A message that has not been acknowledged */
