@@ -445,7 +445,7 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   if (!keys.empty()) ledger_.commit_for_session(std::move(changes));
   const std::size_t named = std::min(unknown.size(), kNamedIdsMax);
   return ledger_.refusal(
-      entry.key, Code::kNotFound, Reason::kNone,
+      entry.key, Code::kRejected, Reason::kInvalid,
       fmt::format("the mailbox of '{}' has no message {}{}{}", agent.value(),
                   fmt::join(std::span(unknown).first(named), ", "),
                   named < unknown.size() ? fmt::format(" and {} more", unknown.size() - named) : "",

@@ -68,7 +68,7 @@ class Mailbox {
   Expected<WriteTicket> post(const MessageDraft& message);
   // The oldest unacknowledged messages. Empty if none arrived in time.
   [[nodiscard]] Expected<std::vector<ReceivedMessage>> receive(const ReceiveOptions& options = {});
-  // The write settles with kNotFound if the mailbox never had one of the ids.
+  // The write settles with kRejected if the mailbox does not know one of the ids.
   Expected<WriteTicket> acknowledge(std::vector<std::string> ids);
   Expected<WriteTicket> describe(const ProfileChange& change);
 

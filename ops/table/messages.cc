@@ -137,7 +137,7 @@ std::vector<Operation> message_rows() {
             acting_parameter()},
        .example = R"({"message_id":"m1"})",
        .cli_example = "m1 --as scout",
-       .cli_help = "Exits with 3 if the mailbox never had one of them. Repeating it succeeds.",
+       .cli_help = "Fails if the mailbox does not know one of the ids. Repeating it succeeds.",
        .build = build_message_ack},
       {.name = "inbox",
        .command = "message inbox",

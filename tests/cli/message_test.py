@@ -320,11 +320,11 @@ class Messages(ReplyCase):
         bob, web = self.lines_agent("bob", "default"), self.member("web", "default")
         self.out("message", "send", "--all", "hello", "--id", "m")
         self.assertIn("'eve' has no message m",
-                      self.expect(3, "message", "ack", "m", "--as", "eve").stderr)
+                      self.expect(1, "message", "ack", "m", "--as", "eve").stderr)
         for caller in (bob, web):
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": []})["ok"])
             mistyped = caller.ask({"op": "message_ack", "message_id": ["m", "typo"]})
-            self.assertEqual(mistyped["code"], "not_found")
+            self.assertEqual(mistyped["code"], "rejected")
             self.assertEqual(caller.ask({"op": "inbox"})["unread"], 0)
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": "m"})["ok"])
 
