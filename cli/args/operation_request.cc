@@ -57,6 +57,8 @@ Status parse_object_elements(Arguments& arguments) {
 
 // If an option names the recipients, the only word is the body.
 Status arrange_message_words(Arguments& arguments) {
+  if (arguments.text("capability").contains(','))
+    return wrong("--capability takes one name; send the message once for each, with the same --id");
   const bool addressed = arguments.has("recipient") || arguments.has("all") ||
                          arguments.has("capability") || arguments.has("reply_to");
   if (addressed && arguments.has("to") && !arguments.has("body")) {

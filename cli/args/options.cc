@@ -480,7 +480,9 @@ class Parser {
           return fmt::format("{}: unexpected argument '{}'{}", name, printable(extra, 64),
                              help_hint);
         const std::string flag = extra.substr(0, extra.find('='));
-        const std::string hint = did_you_mean(flag, known);
+        const std::string hint = flag == "--id" && std::ranges::count(known, "--as") > 0
+                                     ? "; to act as an agent, use --as NAME" + help_hint
+                                     : did_you_mean(flag, known);
         return fmt::format("{} has no flag {}{}", name, printable(flag, 64),
                            hint.empty() ? help_hint : hint);
       }

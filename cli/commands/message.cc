@@ -41,8 +41,9 @@ int run_message_send(const Invocation& call) {
   const Result<Reply> reply = call.executor.execute(call.request);
   // Other commands name an agent with --id, so it is easily mistaken for --as.
   const Arguments& given = call.line.arguments;
+  const bool named = call.request.arguments.has("agent");
   const std::string id = given.text("message_id");
-  if (reply && !id.empty() && !given.has("agent") && is_known_agent(call.executor, id))
+  if (reply && !id.empty() && !named && is_known_agent(call.executor, id))
     log_warning(fmt::format("--id sets the message id; to send as agent '{0}', use --as {0}", id));
   if (call.line.json || !reply || !reply->ok()) return print_reply(reply, call.line.json);
   const Arguments sent(reply->body);

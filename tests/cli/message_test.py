@@ -78,6 +78,11 @@ class Messages(ReplyCase):
             sent = self.expect(0, "message", "send", "bob", "hi", *options)
             self.assertNotIn("--as", sent.stderr)
         self.assertEqual(bodies(self.json("message", "receive", "--as", "bob")), ["hi"] * 4)
+        named = program.environment(WAGGLE_AGENT="ada", WAGGLE_COORDINATOR=self.endpoint,
+                                    WAGGLE_TIMEOUT=program.REQUEST_TIMEOUT)
+        sent = self.expect(0, "message", "send", "eve", "hi", "--id", "bob", env=named)
+        self.assertNotIn("--as", sent.stderr)
+        self.assertIn("use --as", self.expect(2, "message", "receive", "--id", "bob").stderr)
 
     def test_the_sender_learns_why_a_message_was_refused(self) -> None:
         self.serve("--memory")
@@ -331,7 +336,8 @@ class Messages(ReplyCase):
     def test_a_printed_body_is_read_back_as_the_same_body(self) -> None:
         self.serve("--memory")
         ada = self.attached_agent("ada")
-        sent = ["a b", "1.10", 4, "4", "", None, "null", "a\tb\n", "a\\tb\\n", " a", '"a"', "[]", []]
+        sent = ["a b", "1.10", 4, "4", "", None, "null", "a\tb\n", "a\\tb\\n", " a", '"a"',
+                "[]", []]
         for body in sent:
             call(ada, "message_send", to="ada", body=body)
         lines = self.out("message", "receive", "--as", "ada").splitlines()
@@ -354,6 +360,8 @@ class Messages(ReplyCase):
         for capability in ("python", "go"):
             sent = self.json("message", "send", "--capability", capability, "hi", "--as", "ada")
             self.assertEqual(sent["recipients"], 1)
+        several = self.expect(2, "message", "send", "--capabilities", "python,go", "hi")
+        self.assertIn("takes one name", several.stderr)
         self.out("task", "add", "port", "--needs", "python, go")
         self.out("task", "claim", "--can", "go, python")
 
