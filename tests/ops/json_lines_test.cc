@@ -165,7 +165,7 @@ BOOST_AUTO_TEST_CASE(what_is_wrong_is_named_with_what_was_expected) {
       {R"({"op":"put","key":"k","value":1,"if_version":-1})", "\"if_version\""},
       {R"({"op":"put","key":"k","value":1,"if_version":1,"if_mine":1})", "only one of"},
       {R"({"op":"incr","key":"n","amount":true})", "a number"},
-      {R"({"op":"add","key":"s","elements":"a"})", "a list of one or more strings"},
+      {R"({"op":"add","key":"s","elements":"a"})", "a list of strings or objects"},
       {R"({"op":"incr","key":"n","type":"set"})", "counter|grow-counter"},
       {R"({"op":"on","key":"f","type":"disable-flg"})", "did you mean 'disable-flag'"},
       {R"({"op":"reserve","key":"b"})", "\"amount\" is missing"},

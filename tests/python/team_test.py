@@ -116,8 +116,8 @@ class TeamTest(program.Case):
         color = enum.Enum("color", {"RED": "red"})
         day, one = datetime.date(2030, 1, 31), uuid.UUID(int=1)
         self.ada.put("k", [{color.RED: {day: Turn("ada", day)}, one: 1, 2: None}])
-        self.assertEqual(self.ada.get("k"), [
-            {"red": {"2030-01-31": {"speaker": "ada", "at": "2030-01-31"}}, str(one): 1, "2": None}])
+        turns = {"2030-01-31": {"speaker": "ada", "at": "2030-01-31"}}
+        self.assertEqual(self.ada.get("k"), [{"red": turns, str(one): 1, "2": None}])
         for value in ({color.RED: 1, "red": 2}, {(1, 2): 3}):
             with self.assertRaisesRegex(waggle.Rejected, "key"):
                 self.ada.put("k", value)
