@@ -17,6 +17,7 @@
 #include "features/tasks/task.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
+#include "protocol/claim_end.h"
 
 namespace waggle::cli {
 namespace {
@@ -93,7 +94,8 @@ int print_claims(const Invocation& call, const Arguments& reply) {
   TableRows rows = {{"CLAIM", "HOLDER", "TOKEN", "TIME", "SINCE", "CHECKPOINT"}};
   for (const Arguments& claim : items_of(reply, "claims")) {
     const bool held = claim.flag("held");
-    rows.push_back({printable(claim.text("pattern"), 64), held ? holder_cell(claim) : "-",
+    const char* const unheld = claim.text("ended") == kTaskCancelled ? "(stopping)" : "-";
+    rows.push_back({printable(claim.text("pattern"), 64), held ? holder_cell(claim) : unheld,
                     held ? claim.text("token") : "-",
                     held ? duration_text(claim.integer("ttl_ms")) : "-", claim.text("since"),
                     claim.has("checkpoint") ? register_cell(*claim.find("checkpoint"), 60) : "-"});

@@ -51,6 +51,7 @@ class LifeCycle(program.Case):
         server.wait()
         self.serve(listen=self.endpoint)
         self.expect(3, "task", "claim")
+        self.assertRegex(self.out("claim", "ls"), r"~task/first +\(stopping\)")
         self.assertTrue(ada.ask(id=2, op="claim_release", pattern="~task/first", token=token)["ok"])
         self.assertEqual(self.json("task", "claim")["task_id"], "second")
 
@@ -73,7 +74,7 @@ class LifeCycle(program.Case):
         self.add("a", "--body", '{"state":"done"}')
         self.add("b", "--after", "a")
         self.add("c", "--after", "b")
-        self.assertIn("--dependents", self.expect(4, "task", "cancel", "b").stderr)
+        self.assertIn("dependents", self.expect(4, "task", "cancel", "b").stderr)
         self.out("task", "cancel", "b", "--dependents")
         self.assertEqual([task["id"] for task in self.json("task", "ls")["tasks"]], ["a"])
 

@@ -169,7 +169,7 @@ class Tasks(program.Case):
         self.until(lambda: self.json("claim", "ls")["claims"], "the claim")
         self.out("task", "cancel", task)
         self.assertEqual(worker.wait(), 1)
-        self.assertIn('"outcome":"lost"', "".join(worker.err.lines))
+        self.assertIn('"outcome":"cancelled"', "".join(worker.err.lines))
 
     def test_a_waiter_that_stood_still_goes_on_waiting(self):
         waits = self.start("task", "claim", "--wait", "1m", "--ttl", "20s", "--json",

@@ -104,7 +104,7 @@ ClaimHolder: Who holds a claim
   label? string: Name that the holder gave for listings
   token integer: Fencing token
 
-ClaimInfo: A held claim, or the checkpoint of one that has ended
+ClaimInfo: A held claim, or an ended one that left a checkpoint or whose worker is stopping
   pattern string: The claimed pattern or region
   held boolean: Whether it is held
   ...ClaimHolder?
