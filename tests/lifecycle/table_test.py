@@ -156,8 +156,8 @@ def check(scene: Scene, row: Row) -> None:
         scene.worker.close_input()
         scene.worker.process.wait(program.PATIENCE)
     task = scene.json("task", "show", "t")
-    scene.assertEqual((task["state"], task["attempts"], task.get("result"), task.get("holder")),
-                      (row.state, row.attempts, row.result, None), task)
+    found = task["state"], task.get("attempts", 0), task.get("result"), task.get("holder")
+    scene.assertEqual(found, (row.state, row.attempts, row.result, None), task)
     scene.assertIn(row.why, str(task.get("failures")))
     if row.work == "succeed" and row.state == "done" or row.work == "report":
         scene.reached("finished")
@@ -172,9 +172,10 @@ def with_table(front_end: type[Scene]) -> type[Scene]:
 @with_table
 class TaskRun(Scene):
     def start_worker(self, timeout: str) -> program.Process:
-        return self.start("task", "run", "--coordinator", self.endpoint, "--timeout", timeout,
+        return self.start("-c", 'exec "$0" "$@" > output', program.PROGRAM,
+                          "task", "run", "--coordinator", self.endpoint, "--timeout", timeout,
                           "--ttl", TTL, "--count", 1, "--keep-output",
-                          "--", "sh", WORKERS / "work.sh", program.PROGRAM)
+                          "--", "sh", WORKERS / "work.sh", program.PROGRAM, program="sh")
 
     def await_reconnect(self) -> None:
         """A command is not a member."""

@@ -43,7 +43,7 @@ class Work(program.Case):
 
     def state(self, task_id: str) -> tuple[str, int]:
         task = self.json("task", "show", task_id)
-        return task["stage"], task["attempts"]
+        return task["stage"], task.get("attempts", 0)
 
     def test_workers_run_at_once_and_wait_for_what_they_make_ready(self) -> None:
         self.add("a", "b", "c")
@@ -193,7 +193,7 @@ class Work(program.Case):
                 await asyncio.to_thread(self.until, lambda: waiters() == 0, "it has left")
 
         def waiters() -> int:
-            return len(self.ada.claim_list().claims[0].get("waiters", ()))
+            return len(self.ada.claim_list().get("waiters", ()))
 
         self.ada.claim("k")
         asyncio.run(run())

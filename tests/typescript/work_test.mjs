@@ -27,21 +27,24 @@ await scenario("workers run at once, and wait for what they make ready", async (
     await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
 });
 
-await scenario("an idle pool outlasts a restart, and its signal returns the task", async (swarm) => {
-  const ada = await swarm.agent("ada");
-  const controller = new AbortController();
-  const work = async ({ signal }) => {
-    controller.abort();
-    await aborted(signal);
-    signal.throwIfAborted();
-  };
-  const outcomes = ada.work(work, { workers: 2, wait: Infinity, signal: controller.signal });
-  await swarm.restart();
-  await swarm.client().taskAdd("job", { task_id: "a", retries: 0 });
-  assert.deepEqual(await outcomes, { "given back": 1 });
-  const { stage, attempts } = await ada.taskShow("a");
-  assert.deepEqual([stage, attempts], ["ready", 0]);
-});
+await scenario(
+  "an idle pool outlasts a restart, and its signal returns the task",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    const controller = new AbortController();
+    const work = async ({ signal }) => {
+      controller.abort();
+      await aborted(signal);
+      signal.throwIfAborted();
+    };
+    const outcomes = ada.work(work, { workers: 2, wait: Infinity, signal: controller.signal });
+    await swarm.restart();
+    await swarm.client().taskAdd("job", { task_id: "a", retries: 0 });
+    assert.deepEqual(await outcomes, { "given back": 1 });
+    const { stage, attempts = 0 } = await ada.taskShow("a");
+    assert.deepEqual([stage, attempts], ["ready", 0]);
+  },
+);
 
 await scenario("a report whose answer is lost in a restart counts as done", async (swarm) => {
   const ada = await swarm.agent("ada");
@@ -75,7 +78,7 @@ await scenario("a refused write fails only the attempt", async (swarm) => {
 await scenario("an aborted wait leaves the queue", async (swarm) => {
   const ada = await swarm.agent("ada");
   await ada.claim("plan");
-  const waiters = async () => (await ada.claimList()).claims[0].waiters?.length ?? 0;
+  const waiters = async () => (await ada.claimList()).waiters?.length ?? 0;
   for (const waiter of [await swarm.agent("bob"), swarm.client()]) {
     const controller = new AbortController();
     const waiting = waiter.claim("plan", { wait: "1h", signal: controller.signal });

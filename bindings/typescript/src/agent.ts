@@ -102,10 +102,12 @@ export class Agent extends Client {
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]> {
     const outcome = OWN_REPORTS[name];
-    const { pattern, task_id, token } = (args ?? {}) as JsonObject;
-    const lease = outcome && this.openTasks.get(String(pattern ?? `~task/${task_id}`));
+    const { pattern, task_id, token } = (args ?? {}) as Partial<
+      Arguments["claim_release"] & Arguments["task_done"]
+    >;
+    const lease = outcome && this.openTasks.get(pattern ?? `~task/${task_id}`);
     if (!lease) return super.call(name, args);
-    const reply = super.call(name, { ...args, token: token ?? lease.grant.token });
+    const reply = super.call(name, { ...args, token: token ?? lease.grant.token } as typeof args);
     lease.noteReport(reply, outcome);
     return reply;
   }
@@ -126,7 +128,12 @@ export class Agent extends Client {
     const scope = new Scope(lease.signal, options.signal);
     try {
       const checkpoint = valueOf(grant.checkpoint ?? {});
-      const result = await work({ pattern: grant.pattern, token, checkpoint, signal: scope.signal });
+      const result = await work({
+        pattern: grant.pattern,
+        token,
+        checkpoint,
+        signal: scope.signal,
+      });
       scope.detach();
       await release(); // the coordinator decides whether the claim has lasted
       return result;

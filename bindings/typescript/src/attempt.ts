@@ -8,13 +8,7 @@ import type { Replies } from "./generated/types.js";
 import { type Input, valueOf } from "./values.js";
 
 export type Outcome =
-  | "done"
-  | "failed"
-  | "cancelled"
-  | "timed out"
-  | "lost"
-  | "given back"
-  | "unknown";
+  "done" | "failed" | "cancelled" | "timed out" | "lost" | "given back" | "unknown";
 
 export type Ending<T> = { outcome: Outcome } & ({ result: T } | { error: unknown });
 
@@ -75,7 +69,18 @@ export class Attempt {
     const checkpoint = valueOf(this.grant.checkpoint ?? {});
     const { title, traceparent } = task;
     const body = task.body as Body;
-    return { pattern, token, checkpoint, signal, id, title, body, results, traceparent, writes: {} };
+    return {
+      pattern,
+      token,
+      checkpoint,
+      signal,
+      id,
+      title,
+      body,
+      results,
+      traceparent,
+      writes: {},
+    };
   }
 
   /** Also reports work that has outlasted its lease. The coordinator decides whether it counts. */

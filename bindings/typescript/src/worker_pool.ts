@@ -39,7 +39,7 @@ export async function runPool<Grant>(
     running.add(ended);
   };
   try {
-    for (let started = 0, failures = 0; started < count && !stop.aborted; ) {
+    for (let started = 0, failures = 0; started < count && !stop.aborted;) {
       if (running.size >= workers) {
         await new Promise<void>((resolve) => (wake = resolve));
         continue;
