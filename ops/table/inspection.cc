@@ -136,7 +136,7 @@ std::vector<Operation> inspection_rows() {
        .parameters = {{"subject", kString, "TASK|KEY|AGENT", "Only this task, key or agent"},
                       {"min_age", kDuration, "--min-age TIME",
                        "Skip shorter waits; 30s without a subject"}},
-       .cli_example = "publish",
+       .cli_example = "--min-age 5m",
        .cli_help = "Each finding says what is blocked, on whom, since when, and what to do.\n"
                    "Exit codes: 0 with or without findings, 3 no such task, key or agent.",
        .build = check_inspection,
