@@ -22,6 +22,7 @@
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "protocol/features.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {
@@ -106,6 +107,8 @@ int LeavesLine::exit_code() const {
 }
 
 void LeavesLine::give_back(ClaimRequest request, const Result<ClaimResult>& result) {
+  // The client has withdrawn the request. Asking again could leave a second grant behind.
+  if (!result && (client_.welcome().features & kFeatureWorkerLifeCycle) != 0) return;
   request.wait_millis = 0;
   const auto taken = result ? result : client_.claim(request, kGiveBackMillis);
   if (!taken || taken->code != Code::kCommitted) return;

@@ -22,6 +22,7 @@
 #include "ops/builders.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
+#include "protocol/features.h"
 
 namespace waggle::cli {
 namespace {

@@ -12,13 +12,13 @@ def cancelled_on_stop(task: Task) -> Iterator[None]:
     """As asyncio.timeout() does, cancels the block and then raises TaskStopped in its place."""
     loop, runner = asyncio.get_running_loop(), asyncio.current_task()
     assert runner is not None
-    earlier_requests = runner.cancelling()
+    earlier_requests, cancel_runner = runner.cancelling(), runner.cancel
     inside, requested = True, False
 
     def cancel() -> None:
         nonlocal requested
         if inside and not requested:
-            requested = runner.cancel()
+            requested = cancel_runner()
 
     def on_stop() -> None:
         if not loop.is_closed():
