@@ -332,7 +332,7 @@ class ClaimSurvey {
     finding.advice =
         fmt::format("{} Release what it holds, or wait at most {} for that to expire.",
                     crashed ? "Check that its work has stopped." : "Resume or kill its process.",
-                    seconds_text((ends - context_.step.now()).count));
+                    time_left_text((ends - context_.step.now()).count));
     for (const Claim* claim : trouble.claims)
       if (finding.commands.size() < Things::kNamed) add_release(finding, *claim);
     diagnosis_.add(std::move(finding));

@@ -168,8 +168,11 @@ std::string shell_option(std::string_view flag, std::string_view value) {
   return fmt::format("{}{}{}", flag, value.starts_with('-') ? '=' : ' ', shell_word(value));
 }
 
-std::string seconds_text(std::int64_t millis) {
-  return fmt::format("{} s", (std::max<std::int64_t>(millis, 0) + 999) / 1000);
+std::string time_left_text(std::int64_t millis) {
+  const std::int64_t seconds = (std::max<std::int64_t>(millis, 0) + 999) / 1000;
+  if (seconds < 120) return fmt::format("{} s", seconds);
+  const std::int64_t minutes = (seconds + 59) / 60;
+  return minutes < 120 ? fmt::format("{} min", minutes) : fmt::format("{} h", (minutes + 59) / 60);
 }
 
 // `match` is the subject, and `after` the minimum age in milliseconds.

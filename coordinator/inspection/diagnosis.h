@@ -116,8 +116,8 @@ class Diagnosis {
 [[nodiscard]] std::string quoted_name(std::string_view name);
 // "FLAG VALUE", quoted for the shell.
 [[nodiscard]] std::string shell_option(std::string_view flag, std::string_view value);
-// Rounded up, as in "12 s".
-[[nodiscard]] std::string seconds_text(std::int64_t millis);
+// Rounded up, as in "12 s" or "5 min".
+[[nodiscard]] std::string time_left_text(std::int64_t millis);
 
 void find_blocked_tasks(Diagnosis& diagnosis);
 // Call it after find_blocked_tasks(), which adds to `in_the_way`.

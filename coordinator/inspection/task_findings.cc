@@ -183,7 +183,7 @@ class TaskSurvey {
       return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");
     }
     if (slot.not_before <= context_.step.now()) return "is ready for a worker";
-    return "may start in " + seconds_text((slot.not_before - context_.step.now()).count);
+    return "may start in " + time_left_text((slot.not_before - context_.step.now()).count);
   }
 
   void report_wait(const TaskSlot& dependency) {

@@ -59,7 +59,7 @@ void find_missing_offers(Diagnosis& diagnosis, const Round& round) {
   finding.advice = fmt::format(
       "Start the missing members and let them offer. Otherwise the round ends in {} "
       "without a decision.",
-      seconds_text((round.deadline - diagnosis.context.step.now()).count));
+      time_left_text((round.deadline - diagnosis.context.step.now()).count));
   finding.commands = {diagnosis.command("agent ls")};
   diagnosis.add(std::move(finding));
 }
@@ -176,8 +176,8 @@ void find_missing_voters(Diagnosis& diagnosis) {
                                finding.on.count == 1 ? "" : "s", finding.on.listed());
     finding.advice =
         fmt::format("Ask for the missing votes, or cancel it. It closes in {}.",
-                    seconds_text(proposal->opened_wall_millis + proposal->timeout_millis -
-                                 context.step.wall_millis()));
+                    time_left_text(proposal->opened_wall_millis + proposal->timeout_millis -
+                                   context.step.wall_millis()));
     finding.commands = {diagnosis.command("proposal show", proposal->id)};
     diagnosis.add(std::move(finding));
   }

@@ -41,7 +41,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
 
 void Claimants::on_connection_lost(const Session& session) {
   const auto found = notes_.find({session.holder_id(), session.process});
-  if (found != notes_.end()) found->second.lost = step_.now();
+  if (found != notes_.end()) found->second.lost = session.heard;
 }
 
 void Claimants::probe_holders() {

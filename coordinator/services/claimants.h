@@ -30,7 +30,7 @@ struct ClaimantNotes {
   bool attended = false;            // see ClaimRequest::attended
   Instant asked;
   Instant active;               // it last asked, or was seen holding a claim
-  std::optional<Instant> lost;  // its connection closed, and it has not asked since
+  std::optional<Instant> lost;  // last heard before its connection closed; it has not asked since
 };
 
 class Claimants final : public SwarmService {

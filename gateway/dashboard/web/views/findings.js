@@ -20,8 +20,9 @@ function thingLink({ type, name }) {
     case "task":
       return taskLink(name);
     case "agent":
-    case "mailbox":
       return agentLink(name);
+    case "mailbox":
+      return agentLink(name, `mailbox of ${name}`);
     case "key":
       return keyLink(name);
     case "claim":
