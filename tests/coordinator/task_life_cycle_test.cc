@@ -1,6 +1,7 @@
 // Cancelled tasks, withdrawn waits, dead dependencies and start times.
 
 #include <string>
+#include <utility>
 
 #include <boost/test/unit_test.hpp>
 
@@ -12,33 +13,36 @@ namespace waggle {
 BOOST_AUTO_TEST_SUITE(task_life_cycle)
 
 constexpr const char* kAlone = R"(,"group":"g","concurrency":1)";
+constexpr const char* kOneShot = "~client-1";
 
-// "b" works on "first", which is cancelled; "second" is next in the group.
+// A worker holds "first", which is cancelled; "second" is next in the group.
 struct Stopping : TaskBench {
-  explicit Stopping(Role role = Role::kMember, const std::string& fields = "") {
-    if (role != Role::kMember) enter("b", 1, role);
+  explicit Stopping(std::string name = "b", const std::string& fields = "")
+      : worker(std::move(name)) {
+    if (worker == kOneShot) enter(worker, 1, Role::kClient);
     add("first", kAlone + fields);
     add("second", kAlone);
-    taken = take("b", "~task/first");
+    taken = take(worker, "~task/first");
     BOOST_REQUIRE(cancel("first").changed);
   }
-  ClaimResult renew() { return tell("b", ClaimVerb::kRenew, taken.pattern, taken.token); }
+  ClaimResult renew() { return tell(worker, ClaimVerb::kRenew, taken.pattern, taken.token); }
 
+  std::string worker;
   ClaimResult taken;
 };
 
 BOOST_AUTO_TEST_CASE(a_worker_is_told_at_once_and_keeps_its_place_until_it_releases_the_claim) {
-  for (const Role role : {Role::kMember, Role::kClient}) {
-    Stopping bench(role);
-    const auto* notice = bench.to<ClaimResult>("b");
+  for (const char* worker : {"b", kOneShot}) {
+    Stopping bench(worker);
+    const auto* notice = bench.to<ClaimResult>(worker);
     BOOST_REQUIRE(notice != nullptr);
     BOOST_TEST((!notice->request && notice->token == bench.taken.token));
     BOOST_TEST(to_text(claim_end_cause(notice->text)) == "cancelled");
     BOOST_TEST(!bench.held("~task/first"));  // which is what an agent of 0.2.0 looks at
-    BOOST_TEST(bench.put("b", "k", bench.taken.token) == "stale_token");
-    BOOST_TEST((bench.take("b", "~task/first").code == Code::kNotFound));
+    BOOST_TEST(bench.put(worker, "k", bench.taken.token) == "stale_token");
+    BOOST_TEST((bench.take(worker, "~task/first").code == Code::kNotFound));
     BOOST_TEST(!bench.starts("second"));
-    const auto released = bench.tell("b", ClaimVerb::kRelease, "~task/first", bench.taken.token);
+    const auto released = bench.tell(worker, ClaimVerb::kRelease, "~task/first", bench.taken.token);
     BOOST_TEST((released.code == Code::kCommitted && !bench.exists("~claim/~task/first")));
     BOOST_TEST(bench.starts("second"));
   }
@@ -66,7 +70,7 @@ BOOST_AUTO_TEST_CASE(refused_renewals_keep_the_place_which_then_runs_out) {
 }
 
 BOOST_AUTO_TEST_CASE(the_place_does_not_outlast_the_deadline) {
-  Stopping bench(Role::kMember, R"(,"deadline_ms":3000)");
+  Stopping bench("b", R"(,"deadline_ms":3000)");
   bench.pass(8'000);
   bench.renew();
   BOOST_TEST(!bench.starts("second"));
@@ -141,25 +145,25 @@ BOOST_AUTO_TEST_CASE(a_withdrawn_request_leaves_its_queue) {
 
 BOOST_AUTO_TEST_CASE(a_client_that_goes_away_leaves_the_queue) {
   TaskBench bench;
-  for (const char* client : {"polite", "killed"}) {
+  for (const char* client : {kOneShot, "~client-2"}) {
     bench.enter(client, 1, Role::kClient);
     BOOST_TEST(bench.take(client, "~task/*", 60'000).place > 0U);
   }
-  bench.receive("polite", Bye{bench.sessions.at("polite").session});
-  bench.feed(PeerLost{PeerId("killed")});
+  bench.receive(kOneShot, Bye{bench.sessions.at(kOneShot).session});
+  bench.feed(PeerLost{PeerId("~client-2")});
   BOOST_TEST(bench.take("b", "~task/*", 60'000).place == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(a_grant_that_crosses_the_withdrawal_of_a_client_is_returned) {
   TaskBench bench;
-  bench.enter("client", 1, Role::kClient);
+  bench.enter(kOneShot, 1, Role::kClient);
   bench.add("t", R"(,"retries":0)");
   bench.tell("a", ClaimVerb::kRelease, "k", bench.take("a", "k").token, "half");
-  bench.take("client", "~task/*", 0, 1);
-  bench.take("client", "k", 0, 2);
-  bench.withdraw("client", 1);
+  bench.take(kOneShot, "~task/*", 0, 1);
+  bench.take(kOneShot, "k", 0, 2);
+  bench.withdraw(kOneShot, 1);
   BOOST_TEST((bench.starts("t") && bench.task("t").attempts == 0 && bench.held("k")));
-  bench.withdraw("client", 2);
+  bench.withdraw(kOneShot, 2);
   BOOST_TEST((!bench.held("k") && bench.checkpoint("k") == "half"));
 }
 

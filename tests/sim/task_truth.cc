@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "features/claims/claim_record.h"
+#include "features/tasks/limits.h"
 #include "protocol/claim_end.h"
 
 namespace waggle::sim {
@@ -28,7 +29,12 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
   const std::optional<Register> document = register_of(&record);
   const auto before = tasks_.find(id);
   if (!document) {
-    found("tasks", fmt::format("the task {} is gone", id));
+    const Task* const last = before == tasks_.end() ? nullptr : &before->second;
+    const bool expired =
+        last != nullptr &&
+        (last->state == TaskState::kDone || last->state == TaskState::kCancelled) &&
+        record.commit_wall_millis - last->ended_wall_millis >= limits::kEndedTaskMillis;
+    if (!expired) found("tasks", fmt::format("the task {} is gone", id));
     tasks_.erase(id);
     running_.erase(id);
     return;
