@@ -865,7 +865,7 @@ class ClaimReply(Reply):
 
 
 class ClaimInfo(TypedDict):
-    """A held claim, or the checkpoint of one that has ended."""
+    """A held claim, or an ended one that left a checkpoint or whose worker is stopping."""
 
     pattern: str
     held: bool

@@ -4472,7 +4472,7 @@ export type TaskRecord = {
 /** Whether a claim was lost, its task was cancelled, or the task's deadline passed */
 export type ClaimEndCause = "lost" | "cancelled" | "deadline";
 
-/** A held claim, or the checkpoint of one that has ended */
+/** A held claim, or an ended one that left a checkpoint or whose worker is stopping */
 export type ClaimInfo = {
   /** The claimed pattern or region */
   pattern: string;
