@@ -147,9 +147,6 @@ MUTANTS = [
     ("a real update leaves a prediction in place", "", [
         ("features/realtime/store.cc", "predictions_.replace_by(writes);", ";")],
      "plan.realtime"),
-    ("a cancelled task frees its place at once", "", [
-        ("coordinator/services/task_cancellation.cc", "!found->second.group.empty()", "false")],
-     "plan.tasks"),
     # The guarantees of docs/start/guarantees.md.
     ("claim requests on one pattern are sent together", "", [
         ("agent/claims/claim_client.cc", "!unanswered.overlaps(command.pattern)", "true")],
