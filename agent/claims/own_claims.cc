@@ -222,18 +222,21 @@ OwnClaims::Asking* OwnClaims::asking_for(const Claim& claim) {
   return found == asking_.end() ? nullptr : &found->second;
 }
 
-OwnClaims::Asking& OwnClaims::give_back(const std::string& pattern, FenceToken token,
-                                        Instant deadline, RequestId number, Instant now) {
+void OwnClaims::give_back(const std::string& pattern, FenceToken token,
+                          std::optional<Register> checkpoint, Instant deadline, RequestId number,
+                          Instant now) {
   Asking back;
   back.request.request = number;
   back.request.verb = ClaimVerb::kRelease;
   back.request.pattern = pattern;
   back.request.token = token;
+  back.request.checkpoint = std::move(checkpoint);  // a release without one would discard it
+  back.request.order = 1;  // a renewal that has overtaken the grant keeps its checkpoint
   back.resend_at = now;
   back.deadline = deadline;
   std::erase_if(giving_back_, [this](RequestId over) { return !asking_.contains(over); });
   giving_back_.insert(number);
-  return asking_.emplace(number, std::move(back)).first->second;
+  asking_.emplace(number, std::move(back));
 }
 
 // The take is repeated on its usual timer, which gives the release time to arrive.
@@ -242,9 +245,8 @@ void OwnClaims::decline(const ClaimResult& grant, RequestId number, Instant now)
   if (take == asking_.end()) return;
   if (!take->second.sent.empty()) take->second.sent.pop_front();
   if (gives(grant.pattern, grant.token)) return;
-  Asking& back = give_back(grant.pattern, grant.token, now + Millis{grant.ttl_millis}, number, now);
-  back.request.checkpoint = grant.checkpoint;  // a release without one would discard it
-  back.request.order = 1;  // a renewal that has overtaken the grant keeps its checkpoint
+  give_back(grant.pattern, grant.token, grant.checkpoint, now + Millis{grant.ttl_millis}, number,
+            now);
 }
 
 bool OwnClaims::gives(const std::string& pattern, FenceToken token) const {
@@ -456,8 +458,8 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   if (unsettled != unsettled_.end() && unsettled->second.token == claim->token) return told;
   if (claim->handed_by.empty()) {
     // Granted after this agent gave up waiting.
-    Asking& back = give_back(pattern, claim->token, now + Millis{claim->ttl_millis}, number, now);
-    back.request.checkpoint = checkpoint_of(&record);  // a release without one would discard it
+    give_back(pattern, claim->token, checkpoint_of(&record), now + Millis{claim->ttl_millis},
+              number, now);
     return told;
   }
   // How long it has been on its way is not known: the renewal tells.

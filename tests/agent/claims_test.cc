@@ -586,6 +586,7 @@ BOOST_AUTO_TEST_CASE(a_withdrawn_take_ends_and_its_late_grant_is_returned_with_t
   const ClaimRequest* release = bench.up<ClaimRequest>();
   BOOST_REQUIRE(release != nullptr && release->checkpoint);
   BOOST_TEST((release->verb == ClaimVerb::kRelease && release->checkpoint->bytes == "half"));
+  BOOST_TEST(release->order == 1U);  // so that it cannot replace a newer checkpoint
 }
 
 BOOST_AUTO_TEST_CASE(the_place_of_a_cancelled_task_is_renewed_on_request_until_it_is_released) {
