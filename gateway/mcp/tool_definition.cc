@@ -21,9 +21,14 @@ constexpr std::array<std::string_view, 10> kUnlistedFields{
     "code",   "text",  "reason",      "conflict", "committed",
     "parked", "level", "incarnation", "seq",      "pending"};
 
+// Only a worker loop, which always releases its task, has a use for these.
+constexpr std::array<std::string_view, 2> kUnlistedParameters{"keep_place", "survive_rejoin"};
+
 std::vector<Parameter> tool_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
-  std::erase_if(parameters, [](const Parameter& one) { return one.is_cli_only; });
+  std::erase_if(parameters, [](const Parameter& one) {
+    return one.is_cli_only || std::ranges::count(kUnlistedParameters, one.name) > 0;
+  });
   for (const Parameter& added : gateway_parameters(action)) parameters.push_back(added);
   return parameters;
 }

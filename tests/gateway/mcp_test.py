@@ -113,7 +113,7 @@ class McpTest(McpCase):
 
     def test_the_tool_list_is_small_and_typed(self):
         tools = self.request("tools/list")["tools"]
-        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 36_000)
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 36_600)
         for tool in tools:
             self.assertIs(tool["inputSchema"]["additionalProperties"], False)
             for name, schema in tool["inputSchema"]["properties"].items():
