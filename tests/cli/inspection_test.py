@@ -155,7 +155,8 @@ class Inspection(program.Case):
         self.assertEqual((shown["health"], [one["pattern"] for one in shown["claims"]]),
                          ("healthy", ["door"]))
         self.assertEqual(self.call("agent_show", agent="nobody"),
-                         {"agent": "nobody", "connected": False, "claims": [], "claim_count": 0})
+                         {"agent": "nobody", "connected": False, "claims": [], "claim_count": 0,
+                          "unread": 0})
         bob = self.attached_agent("bob")
         for key in "abc":
             self.call("put", bob, key=key, value=1)

@@ -274,6 +274,37 @@ await scenario("charts show an outage, and a crashed agent stays listed", async 
   await site.sees(/disappeared without leaving.*failed/);
 });
 
+await scenario("the overview says what is stuck, with links", async (site, page) => {
+  await site.serve(POLICIES);
+  const [ada, bob] = [await site.agent("ada"), await site.agent("bob")];
+  await site.open("overview");
+  await site.sees("Nothing is stuck");
+  await ada("agent_describe", { status: MARKUP });
+  await bob("message_send", { to: "ada", body: "hello" });
+  await ada("task_add", { task_id: "train", title: "Train the model", needs: ["gpu"] });
+  await disagree([ada, bob], "plan", [{ value: "north" }, { value: "south" }]);
+  await bob("claim", { pattern: MARKUP, ttl: "1h" });
+  bob.crash();
+  await site.sees(`waggle claim release '${MARKUP}' --token`, ".finding code");
+  await site.checkAccessibility();
+  const targets = {
+    train: "Train the model",
+    C1: "Take B",
+    bob: "disappeared",
+    [MARKUP]: "Holder",
+  };
+  for (const [link, text] of Object.entries(targets)) {
+    await site.open("overview");
+    await page.locator(".finding").getByRole("link", { name: link, exact: true }).click();
+    await site.sees(text);
+  }
+  await site.open("agents");
+  await site.sees(MARKUP, "td[data-label=Status]");
+  await site.sees("1", "td[data-label=Unread]");
+  await site.click("link", "ada");
+  await site.sees("1 unread message");
+});
+
 await scenario("a token signs in and out, and the theme is remembered", async (site, page) => {
   const tokens = join(site.directory, "tokens");
   const token = site.run("token", "new", "operator", "--tokens", tokens);
