@@ -55,7 +55,7 @@ int print_messages(const Invocation&, const Arguments& reply) {
   std::string lines;
   for (const Arguments& message : items_of(reply, "messages")) {
     lines += fmt::format("{}\t{}\t{}\n", message.text("message_id"), message.text("from"),
-                         body_field(*message.find("body")));
+                         printable(body_field(*message.find("body"))));
   }
   if (lines.empty()) say("no messages");
   return print(lines) ? kExitDone : kExitFailure;

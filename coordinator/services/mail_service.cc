@@ -241,7 +241,8 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                       "different id",
                       to.value(), message.id));
   }
-  if (!directory_.has_left(to)) return check_mailbox(entry, to, earlier_copies);
+  if (!directory_.has_left(to) || !has_room(to, body_of(entry).size()))
+    return check_mailbox(entry, to, earlier_copies);
   if (!directory_.was_restored())
     if (std::optional<Outcome> later = check_rejoined(entry)) return later;
   const AgentId owner = owner_of_instance(to);
@@ -250,6 +251,12 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                          fmt::format("'{}' has left, and there is no agent '{}' to take its "
                                      "messages",
                                      to.value(), owner.value()));
+}
+
+bool MailService::has_room(const AgentId& agent, std::size_t body_bytes) const {
+  const auto found = mailboxes_.find(agent);
+  return found == mailboxes_.end() || (found->second.ids.size() < limits::kMailboxMessages &&
+                                       found->second.bytes + body_bytes <= limits::kMailboxBytes);
 }
 
 std::optional<Outcome> MailService::check_mailbox(const Entry& entry, const AgentId& reader,
@@ -265,12 +272,8 @@ std::optional<Outcome> MailService::check_mailbox(const Entry& entry, const Agen
                     "above {} only agents that are present get mail. Remove departed agents with "
                     "`waggle agent rm`",
                     reader.value(), quota_used_ + needed, open_to_all));
-  const auto found = mailboxes_.find(reader);
-  if (found == mailboxes_.end()) return std::nullopt;
-  const Mailbox& mailbox = found->second;
-  if (mailbox.ids.size() < limits::kMailboxMessages &&
-      mailbox.bytes + body_of(entry).size() <= limits::kMailboxBytes)
-    return std::nullopt;
+  if (has_room(reader, body_of(entry).size())) return std::nullopt;
+  const Mailbox& mailbox = mailboxes_.at(reader);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
                          fmt::format("the mailbox of '{}' is full: it has {} unacknowledged "
                                      "messages with {} bytes",
@@ -329,6 +332,7 @@ void MailService::forward(const AgentId& instance) {
     const bool redundant =
         (earlier && stored_message(target, *earlier).fingerprint == message.fingerprint) ||
         (message.broadcast && message.from == owner);
+    if (!redundant && !has_room(owner, size_of(*record->value))) return;
     std::vector<Change> changes = {remove(key, *record, true)};
     if (!redundant) {
       while (ledger_.find(message_key(owner, message.id)))
@@ -369,7 +373,8 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   return agent;
 }
 
-void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result) {
+void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result,
+                       const std::optional<Receive>& receive) {
   const auto found = mailboxes_.find(agent);
   result.counters = {{"unread", found == mailboxes_.end() ? 0 : found->second.ids.size()}};
   if (found == mailboxes_.end() || query.subject != AwaitSubject::kMessages) return;
@@ -385,7 +390,9 @@ void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResul
     // An expired message is still here while the disk is full.
     if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
       return;
-    message.deliveries = ++mailbox.deliveries[record->version];
+    Deliveries& deliveries = mailbox.deliveries[record->version];
+    if (!receive || std::exchange(deliveries.latest, receive) != receive) ++deliveries.count;
+    message.deliveries = deliveries.count;
     record->metadata = to_metadata(message);
     bytes += size_of(*record->value);
     result.changes.push_back({std::move(key), std::move(record)});
@@ -574,6 +581,7 @@ void MailService::restore() {
         directory_.restore(address.agent, *record);
       } else {
         index(key, *record, stored_message(key, *record));
+        mailboxes_.at(address.agent).acknowledged_wall_millis = step_.wall_millis();
       }
     }
   }

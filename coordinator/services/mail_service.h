@@ -22,20 +22,27 @@ namespace waggle::coord {
 // ordered by the revisions of its records.
 class MailService final : public SwarmService, public KeyspaceHandler {
  public:
+  using Receive = std::pair<SessionId, RequestId>;
+  struct Deliveries {
+    std::uint64_t count = 0;  // since the coordinator's start
+    std::optional<Receive> latest;
+  };
   struct Mailbox {
     std::map<Revision, std::string> ids;
     std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
-    std::map<Revision, std::uint64_t> deliveries;        // since the coordinator's start
+    std::map<Revision, Deliveries> deliveries;
     std::size_t bytes = 0;
-    std::int64_t acknowledged_wall_millis = 0;  // of the latest acknowledgement
+    std::int64_t acknowledged_wall_millis = 0;  // of the latest acknowledgement, or the start
   };
 
   MailService(StepContext& step, Ledger& ledger, AccessControl& access);
 
   // The mailbox that a query names, if the session may read it. Receiving makes it a recipient.
   [[nodiscard]] Result<AgentId> open(const Session& session, const AwaitQuery& query);
-  // Adds a page of messages and the mailbox's size to `result`, and counts their delivery.
-  void read(const AgentId& agent, const AwaitQuery& query, QueryResult& result);
+  // Adds a page of messages and the mailbox's size to `result`, and counts their delivery unless
+  // `receive` is a retransmission.
+  void read(const AgentId& agent, const AwaitQuery& query, QueryResult& result,
+            const std::optional<Receive>& receive = {});
   // Those that are not empty.
   [[nodiscard]] const std::map<AgentId, Mailbox>& mailboxes() const { return mailboxes_; }
   // In bytes; see limits::mail_quota().
@@ -76,6 +83,7 @@ class MailService final : public SwarmService, public KeyspaceHandler {
                                                       const AgentId& to,
                                                       const StoredMessage& message,
                                                       std::size_t earlier_copies = 0);
+  [[nodiscard]] bool has_room(const AgentId& agent, std::size_t body_bytes) const;
   // Returns a refusal if this reader can take no further copy of the message.
   [[nodiscard]] std::optional<Outcome> check_mailbox(const Entry& entry, const AgentId& reader,
                                                      std::size_t earlier_copies) const;
@@ -88,7 +96,7 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   // Deletes any number of messages, in commits of a bounded size.
   void discard(const std::vector<Key>& keys);
   void expire();
-  // If the instance has left, moves its messages to the mailbox of its agent.
+  // If the instance has left, moves its messages to the mailbox of its agent while that has room.
   void forward(const AgentId& instance);
   // The key of the copy that forward() has made of a message, if that is still unacknowledged.
   [[nodiscard]] std::optional<Key> forwarded_copy(const AgentId& instance,

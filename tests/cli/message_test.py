@@ -100,6 +100,15 @@ class Messages(ReplyCase):
         call(ada, "message_ack", message_id=first["message_id"])
         self.assertTrue(call(ada, **large)["ok"])
 
+        second = self.attached_agent("ada~2")
+        self.assertTrue(call(ada, **{**large, "to": "ada~2"})["ok"])
+        self.leave(second)
+        self.until(lambda: not call(ada, "message_send", all=True, body=1)["recipients"], "it left")
+        self.assertEqual(call(ada, "inbox")["unread"], 258)
+        [first] = call(ada, "message_receive", limit=1)["messages"]
+        call(ada, "message_ack", message_id=first["message_id"])
+        self.until(lambda: call(ada, "inbox", agent="ada~2")["unread"] == 0, "it is forwarded")
+
     def test_a_message_expires(self) -> None:
         self.serve("--memory")
         ada = self.attached_agent("ada")
@@ -337,12 +346,13 @@ class Messages(ReplyCase):
         self.serve("--memory")
         ada = self.attached_agent("ada")
         sent = ["a b", "1.10", 4, "4", "", None, "null", "a\tb\n", "a\\tb\\n", " a", '"a"',
-                "[]", []]
+                "[]", [], {"k": "\u202e\x9b"}]
         for body in sent:
             call(ada, "message_send", to="ada", body=body)
         lines = self.out("message", "receive", "--as", "ada").splitlines()
         printed = [line.split("\t")[2] for line in lines]
         self.assertEqual(printed[:4], ["a b", "1.10", "4", '"4"'])
+        self.assertEqual(printed[-1], r'{"k":"\u202e\u009b"}')
         for body in printed:
             self.out("message", "send", "ada", body)
         self.assertEqual(bodies(call(ada, "message_receive")), sent * 2)
