@@ -81,6 +81,21 @@ BOOST_AUTO_TEST_CASE(the_mail_of_a_lost_instance_moves_after_ten_minutes) {
   BOOST_TEST((!bench.exists("~mailbox/a~2/m") && bench.exists("~mailbox/a/m")));
 }
 
+BOOST_AUTO_TEST_CASE(a_retransmitted_receive_is_one_delivery) {
+  WriteBench bench;
+  bench.connect("a");
+  send_message(bench, "a", "m");
+  const auto deliveries = [&](std::uint64_t request) {
+    bench.receive("a", Query{bench.sessions.at("a").session, RequestId(request),
+                             AwaitQuery{.subject = AwaitSubject::kMessages, .limit = 1}});
+    bench.close();
+    const auto* result = bench.to<QueryResult>("a");
+    BOOST_REQUIRE(result != nullptr);
+    return stored_message(result->changes.at(0).key, *result->changes.at(0).record).deliveries;
+  };
+  BOOST_TEST((deliveries(1) == 1 && deliveries(1) == 1 && deliveries(2) == 2));
+}
+
 BOOST_AUTO_TEST_CASE(an_older_client_is_refused_what_it_would_misread) {
   WriteBench bench;
   bench.connect("a");
