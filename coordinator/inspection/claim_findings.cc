@@ -12,6 +12,7 @@
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/claims/claim_record.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
@@ -21,8 +22,6 @@ using Waiter = ClaimLine::Place;
 // A pattern is compared with many claims, so beyond this many only its first obstacle counts.
 constexpr std::size_t kMaxPatternScans = 100;
 constexpr std::size_t kMaxCycles = 2'000;
-// An agent with several callers can form a cycle that resolves itself.
-constexpr std::int64_t kDeadlockMillis = 2'000;
 // A client that attends its claim renews it at least every two seconds.
 constexpr std::int64_t kMinClientSilenceMillis = 6'000;
 
@@ -208,18 +207,16 @@ class ClaimSurvey {
   void report_cycle(std::size_t depth) {
     if (++cycles_ > kMaxCycles) return;
     const std::span<const Edge> cycle = std::span(path_).subspan(depth);
-    const Node& first = *cycle.front().from;
     if (std::ranges::any_of(cycle, [](const Edge& edge) { return edge.from->in_deadlock; })) return;
     Finding finding{Cause::kDeadlock};
     for (const Edge& edge : cycle)
       finding.since_wall_millis =
           std::max(finding.since_wall_millis, diagnosis_.wall_millis_at(edge.from->waiter->since));
-    // A member that waits for itself usually has two callers, of which one will finish.
-    const bool own_caller = cycle.size() == 1 && cycle.front().claim->of_session &&
-                            cycle.front().claim->holder == first.waiter->waiting.wanted.holder;
-    for (const Edge& edge : cycle) edge.from->in_deadlock = !own_caller;
-    if (!diagnosis_.has_lasted(finding.since_wall_millis, own_caller ? INT64_MAX : kDeadlockMillis))
-      return;
+    // An agent may have several callers, of which one works with the claim while another waits.
+    const bool certain = std::ranges::all_of(
+        cycle, [&](const Edge& edge) { return edge.claim == nullptr || is_attended(*edge.claim); });
+    if (!diagnosis_.has_lasted(finding.since_wall_millis, certain ? 0 : INT64_MAX)) return;
+    for (const Edge& edge : cycle) edge.from->in_deadlock = true;
     std::vector<std::string> steps;
     for (std::size_t i = 0; i < cycle.size(); ++i) {
       const auto& [from, claim] = cycle[i];
@@ -241,8 +238,11 @@ class ClaimSurvey {
     }
     if (cycle.size() > steps.size())
       steps.push_back(fmt::format("{} more waits close the cycle", cycle.size() - steps.size()));
-    finding.text = fmt::format("{}.", fmt::join(steps, "; "));
-    finding.advice = "Release one of the claims, and let all agents take claims in the same order.";
+    finding.text =
+        fmt::format("{}{}.", certain ? "" : "This may be a deadlock: ", fmt::join(steps, "; "));
+    finding.advice =
+        certain ? "Release" : "Unless a holder is still working while it waits, release";
+    finding.advice += " one of the claims. Let all agents take claims in the same order.";
     for (const Edge& edge : cycle)
       if (edge.claim != nullptr && add_release(finding, *edge.claim)) break;
     diagnosis_.add(std::move(finding));
@@ -268,6 +268,24 @@ class ClaimSurvey {
     diagnosis_.add(std::move(finding));
   }
 
+  // For a member's claim that outlives its session. The HTTP gateway keeps a session alive for a
+  // worker that has died, so only the renewals tell.
+  [[nodiscard]] std::optional<Trouble> trouble_of_detached(const Claim& claim,
+                                                           const ClaimantNotes* notes) const {
+    StepContext& step = context_.step;
+    const std::int64_t silence =
+        std::min(claim.ttl_millis - (table_.end_of(claim.pattern) - step.now()).count,
+                 step.wall_millis() - diagnosis_.changed_at(claim_key(claim.pattern)));
+    const bool connected =
+        step.sessions().holder(swarm_.ledger.id(), claim.holder.agent) != nullptr;
+    std::int64_t overdue = std::max(step.options().beat.degraded(), kMinClientSilenceMillis);
+    if (connected && (notes == nullptr || !notes->renews_often))
+      overdue = std::max(overdue, claim.ttl_millis * 2 / 3);
+    if (silence < overdue) return std::nullopt;
+    return Trouble{connected ? Cause::kFrozenWorker : Cause::kCrashedWorker,
+                   step.now() + Millis{-silence}};
+  }
+
   [[nodiscard]] std::optional<Trouble> trouble_of(const Claim& claim) const {
     const StepContext& step = context_.step;
     const Beat& beat = step.options().beat;
@@ -285,6 +303,7 @@ class ClaimSurvey {
       return Trouble{Cause::kCrashedWorker,
                      notes != nullptr ? notes->asked : step.now() + Millis{-step.uptime().count}};
     }
+    if (!is_client_agent(claim.holder.agent)) return trouble_of_detached(claim, notes);
     // A client has no heartbeat, and one that made a single request is not expected to stay.
     if (!is_attended(claim)) return std::nullopt;
     if (session == nullptr && notes->lost) return Trouble{Cause::kCrashedWorker, *notes->lost};

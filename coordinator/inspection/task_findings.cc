@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/claims/claim_record.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
@@ -90,16 +91,24 @@ class TaskSurvey {
   }
 
   void collect_demands() {
-    for (const auto& [claimant, notes] : swarm_.claimants.all())
-      if (!notes.lost || !notes.attended)
-        for (const TaskDemand& demand : notes.demands)
-          demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
-                           task_id_of(demand.pattern));
-    // After a restart or a handover, it is not known what a busy worker can do.
+    for (const auto& [claimant, notes] : swarm_.claimants.all()) {
+      const bool gone =
+          is_client_agent(claimant.agent)
+              ? notes.attended && notes.lost
+              : context_.step.sessions().holder(swarm_.ledger.id(), claimant.agent) == nullptr;
+      if (gone) continue;
+      for (const TaskDemand& demand : notes.demands)
+        demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
+                         task_id_of(demand.pattern));
+    }
+    // After a restart or a handover, a busy worker is only known to have what its task needs.
     for (const Claim* claim : swarm_.claims.table().all()) {
       if (!is_task_key(claim->pattern)) continue;
       const ClaimantNotes* notes = swarm_.claimants.find(claim->holder);
-      if (notes == nullptr || notes->demands.empty()) has_unknown_worker_ = true;
+      if (notes != nullptr && !notes->demands.empty()) continue;
+      const auto slot = slots_.find(task_id_of(claim->pattern));
+      if (slot != slots_.end()) demands_.emplace(slot->second.task.needs, "*");
+      has_unknown_worker_ = true;
     }
   }
 
@@ -135,7 +144,7 @@ class TaskSurvey {
         !is_visible(task.id))
       return;
     if (FullGroup* group = full_group_of(task)) group->waiting.add(slot);
-    Supply* supply = has_unknown_worker_ ? nullptr : supply_for(task.needs);
+    Supply* supply = supply_for(task.needs);
     const auto takes = [&](std::string_view glob) { return glob_match(glob, task.id); };
     if (supply != nullptr && !supply->takes_any && std::ranges::none_of(supply->globs, takes))
       supply->unserved.add(slot);
@@ -281,6 +290,7 @@ class TaskSurvey {
   void report_unserved(const Capabilities& needs, const Backlog& backlog) {
     if (backlog.oldest == nullptr) return;
     Finding finding{Cause::kNoWorker, ready_since(*backlog.oldest), backlog.tasks};
+    if (!diagnosis_.has_lasted(finding.since_wall_millis)) return;
     if (!needs.empty()) finding.on = members_with(needs);
     const auto has_needs = [&](const auto& demand) {
       return std::ranges::includes(demand.first, needs);
@@ -292,12 +302,13 @@ class TaskSurvey {
                                  tasks_text(backlog.tasks, "needs", "need"), finding.on.listed(),
                                  needs.size() > 1 ? " together" : "");
     } else {
-      if (!diagnosis_.has_lasted(finding.since_wall_millis)) return;
       finding.text = tasks_text(backlog.tasks, "is ready, but no worker asks for it.",
                                 "are ready, but no worker asks for them.");
       if (finding.on.count > 0)
         finding.text += fmt::format(" {} could do the work.", finding.on.listed());
     }
+    if (has_unknown_worker_)
+      finding.text += " The capabilities of a busy worker are unknown until it asks again.";
     finding.text += last_failure_text(backlog.oldest->task.id);
     finding.advice = "Start a worker";
     if (!needs.empty())

@@ -89,7 +89,7 @@ std::optional<Document> task_item(const Context& context, const std::string& id,
   std::optional<Document> item = stored_fields(id, change, {"title", "priority", "attempts"});
   if (!item) return item;
   if (stage != "ended") item->at("state") = text(stage);
-  if (claim != nullptr && is_readable(context, claim_key(claim->pattern))) {
+  if (claim != nullptr && may_see_claim(context, claim->pattern)) {
     item->emplace("holder", holder_name(*claim));
     item->emplace("agent", text(holding_agent(*claim)));
   }

@@ -12,6 +12,9 @@ namespace waggle::coord {
 namespace {
 
 constexpr Millis kClaimantKept{8'000};
+constexpr Millis kPollingWorkerKept{60'000};
+constexpr Millis kRenewalBurst{1'000};
+constexpr Millis kFrequentRenewal{5'000};
 constexpr Millis kClaimantScanInterval{4'000};
 constexpr Millis kHolderProbeInterval{500};
 constexpr std::size_t kMaxClaimants = 2 * limits::kClaims;
@@ -20,6 +23,7 @@ constexpr std::size_t kMaxDemands = 8;  // per claimant
 }  // namespace
 
 void Claimants::on_request(const Session& session, const ClaimRequest& request) {
+  if (request.verb == ClaimVerb::kRenew) note_renewal(request.token);
   const Claimant claimant{session.holder_id(), session.process};
   if (notes_.size() >= kMaxClaimants && !notes_.contains(claimant)) return;
   ClaimantNotes& notes = notes_[claimant];
@@ -37,6 +41,17 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   if (std::ranges::count(notes.demands, demand) > 0) return;
   if (notes.demands.size() == kMaxDemands) notes.demands.erase(notes.demands.begin());
   notes.demands.push_back(std::move(demand));
+}
+
+void Claimants::note_renewal(FenceToken token) {
+  const Claim* claim = claims_.of_token(token);
+  const auto found = claim != nullptr ? notes_.find(claim->holder) : notes_.end();
+  if (found == notes_.end()) return;
+  ClaimantNotes& notes = found->second;
+  // Renewals in a burst are those of several claims, and say nothing about the rhythm.
+  if (notes.renewed && step_.now() - *notes.renewed > kRenewalBurst)
+    notes.renews_often = step_.now() - *notes.renewed < kFrequentRenewal;
+  notes.renewed = step_.now();
 }
 
 void Claimants::on_connection_lost(const Session& session) {
@@ -82,8 +97,11 @@ void Claimants::sweep() {
       silent.insert(claim->holder);
   }
   probe(silent);
-  std::erase_if(
-      notes_, [&](const auto& entry) { return step_.now() - entry.second.active > kClaimantKept; });
+  std::erase_if(notes_, [&](const auto& entry) {
+    const ClaimantNotes& notes = entry.second;
+    const bool may_poll = !notes.attended && !notes.demands.empty();
+    return step_.now() - notes.active > (may_poll ? kPollingWorkerKept : kClaimantKept);
+  });
 }
 
 }  // namespace waggle::coord

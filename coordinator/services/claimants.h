@@ -28,6 +28,8 @@ struct ClaimantNotes {
   std::vector<TaskDemand> demands;  // the latest few
   FenceToken enclosing;             // it runs as the command of this claim
   bool attended = false;            // see ClaimRequest::attended
+  std::optional<Instant> renewed;   // one of its claims, by whichever session
+  bool renews_often = false;        // it has renewed twice within a few seconds
   Instant asked;
   Instant active;               // it last asked, or was seen holding a claim
   std::optional<Instant> lost;  // last heard before its connection closed; it has not asked since
@@ -51,6 +53,7 @@ class Claimants final : public SwarmService {
   void sweep() override;
 
  private:
+  void note_renewal(FenceToken token);
   void probe(const std::set<Claimant>& holders);
 
   StepContext& step_;

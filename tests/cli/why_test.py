@@ -5,6 +5,7 @@ import json
 import pathlib
 import signal
 import subprocess
+import time
 from typing import Any
 
 import program
@@ -119,10 +120,13 @@ class Claims(WhyCase):
         self.assertRegex(self.out("claim", "ls"), r"\nb +dan +2 ")
 
         self.wait_for_claim(agents["cy"], patterns["ada"])
-        finding = self.found("deadlock")
+        # One caller of an agent may be working while another waits.
+        self.assertEqual(self.causes("--min-age", "1h"), [])
+        finding = self.found("deadlock", "--min-age", "0s")
+        self.assertIn("may be", finding["text"])
         self.assertEqual(names(finding["blocked"]), ["ada", "bob", "cy"])
         self.assertIn("'ada' waits for 'b', which 'bob' holds", finding["text"])
-        self.assertNotIn("\x1b", self.out("why"))
+        self.assertNotIn("\x1b", self.out("why", "ada"))
         for subject in ("ada", "dan", "b"):
             self.assertIn("deadlock", self.causes(subject))
         self.follow(finding)
@@ -134,10 +138,10 @@ class Claims(WhyCase):
         self.call(ada, "claim", pattern="x/1", ttl="1h")
         self.wait_for_claim(bob, "x/*")
         self.wait_for_claim(ada, "x/2")
-        finding = self.found("deadlock")
+        finding = self.found("deadlock", "--min-age", "0s")
         self.assertIn("'ada' waits for 'x/2' behind 'bob'", finding["text"])
         self.follow(finding)
-        self.assertEqual(self.causes(), [])
+        self.assertEqual(self.causes("--min-age", "0s"), [])
 
     def test_nested_claim_runs_deadlock_but_runs_that_share_a_name_do_not(self) -> None:
         self.begin()
@@ -151,7 +155,7 @@ class Claims(WhyCase):
                             f"exec waggle claim run {inner} --wait 1h -- true")
             self.held(outer)
         (self.directory / "go").touch()
-        finding = self.found("deadlock")
+        finding = self.found("deadlock", "--min-age", "1h")
         self.assertCountEqual(names(finding["on"]), ["a", "b"])
         self.follow(finding)
         self.assertEqual(self.causes("--min-age", "0s"), [])
@@ -205,21 +209,48 @@ class Claims(WhyCase):
         command.signal(signal.SIGCONT)
         self.until(lambda: not self.causes(), "both are heard again")
 
+    def test_a_claim_that_outlives_its_session_is_judged_by_its_renewals(self) -> None:
+        self.begin(heartbeat="2s")
+        self.out("task", "add", "t", "--id", "job")
+        worker = self.attached_agent("worker")
+        grant = self.call(worker, "task_claim", ttl="1h", renew=False, survive_rejoin=True)
+
+        def renew() -> None:
+            self.call(worker, "claim_renew", pattern="~task/job", token=grant["token"])
+
+        renew()
+        time.sleep(1.2)  # shows a rhythm of renewals, as the TypeScript worker has
+        renew()
+        self.assertEqual(names(self.found("frozen_worker")["blocked"]), ["job"])
+        renew()
+        self.assertEqual(self.causes("job"), [])
+        worker.close_input()
+        self.follow(self.found("crashed_worker"))
+        self.assertNotIn("crashed_worker", self.causes())
+
 
 class Tasks(WhyCase):
+    def test_a_worker_that_polls_has_its_capabilities_between_its_requests(self) -> None:
+        self.begin()
+        self.out("state", "put", "key", "value")
+        self.expect(3, "task", "claim", "--can", "gpu")
+        self.out("task", "add", "t", "--needs", "gpu")
+        self.assertEqual(self.causes("--min-age", "0s"), [])
+
     def test_a_capability_is_missing_until_a_worker_has_it(self) -> None:
         self.begin()
         self.out("task", "add", "t", "--id", "train", "--needs", "gpu")
         self.out("task", "add", "t", "--id", "report", "--after", "train")
         self.background("task", "run", "--can", "cpu", "--wait", "1h", "--count", "1", "--", "true")
-        finding = self.found("missing_capability")
+        self.assertEqual(self.causes("--min-age", "1h"), [])
+        finding = self.found("missing_capability", "--min-age", "0s")
         self.assertEqual((names(finding["blocked"]), names(finding["on"])), (["train"], ["gpu"]))
         self.assertEqual(self.causes("report"), ["missing_capability"])
         self.assertIn("train", self.follow(finding))
 
         ada = self.attached_agent("ada")
         self.call(ada, "agent_describe", capabilities=["gpu"])
-        self.assertNotIn("missing_capability", self.causes())
+        self.assertNotIn("missing_capability", self.causes("--min-age", "0s"))
         self.assertEqual(names(self.found("no_worker", "train")["on"]), ["ada"])
         self.out("task", "run", "--can", "gpu", "--count", "1", "--", "true")
         self.out("task", "wait", "report")
@@ -358,7 +389,7 @@ class Answers(WhyCase):
             self.call(bob, "message_ack", message_ids=[f"m{number}"])
         self.assertEqual(self.out("why"), "Nothing is stuck.\n")
 
-    def test_a_restart_keeps_stored_causes_and_does_not_blame_a_busy_worker(self) -> None:
+    def test_a_restart_keeps_stored_causes_and_assumes_little_about_a_busy_worker(self) -> None:
         coordinator = self.serve()
         self.kill_task("dead")
         for task in ("first", "second"):
@@ -367,7 +398,11 @@ class Answers(WhyCase):
         self.assertEqual(self.causes("--min-age", "0s"), ["dead_task"])
         coordinator.end()
         self.serve()
-        self.assertEqual(self.causes("--min-age", "0s"), ["dead_task"])
+        self.out("task", "add", "t", "--id", "third", "--needs", "arm")
+        finding = self.found("missing_capability", "--min-age", "0s")
+        self.assertEqual(names(finding["blocked"]), ["third"])
+        self.assertIn("busy worker are unknown", finding["text"])
+        self.assertEqual(self.causes("--min-age", "0s"), ["missing_capability", "dead_task"])
 
     def test_findings_reveal_nothing_that_the_caller_may_not_read(self) -> None:
         rules = self.directory / "rules.toml"
@@ -418,7 +453,7 @@ class Answers(WhyCase):
                 self.call(holder, "claim", pattern=f"{number}/{claim}" + "'" * 200, ttl="1h")
             holder.signal(signal.SIGKILL)
             self.found("crashed_worker", f"holder{number}")
-        reply = self.call(ada, "why")
+        reply = self.call(ada, "why", min_age="0s")
         self.assertLess(len(json.dumps(reply)), 40_000)
         self.assertEqual(len(reply["findings"]) + reply["omitted"], 20 + 1 + 6)
         self.assertEqual(reply["findings"][-1]["cause"], "parked_conflict")
