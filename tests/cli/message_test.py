@@ -337,7 +337,7 @@ class Messages(ReplyCase):
                       self.expect(1, "message", "ack", "m", "--as", "eve").stderr)
         for caller in (bob, web):
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": []})["ok"])
-            mistyped = caller.ask({"op": "message_ack", "message_id": ["m", "typo"]})
+            _, mistyped = caller.run({"op": "message_ack", "message_id": ["m", "typo"]})
             self.assertEqual(mistyped["code"], "rejected")
             self.assertEqual(caller.ask({"op": "inbox"})["unread"], 0)
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": "m"})["ok"])

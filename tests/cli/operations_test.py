@@ -38,7 +38,9 @@ SETUP = {
                   {"op": "task_claim", "of": "upload"},
                   {"op": "task_done", "task_id": "upload", "result": 42}],
     "message_send": [{"op": "agent_describe", "agent": "scout", "role": "scout"}],
-    "message_receive": MESSAGE, "message_ack": MESSAGE, "inbox": MESSAGE + PROPOSAL,
+    "message_receive": MESSAGE, "inbox": MESSAGE + PROPOSAL,
+    "message_ack": MESSAGE + [{**MESSAGE[0], "to": name, "agent": name}
+                              for name in ("scout", "~client")],
     "agent_forget": PROFILE, "agent_list": PROFILE + [{"op": "agent_describe", "status": "idle"}],
     "vote": PROPOSAL, "proposal_show": PROPOSAL, "cancel": PROPOSAL,
     "unsubscribe": [{"op": "subscribe", "pattern": "plan/*"}],
