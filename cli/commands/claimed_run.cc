@@ -132,6 +132,7 @@ ClaimedRun::ClaimedRun(RequestClient& client, const Config& config, Signals& sig
       request_(std::move(request)),
       json_(json),
       wanted_(request_.pattern),
+      enclosing_(request_.token),
       line_(client, signals) {}
 
 milliseconds ClaimedRun::ttl() const {
@@ -146,7 +147,7 @@ Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis, bool quiet) {
   const auto asked = Clock::now();
   request_.pattern = wanted_;
   request_.request = RequestId(random_seed());
-  request_.token = {};
+  request_.token = enclosing_;
   request_.wait_millis = wait_millis;
   lost_ = false;
   over_ = false;

@@ -111,7 +111,8 @@ class ClaimedRun {
   const Config& config_;
   ClaimRequest request_;
   bool json_;
-  std::string wanted_;  // the pattern that is asked for
+  std::string wanted_;          // the pattern that is asked for
+  const FenceToken enclosing_;  // of the claim under which this process runs
   LeavesLine line_;
   Clock::time_point lasts_until_;
   Clock::time_point deadline_ = Clock::time_point::max();
