@@ -18,8 +18,9 @@ class LifeCycle(program.Case):
         self.add("never", "--needs", "magic")
         self.out("claim", "take", "k", "--ttl", "1h")
         ada = self.attached_agent("ada")
-        calls = [{"op": "claim", "pattern": "k"}, {"op": "task_claim"}, {"op": "message_receive"},
-                 {"op": "task_wait", "task_id": ["never"]}]
+        calls: list[dict[str, Any]] = [
+            {"op": "claim", "pattern": "k"}, {"op": "task_claim"}, {"op": "message_receive"},
+            {"op": "task_wait", "task_id": ["never"]}]
         ada.send(*({**call, "id": number, "wait": "1h"} for number, call in enumerate(calls)))
         self.until(self.waiters, "the claim is awaited")
         for number in range(len(calls)):
