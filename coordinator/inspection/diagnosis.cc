@@ -109,7 +109,7 @@ void Diagnosis::add(Finding finding) {
   if (admit(finding.cause)) findings_[finding.cause].push_back(std::move(finding));
 }
 
-void Diagnosis::describe(std::string_view type, std::string sentence) {
+void Diagnosis::describe(std::string_view type, std::string_view sentence) {
   append(descriptions_, {{"type", text(type)}, {"text", text(sentence)}});
 }
 

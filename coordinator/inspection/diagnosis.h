@@ -78,7 +78,7 @@ class Diagnosis {
   [[nodiscard]] bool admit(Cause cause);
   void add(Finding finding);
   // Says what the subject is.
-  void describe(std::string_view type, std::string sentence);
+  void describe(std::string_view type, std::string_view sentence);
 
   [[nodiscard]] bool is_subject(std::string_view name) const {
     return !subject.empty() && subject == name;
