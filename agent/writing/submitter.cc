@@ -8,6 +8,7 @@
 
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
+#include "crdt/extensions.h"
 #include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
@@ -50,6 +51,23 @@ Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusa
   outcome.key = refusal.key;
   outcome.text = kDependenciesUnsupported;
   outcome.returned = returned_value(mutation.entries, refusal.key);
+  return outcome;
+}
+
+// An older coordinator drops a whole message with an empty write as malformed, and answers none of
+// its writes. It refuses a write to a claim's record in the ordinary way.
+void replace_empty_writes(std::vector<Entry>& entries) {
+  for (std::size_t i = 0; i < entries.size(); ++i)
+    if (is_empty_write(entries[i].op))
+      entries[i] = {Key(fmt::format("{}{}", kClaimKeys, i)), {}, DeleteOp{}, {}};
+}
+
+Outcome unsupported_empty_write(const Mutation& mutation, const Outcome& refusal) {
+  Outcome outcome;
+  outcome.code = Code::kRejected;
+  outcome.revision = refusal.revision;
+  outcome.key = std::ranges::find_if(mutation.entries, is_empty_write, &Entry::op)->key;
+  outcome.text = "the coordinator is too old for empty writes; upgrade it";
   return outcome;
 }
 
@@ -201,8 +219,17 @@ bool Submitter::is_unsupported(const Pending& pending) const {
   return link_.lacks(kFeatureDependencies) && has_dependencies(pending.mutation.entries);
 }
 
+bool Submitter::is_unsupported_empty(const Pending& pending) const {
+  return link_.lacks(kFeatureEmptyWrites) &&
+         std::ranges::any_of(pending.mutation.entries, is_empty_write, &Entry::op);
+}
+
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
+  if (is_unsupported_empty(pending)) {
+    replace_empty_writes(mutation.entries);
+    mutation.kind = MutationKind::kPlain;
+  }
   if (pending.intent.superseded) mutation.kind = MutationKind::kWithdrawn;
   // A write that was queued offline can meet a coordinator that cannot check its dependencies.
   if (mutation.kind == MutationKind::kWithdrawn || is_unsupported(pending))
@@ -259,6 +286,8 @@ void Submitter::handle(const SubmitResult& result) {
     if (outcome.final() || outcome.code == Code::kDuplicate) {
       if (pending->withdrawn() && outcome.final() && outcome.code != Code::kCommitted)
         settle(*pending, withdrawn_outcome(*pending, outcome));
+      else if (is_claim_key(outcome.key.value()) && is_unsupported_empty(*pending))
+        settle(*pending, unsupported_empty_write(pending->mutation, outcome));
       else if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
         settle(*pending, unsupported_dependencies(pending->mutation, outcome));
       else

@@ -71,6 +71,7 @@ class Submitter final : public Component {
   void probe_for_gap();
   void send_batch(const std::vector<Pending*>& batch);
   [[nodiscard]] bool is_unsupported(const Pending& pending) const;
+  [[nodiscard]] bool is_unsupported_empty(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
   void settle(Pending& pending, const Outcome& outcome);
