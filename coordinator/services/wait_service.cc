@@ -125,7 +125,7 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
     unwatch_task(id, wait);
     add_tasks(wait.query, result);
   } else {
-    mail_.read(wait.query.mailbox, wait.query, result);
+    mail_.read(wait.query.mailbox, wait.query, result, id);
     if (result.changes.empty() && !time_is_up) return 0;
     if (result.changes.empty()) result.code = Code::kTimeout;
   }
