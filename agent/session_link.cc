@@ -130,13 +130,13 @@ void SessionLink::end(Code code, const std::string& why) {
   step_.notify(&Component::on_ended, code == Code::kCommitted ? left : Error{code, why});
 }
 
-// The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
-// forgets this agent's sequence numbers.
 void SessionLink::withdraw(RequestId request) {
   if (request && attached() && !lacks(kFeatureWorkerLifeCycle))
     send(make_message(Withdraw{session(), request}));
 }
 
+// The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
+// forgets this agent's sequence numbers.
 void SessionLink::leave() {
   if (ended()) return;
   if (welcomed()) {

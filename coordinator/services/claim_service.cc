@@ -546,12 +546,12 @@ void ClaimService::on_withdrawn(const Session& session, RequestId request) {
     }
     changed = changed || line->size() < before;
   }
-  // An agent returns a grant that crossed its withdrawal itself, since another of its callers may
-  // have received the same grant. A client may be gone by then.
-  if (request && session.role == Role::kClient && step_.writable()) {
+  // An agent returns a grant that crossed its withdrawal, or loses it by leaving. A claim that is
+  // tied to no session would stay behind.
+  if (request && !changed && step_.writable()) {
     const std::vector<const Claim*> held = table_.held_by(claimant);
     if (const auto granted = std::ranges::find(held, request, &Claim::asked);
-        granted != held.end()) {
+        granted != held.end() && !(*granted)->of_session) {
       end(Claim(**granted), ClaimEnd::kLeft, "its request was withdrawn");
       changed = true;
     }

@@ -24,13 +24,23 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   if (!active_.contains(id)) return not_open(entry.key, id);
   if (auto denied = check_may_cancel(session, entry.key, active_.at(id))) return *std::move(denied);
   if (const std::set<std::string>& direct = queue_.slots().at(id).waited_for_by;
-      !direct.empty() && !entry.metadata.contains(kDependentsMetadata))
+      !direct.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true")
     return ledger_.refusal(
         entry.key, Code::kConflict, Reason::kNone,
         fmt::format("{} tasks depend on '{}', including '{}'; cancel them first, or give the "
                     "argument 'dependents'",
                     direct.size(), id, *direct.begin()));
   const std::vector<std::string> dependents = dependents_of(id);
+  std::size_t total_bytes = 0;
+  for (const std::string& other : dependents)
+    total_bytes += wire_size(task_key(other), *ledger_.find(task_key(other)));
+  if (dependents.size() > limits::kCancelledDependents ||
+      total_bytes > limits::kCancelledDependentsBytes)
+    return ledger_.refusal(
+        entry.key, Code::kRejected, Reason::kTooMany,
+        fmt::format("at most {} dependents of {} bytes together can be cancelled at once; cancel "
+                    "later parts of the chain first",
+                    limits::kCancelledDependents, limits::kCancelledDependentsBytes));
   for (const std::string& other : dependents)
     if (auto denied = check_may_cancel(session, entry.key, active_.at(other)))
       return *std::move(denied);
@@ -71,7 +81,7 @@ std::vector<std::string> TaskService::dependents_of(const std::string& id) const
   const TaskQueue::Slots& slots = queue_.slots();
   std::set<std::string_view> seen;
   std::vector<const TaskQueue::Slot*> found{&slots.at(id)};
-  for (std::size_t i = 0; i < found.size(); ++i)
+  for (std::size_t i = 0; i < found.size() && seen.size() <= limits::kCancelledDependents; ++i)
     for (const std::string& next : found[i]->waited_for_by)
       if (seen.insert(next).second) found.push_back(&slots.at(next));
   found.erase(found.begin());

@@ -92,6 +92,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] std::optional<Outcome> check_may_cancel(const Session& session, const Key& named,
                                                         const Task& task) const;
   // All that wait for the task, directly or not. Each comes before those that it waits for.
+  // The search stops beyond limits::kCancelledDependents.
   [[nodiscard]] std::vector<std::string> dependents_of(const std::string& id) const;
   void cancel_one(const std::string& id, const AgentId& by, std::vector<Change>& changes);
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;

@@ -24,6 +24,9 @@ inline constexpr std::uint64_t kEndedTaskBytes = std::uint64_t{32} << 20;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
 // How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
 inline constexpr std::int64_t kTaskStopMillis = 6'000;
+// The dependents that one cancellation rewrites. Beyond: `rejected`.
+inline constexpr std::size_t kCancelledDependents = 20'000;
+inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
 inline constexpr std::size_t kTaskGroups = 10'000;
 // Results of dependencies in one grant. Beyond: the worker gets their ids.
 inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;

@@ -181,16 +181,6 @@ std::optional<std::string> TaskQueue::best_of(Ready& ready, std::string_view pat
   return best != nullptr ? std::optional(best->id) : std::nullopt;
 }
 
-std::set<std::string> TaskQueue::before(std::string_view id) const {
-  const auto found = tasks_.find(id);
-  return found != tasks_.end() ? found->second.waits_for : std::set<std::string>();
-}
-
-std::set<std::string> TaskQueue::behind(std::string_view id) const {
-  const auto found = tasks_.find(id);
-  return found != tasks_.end() ? found->second.waited_for_by : std::set<std::string>();
-}
-
 std::optional<std::pair<WaitingClaim, std::string>> TaskQueue::next_in_line(Instant now) {
   promote(now);
   if (fresh_.empty() && !group_opened_) return std::nullopt;

@@ -88,9 +88,6 @@ class TaskQueue {
   // The next one of which the key matches, for who can do it. Nothing: none is ready.
   [[nodiscard]] std::optional<std::string> next(std::string_view pattern,
                                                 const std::set<std::string>& can, Instant now);
-  // Tasks that it waits for. Those that wait for it.
-  [[nodiscard]] std::set<std::string> before(std::string_view id) const;
-  [[nodiscard]] std::set<std::string> behind(std::string_view id) const;
 
   // Those whose time has come are ready. Until then next_wake() is in the past.
   void promote(Instant now);

@@ -5,6 +5,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "features/tasks/limits.h"
 #include "protocol/claim_end.h"
 #include "tests/coordinator/task_bench.h"
 
@@ -127,6 +128,27 @@ BOOST_AUTO_TEST_CASE(a_chain_is_cancelled_as_a_whole_or_not_at_all) {
     BOOST_TEST_REQUIRE(to_text(bench.task(std::to_string(i)).state) == "cancelled");
   BOOST_TEST(bench.starts("other"));
   bench.core.check_invariants();
+}
+
+BOOST_AUTO_TEST_CASE(dependents_are_cancelled_only_on_request_and_within_a_bound) {
+  TaskBench bench;
+  bench.checks = false;
+  bench.add("root");
+  for (std::size_t i = 0; i <= limits::kCancelledDependents; ++i)
+    bench.add(std::to_string(i), R"(,"after":["root"])");
+  const Entry declined{task_key("root"), {}, DeleteOp{}, {{kDependentsMetadata, "false"}}};
+  BOOST_TEST((bench.write("a", declined).code == Code::kConflict));
+  BOOST_TEST((bench.cancel("root", true).reason == Reason::kTooMany));
+  BOOST_TEST(to_text(bench.task("0").state) == "open");
+}
+
+BOOST_AUTO_TEST_CASE(a_withdrawn_grant_that_would_outlive_its_session_is_returned) {
+  TaskBench bench;
+  bench.add("t", R"(,"retries":0)");
+  ClaimRequest request = CoreBench::takes(bench.sessions.at("b"), "~task/*");
+  request.outlives_session = true;
+  bench.withdraw("b", bench.ask("b", request).request.value());
+  BOOST_TEST(bench.starts("t"));
 }
 
 BOOST_AUTO_TEST_CASE(a_withdrawn_request_leaves_its_queue) {

@@ -87,8 +87,8 @@ BOOST_AUTO_TEST_CASE(what_comes_after_others_waits_until_they_are_done) {
   queue.put("floor");
   queue.put("roof", 9, {}, {"walls", "floor", "done-long-ago"});
   queue.put("flag", 9, {}, {"roof"});
-  BOOST_TEST((queue.before("roof") == Names{"floor", "walls"}));
-  BOOST_TEST((queue.behind("walls") == Names{"roof"}));
+  BOOST_TEST((queue.slots().at("roof").waits_for == Names{"floor", "walls"}));
+  BOOST_TEST((queue.slots().at("walls").waited_for_by == Names{"roof"}));
   BOOST_TEST(queue.take() == "walls");
   queue.finish("walls", true);
   BOOST_TEST(queue.take() == "floor");
