@@ -29,15 +29,14 @@ class OutputCapture {
   // What the command writes to.
   [[nodiscard]] int output_fd() const { return output_; }
   [[nodiscard]] int errors_fd() const { return errors_ >= 0 ? errors_ : output_; }
-  // Call it once the command has ended. Processes that it left behind are not waited for.
+  // Call it once, after the command has ended. It waits neither for our reader, nor for processes
+  // that the command left behind.
   [[nodiscard]] Output finish();
 
  private:
   int control_ = -1;
   int output_ = -1;
   int errors_ = -1;  // -1 if both streams lead to the same file, which keeps their order
-  std::size_t start_bytes_;
-  std::size_t end_bytes_;
 };
 
 }  // namespace waggle::cli

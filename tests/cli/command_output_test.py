@@ -22,6 +22,14 @@ class CommandOutput(program.Case):
             self.assertEqual(failure["why"], "the command ended with exit code 3")
             self.assertTrue(failure["output"].endswith("8999\n9000\nno credit\ufffd"), failure)
 
+    def test_a_failure_is_reported_although_nobody_reads_the_output(self) -> None:
+        self.serve()
+        self.add()
+        self.start("task", "run", "--coordinator", self.endpoint, "--", "sh", "-c",
+                   "echo one >&2; sleep 0.1; echo two >&2; exit 3", stderr=program.full_pipe(self))
+        self.expect(1, "task", "wait", "t")
+        self.assertEqual(self.json("task", "show", "t")["failures"][0]["output"], "one\ntwo\n")
+
     def test_text_that_looks_like_a_number_is_kept(self) -> None:
         self.serve()
         for text, result in (("4071e23", "4071e23"), ("1.10", "1.10"), ("42", 42), ("[1]", [1])):
