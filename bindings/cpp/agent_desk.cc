@@ -17,6 +17,7 @@
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/presence.h"
 #include "protocol/calls/subscriptions.h"
+#include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 
@@ -162,6 +163,22 @@ Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t c
   scheduler_.finish(request);
   lock.unlock();
   return refuse(request);
+}
+
+void AgentDesk::withdraw(RequestId request) {
+  std::unique_lock lock(mutex_);
+  AgentRuntime* const runtime = runtime_;
+  if (!scheduler_.is_held(request)) {
+    lock.unlock();
+    if (runtime != nullptr) (void)runtime->post(WithdrawCommand{request});
+    return;
+  }
+  scheduler_.finish(request);
+  answer(request, CommandFailed{request, wait_withdrawn()});
+  start_due_calls();
+  lock.unlock();
+  changed_.notify_all();
+  report_unstarted();
 }
 
 bool AgentDesk::release_held_calls() {

@@ -59,6 +59,8 @@ class AgentDesk {
   // `captured_bytes`, see AgentRuntime::post().
   [[nodiscard]] Expected<void> post(RequestId request, Command command,
                                     std::size_t captured_bytes = 0);
+  // Ends the wait of a posted request, unless it has been answered.
+  void withdraw(RequestId request);
   // Forgets a request that could not be posted, and fails with kOverloaded.
   [[nodiscard]] Expected<void> refuse(RequestId request);
   // The agent is leaving: rounds no longer hold up the writes behind them. False if none was held.

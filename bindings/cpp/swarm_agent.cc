@@ -97,19 +97,22 @@ struct SwarmAgent::Parts {
     if (batches) (void)runtime->post(CatchUpCommand{});
   }
   // Posts a command and waits for its answer.
-  [[nodiscard]] Expected<Delivery> ask(Command command, milliseconds time, std::string_view what) {
+  [[nodiscard]] Expected<Delivery> ask(Command command, milliseconds time, std::string_view what,
+                                       const std::stop_token& stop = {}) {
     if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
     const RequestId request = runtime->next_request();
     desk->expect(request);
     if (Expected<void> posted = desk->post(request, std::move(command)); !posted)
       return std::unexpected(std::move(posted.error()));
+    const std::stop_callback withdraw(stop, [&] { desk->withdraw(request); });
     return desk->wait(request, after(time), what);
   }
   // Waits for as long as the agent may take.
-  [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what) {
+  [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what,
+                                       const std::stop_token& stop = {}) {
     const AnswerTime time = answer_time(command);
     const milliseconds grace = std::max(milliseconds(time.grace.count), kOwnTime);
-    return ask(std::move(command), bounded(milliseconds(time.wait.count)) + grace, what);
+    return ask(std::move(command), bounded(milliseconds(time.wait.count)) + grace, what, stop);
   }
   // The same for a command that is answered with a `Done`.
   template <typename Done>
@@ -134,7 +137,7 @@ struct SwarmAgent::Parts {
   [[nodiscard]] Expected<SyncResult> synchronize(SyncCommand command, std::string_view what);
   [[nodiscard]] Expected<HeldClaim> claim(ClaimCommand command, std::string_view pattern,
                                           std::optional<std::string> checkpoint,
-                                          std::string_view what);
+                                          std::string_view what, const std::stop_token& stop = {});
   // The same, and within a callback without waiting: nobody hears then what is wrong with it.
   [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
     if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
@@ -606,12 +609,12 @@ Expected<SyncResult> SwarmAgent::synchronize_all(SyncOptions options) {
 
 Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_view pattern,
                                              std::optional<std::string> checkpoint,
-                                             std::string_view what) {
+                                             std::string_view what, const std::stop_token& stop) {
   Result<std::string> name = normalize_claim_name(pattern);
   if (!name) return failure_of(name);
   command.pattern = *std::move(name);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
-  const auto done = ask_for<ClaimDone>(std::move(command), what);
+  const auto done = ask_for<ClaimDone>(std::move(command), what, stop);
   if (!done) return std::unexpected(done.error());
   Expected<HeldClaim> held = to_result(done->result);
   if (held) held->repeated = done->repeated;
@@ -626,7 +629,7 @@ Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions opt
   command.keeps_place = options.keep_place;
   command.can = std::move(options.can);
   command.caller = options.caller.empty() ? this_thread_name() : std::move(options.caller);
-  return parts_->claim(std::move(command), pattern, {}, "claim()");
+  return parts_->claim(std::move(command), pattern, {}, "claim()", options.stop);
 }
 
 RunningTasks& SwarmAgent::running_tasks() {

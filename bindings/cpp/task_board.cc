@@ -154,13 +154,17 @@ Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
 Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask& wanted,
                                           const std::stop_token& interrupt) {
   if (!work) return failure(StatusCode::kRejected, "run_next() needs a function");
-  Expected<HeldTask> task = take(wanted, /*keep_place=*/true);
+  if (interrupt.stop_requested())
+    return failure(StatusCode::kTimeout, "the worker was interrupted");
+  Expected<HeldTask> task = take(wanted, /*keep_place=*/true, interrupt);
   if (!task) return std::unexpected(std::move(task.error()));
   return Attempt(agent_, *std::move(task), wanted.ttl).run(work, interrupt);
 }
 
-Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place) {
+Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place,
+                                   const std::stop_token& stop) {
   ClaimOptions options;
+  options.stop = stop;
   options.keep_place = keep_place;
   options.ttl = wanted.ttl;
   options.wait = wanted.wait;

@@ -24,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -190,6 +191,7 @@ struct ClaimOptions {
   std::string caller = {};
   // A cancelled task keeps its place in its group until this agent releases or reports it.
   bool keep_place = false;
+  std::stop_token stop = {};  // ends the wait early, with kTimeout
 };
 // It ended without this agent's doing; what is written under it is refused.
 struct LostClaim {

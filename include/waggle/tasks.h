@@ -125,6 +125,7 @@ class TaskBoard {
   // Claims a task as claim() does, runs `work` on this thread, and reports its result, failure or
   // exception. A stop is requested if the task is cancelled, misses its deadline or is lost, or
   // through `interrupt`. Work that fails after an interrupt does not count as an attempt.
+  // Failures: those of claim(); kTimeout also if it is interrupted before it has a task.
   [[nodiscard]] Expected<TaskOutcome> run_next(const TaskWork& work, const WantedTask& wanted = {},
                                                const std::stop_token& interrupt = {});
   // Failures: kDenied when it is not held any more, so that somebody else may do it; kConflict when
@@ -156,7 +157,8 @@ class TaskBoard {
  private:
   class Attempt;
 
-  [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool keep_place);
+  [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool keep_place,
+                                        const std::stop_token& stop = {});
   Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);
   Expected<void> put(std::string_view id, const std::string& json);
   [[nodiscard]] Expected<TaskView> view_of(const StateItem& item) const;

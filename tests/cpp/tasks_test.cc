@@ -127,3 +127,22 @@ BOOST_AUTO_TEST_CASE(each_task_is_done_once_by_many_workers) {
   BOOST_REQUIRE(eventually([&] { return take(ada->list("done/*")).items.size() == kTasks; }));
   for (const TaskView& task : take(adds.tasks())) BOOST_TEST((task.stage == TaskStage::kDone));
 }
+
+BOOST_AUTO_TEST_CASE(an_interrupt_ends_the_wait_of_a_worker_and_its_loop) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  TaskBoard board(*ada);
+  const TaskWork work = [](const HeldTask&, const std::stop_token&) { return TaskEnd{}; };
+  const std::string first = take(board.add({.title = "first"}));
+  std::jthread worker([&](const std::stop_token& stop) {
+    while (board.run_next(work, {.wait = std::chrono::hours(1)}, stop)) {
+    }
+  });
+  BOOST_TEST(board.wait({first}, kPatience).has_value());
+  const std::stop_token stop = worker.get_stop_token();
+  worker.request_stop();
+  worker.join();
+  const std::string second = take(board.add({.title = "second"}));
+  BOOST_TEST((board.run_next(work, {}, stop).error().code == StatusCode::kTimeout));
+  BOOST_TEST(take(board.claim({.wait = kPatience})).id == second);
+}
