@@ -77,6 +77,16 @@ class Work(program.Case):
             self.assertEqual(self.ada.work(lambda task: 1 / int(task.id)), {"done": 1, "failed": 1})
         self.assertIn("ZeroDivisionError", "".join(logs.output))
 
+    def test_a_failure_counts_although_its_delay_is_invalid(self) -> None:
+        def work(task: waggle.Task) -> None:
+            task.retry_after = task.body
+            raise RuntimeError("broken")
+
+        for delay in (-1, 1e12, "soon"):
+            self.ada.task_add("fail", body=delay, retries=0)
+        with self.assertLogs("waggle"):
+            self.assertEqual(self.ada.work(work, count=3), {"failed": 3})
+
     def test_a_refused_write_fails_only_the_attempt(self) -> None:
         self.ada.task_add("a", task_id="a", backoff="1h")
         self.out("claim", "take", "k", "--ttl", "10m")

@@ -26,7 +26,8 @@ class Ending:
         self.changed_at = time.monotonic()
         self._task = task
         self._session = task._session
-        self._session.open_tasks.pop(task.pattern, None)
+        if self._session.open_tasks.get(task.pattern) == task._note_report:  # not a newer attempt
+            self._session.open_tasks.pop(task.pattern, None)
         if task._reported:
             self._finish(task._reported)
         elif error is None:
@@ -61,11 +62,21 @@ class Ending:
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
         arguments = {"why": repr(error)[:200], "retry": retry}
-        try:
-            self._report("task_fail", "failed", self._report_refused, **arguments,
-                         retry_after=self._task.retry_after if retry else None)
-        except (TypeError, ValueError):  # retry_after is not a duration
+
+        def without_delay() -> None:
             self._report("task_fail", "failed", self._report_refused, **arguments)
+
+        def refused(result: Mapping[str, Any]) -> None:
+            if result["code"] == "rejected":  # retry_after is out of range
+                without_delay()
+            else:
+                self._report_refused(result)
+
+        try:
+            self._report("task_fail", "failed", refused, **arguments,
+                         retry_after=self._task.retry_after if retry else None)
+        except (TypeError, ValueError, OverflowError):  # retry_after is not a duration
+            without_delay()
 
     def _report_refused(self, result: Mapping[str, Any]) -> None:
         if self._task._reported:

@@ -109,8 +109,10 @@ class Session:
             if result.get("ok") is False and "seq" in result:
                 self.log_failure("a queued write", result)
             if result.get("granted"):
-                self.send({"op": "claim_release", "pattern": result["pattern"],
-                           "token": result["token"]})
+                release = dict(op="claim_release", pattern=result["pattern"], token=result["token"])
+                if "value" in result.get("checkpoint", ()):  # a release without it would discard it
+                    release["checkpoint"] = result["checkpoint"]["value"]
+                self.send(release)
 
     def log_failure(self, what: str, result: Mapping[str, Any], key: str | None = None) -> None:
         """Logs a failure that no caller receives. The log record has the result in `reply`."""
