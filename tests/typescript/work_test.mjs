@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
@@ -64,6 +65,26 @@ await scenario("closing returns a task that was taken before a restart", async (
   };
   await assert.rejects(ada.nextTask(work, { ttl: "10m" }), waggle.Unavailable);
   assert.equal((await swarm.client().taskShow("a")).stage, "ready");
+});
+
+await scenario("closing returns a task whose grant is on its way", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job", { task_id: "a", retries: 0 });
+  const claimed = assert.rejects(ada.nextTask(assert.fail, { ttl: "10m" }), waggle.Unavailable);
+  await Promise.all([ada.close(), claimed]);
+  assert.equal((await swarm.client().taskShow("a")).stage, "ready");
+});
+
+await scenario("a task outlasts an outage that is longer than the membership", async (swarm) => {
+  const ada = await swarm.agent("ada", { ttl: "3s" });
+  await ada.taskAdd("job");
+  const work = async ({ signal }) => {
+    await swarm.kill();
+    await sleep(3500);
+    await swarm.serve();
+    return signal.aborted;
+  };
+  assert.equal(await ada.nextTask(work, { ttl: "10m" }), false);
 });
 
 await scenario("a refused write fails only the attempt", async (swarm) => {

@@ -1,6 +1,6 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
 import { Calls } from "./calls.js";
-import { abortable, ignore, onAbort, Scope } from "./cancellation.js";
+import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
@@ -66,6 +66,8 @@ export class Agent extends Client {
   private readonly hub = new EventHub();
   private readonly fences = new Fences();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
+  private readonly claiming = new Scope(this.connection.closed); // until close() is called
+  private tasksOutliveMembership = true; // false with a server that is too old for that
   private closing: Promise<void> | undefined;
 
   private constructor(private readonly options: AgentOptions) {
@@ -173,7 +175,7 @@ export class Agent extends Client {
     const { closed, report } = this.connection;
     closed.throwIfAborted();
     const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
-    const stop = new Scope(signal, closed);
+    const stop = new Scope(signal, this.claiming.signal);
     const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
     const attempt = async (grant: Replies["task_claim"]) => {
       const ending = await this.attempt(grant, work, { interrupted: stop.signal });
@@ -225,11 +227,19 @@ export class Agent extends Client {
 
   /** Waits up to 5 s for pending calls, releases all claims and leaves the swarm. */
   override close(): Promise<void> {
+    return (this.closing ??= this.leave());
+  }
+
+  private async leave(): Promise<void> {
+    this.claiming.abort(new Closed("the client is closed"));
+    await pause(0); // lets the aborted requests, and those just granted, register
+    const limit = new Scope().abortAfter(LEAVE_TIMEOUT);
+    await abortable(Promise.all(this.calls.abandoned), limit.signal).catch(ignore);
+    limit.detach();
     const tasks = [...this.openTasks.values()];
-    return (this.closing ??= super.close().then(async () => {
-      await this.returnTasks(tasks, this.membership.latest!.headers);
-      await this.membership.leave();
-    }));
+    await super.close();
+    await this.returnTasks(tasks, this.membership.latest!.headers);
+    await this.membership.leave();
   }
 
   /** Leaving does not return them, because their claims outlive the membership. */
@@ -265,8 +275,21 @@ export class Agent extends Client {
     onAbort(closed, () => globalThis.removeEventListener?.("pagehide", leave));
   }
 
-  private claimTask(options: TaskOptions): Promise<Replies["task_claim"]> {
-    return this.taskClaim({ ...options, renew: false, survive_rejoin: true });
+  private async claimTask(options: TaskOptions): Promise<Replies["task_claim"]> {
+    const scope = new Scope(options.signal, this.claiming.signal);
+    const wanted = { ...options, renew: false, signal: scope.signal };
+    try {
+      if (this.tasksOutliveMembership)
+        try {
+          return await this.taskClaim({ ...wanted, survive_rejoin: true });
+        } catch (error) {
+          if (!(error instanceof Rejected && error.message.includes("survive_rejoin"))) throw error;
+          this.tasksOutliveMembership = false;
+        }
+      return await this.taskClaim(wanted);
+    } finally {
+      scope.detach();
+    }
   }
 
   private async attempt<Body, T extends Input | void>(
@@ -275,7 +298,7 @@ export class Agent extends Client {
     options: Omit<AttemptOptions, "closed">,
   ): Promise<Ending<T>> {
     const { closed } = this.connection;
-    const lease = new Lease(grant, this.membership, this.hub, closed);
+    const lease = new Lease(grant, this.membership, this.hub, closed, this.tasksOutliveMembership);
     this.openTasks.set(grant.pattern, lease);
     const ending = await new Attempt(this, grant, lease, { ...options, closed }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);

@@ -88,6 +88,8 @@ async function waitInSlices(
 
 export class Calls {
   readonly order = new CallOrder();
+  /** Aborted claim requests, until they have ended and any grant has been given back. */
+  readonly abandoned = new Set<Promise<void>>();
   private unreachable = false; // the last call gave up
 
   constructor(
@@ -192,7 +194,9 @@ export class Calls {
     try {
       return await abortable(granted, signal);
     } catch (error) {
-      granted.then((grant) => this.giveBack(grant)).catch(ignore);
+      const returned = granted.then((grant) => this.giveBack(grant)).catch(ignore);
+      this.abandoned.add(returned);
+      void returned.then(() => this.abandoned.delete(returned));
       throw error;
     }
   }

@@ -50,22 +50,20 @@ export class Lease {
   ownReport: Promise<Outcome | void> = Promise.resolve();
   private readonly session: Session;
   private readonly held = new Scope();
-  private readonly isTask: boolean;
 
   constructor(
     readonly grant: GrantReply,
     private readonly membership: Membership,
     events: EventHub,
     closed: AbortSignal,
+    private readonly outlivesMembership = false,
   ) {
     this.session = membership.latest!;
-    this.isTask = "task_id" in grant;
     events.listen((event) => {
       if (event.event === "claim_lost" && event.token === grant.token)
         this.lose(event.text, event.cause);
     }, this.held.signal);
-    // A task's claim outlives the membership.
-    const ended = this.isTask ? closed : this.session.ended.signal;
+    const ended = outlivesMembership ? closed : this.session.ended.signal;
     const unsubscribe = onAbort(ended, () => this.lose("the membership ended"));
     onAbort(this.held.signal, unsubscribe);
     void this.renewRegularly();
@@ -84,8 +82,14 @@ export class Lease {
   }
 
   private async renewRegularly(): Promise<void> {
-    const duration = Math.min(this.grant.ttl_ms, this.session.ttl_millis);
-    const interval = Math.min(duration / 3, this.isTask ? TASK_RENEWAL_INTERVAL : Infinity);
+    const duration = Math.min(
+      this.grant.ttl_ms,
+      this.outlivesMembership ? Infinity : this.session.ttl_millis,
+    );
+    const interval = Math.min(
+      duration / 3,
+      this.outlivesMembership ? TASK_RENEWAL_INTERVAL : Infinity,
+    );
     const expired = () => this.lose("it could not be renewed before it expired");
     const { signal } = this.held;
     let confirmedAt = performance.now();
@@ -94,7 +98,7 @@ export class Lease {
       await pause(confirmedAt + interval - performance.now(), signal);
       for (let failures = 1; !signal.aborted; failures++) {
         confirmedAt = performance.now();
-        if (await this.renew(duration / 3)) break;
+        if (await this.renew(Math.min(duration, this.session.ttl_millis) / 3)) break;
         await backOff(failures, signal);
       }
     }
@@ -107,7 +111,7 @@ export class Lease {
     const request: Request = { method: "POST", path: "claim_renew", body, renewable: true };
     const limit = new Scope(this.held.signal).abortAfter(timeout, () => new Timeout("no answer"));
     try {
-      if (this.isTask) await this.membership.exchange(request, limit.signal);
+      if (this.outlivesMembership) await this.membership.exchange(request, limit.signal);
       else await this.membership.exchangeIn(this.session, request, limit.signal);
     } catch (error) {
       if (isTemporary(error)) return false;

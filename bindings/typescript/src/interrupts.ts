@@ -2,7 +2,7 @@
 
 interface NodeProcess {
   readonly pid: number;
-  on(signal: string, listener: (signal: string) => void): void;
+  prependListener(signal: string, listener: (signal: string) => void): void;
   off(signal: string, listener: (signal: string) => void): void;
   listenerCount(signal: string): number;
   kill(pid: number, signal: string): void;
@@ -40,7 +40,8 @@ async function exit(signal: string): Promise<void> {
 /** If the program does not handle the signal, the process ends once all workers have stopped. */
 export async function stoppingOnSignals<T>(worker: Worker, run: () => Promise<T>): Promise<T> {
   if (typeof process?.listenerCount !== "function") return run();
-  if (running.size === 0) for (const signal of SIGNALS) process.on(signal, onSignal);
+  // Ours runs first, while the program's once() listeners can still be counted.
+  if (running.size === 0) for (const signal of SIGNALS) process.prependListener(signal, onSignal);
   running.add(worker);
   if (deferred) worker.stop();
   try {
