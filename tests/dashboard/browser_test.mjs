@@ -281,7 +281,9 @@ await scenario("the overview says what is stuck, with links", async (site, page)
   await site.sees("Nothing is stuck");
   await ada("agent_describe", { status: MARKUP });
   await bob("message_send", { to: "ada", body: "hello" });
-  await ada("task_add", { task_id: "train", title: "Train the model", needs: ["gpu"] });
+  await ada("task_add", { task_id: "train", title: "Train the model", retries: 0 });
+  await ada("task_claim", {});
+  await ada("task_fail", { task_id: "train" });
   await disagree([ada, bob], "plan", [{ value: "north" }, { value: "south" }]);
   await bob("claim", { pattern: MARKUP, ttl: "1h" });
   bob.crash();
@@ -295,7 +297,7 @@ await scenario("the overview says what is stuck, with links", async (site, page)
   };
   for (const [link, text] of Object.entries(targets)) {
     await site.open("overview");
-    await page.locator(".finding").getByRole("link", { name: link, exact: true }).click();
+    await page.locator(".finding").getByRole("link", { name: link, exact: true }).first().click();
     await site.sees(text);
   }
   await site.open("agents");
