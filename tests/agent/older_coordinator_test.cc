@@ -20,7 +20,6 @@ BOOST_AUTO_TEST_CASE(an_empty_write_is_refused_instead_of_blocking_the_outbox) {
   Welcome older = bench.welcome_to(2, 0);
   older.features &= ~(kFeatureEmptyWrites | kFeatureCompactMessages);
   bench.receive(older);
-  bench.receive(Attached{SessionId(2), Revision(), {}});
   BOOST_REQUIRE(bench.up<Submit>() != nullptr);
   const Mutation sent = bench.up<Submit>()->mutations.at(0);
   BOOST_TEST(is_claim_key(sent.entries.at(0).key.value()));
