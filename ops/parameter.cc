@@ -182,6 +182,10 @@ Parameter Parameter::may_be_empty() const {
   return with_field(*this, &Parameter::allows_empty, true);
 }
 
+Parameter Parameter::free_text() const {
+  return with_field(*this, &Parameter::is_free_text, true);
+}
+
 Parameter Parameter::defaults_to(Json value) const {
   return with_field(*this, &Parameter::default_value, std::move(value));
 }

@@ -27,7 +27,7 @@ enum class ParameterType : std::uint8_t {
   kDuration,   // a string such as "10s"
   kCursor,     // a revision, or the string EPOCH@REVISION
   kValue,      // any JSON value; CLI: the argument's bytes, as a string
-  kJson,       // any JSON value; CLI: as json_or_text() reads the argument
+  kJson,       // any JSON value; CLI: JSON if the argument parses, otherwise a string
   kDocument,   // an object; CLI: the name of a file that holds it
   kElements,   // strings, objects, or {"base64":...} for binary data
   kFieldPath,  // a field name, or a list of names for nested maps
@@ -58,6 +58,7 @@ struct Parameter {
   bool is_required_on_cli = false;
   bool is_cli_only = false;   // handled by the command; never reaches the operation
   bool allows_empty = false;  // [] for kNames; on the CLI, '' is not an unset shell variable
+  bool is_free_text = false;  // CLI: text that only looks like a number, such as 1.10, stays text
   Json default_value{};
   std::vector<std::string> choices{};
 
@@ -66,6 +67,7 @@ struct Parameter {
   [[nodiscard]] Parameter required_on_cli(bool on = true) const;
   [[nodiscard]] Parameter cli_only() const;
   [[nodiscard]] Parameter may_be_empty() const;
+  [[nodiscard]] Parameter free_text() const;
   [[nodiscard]] Parameter defaults_to(Json value) const;
   [[nodiscard]] Parameter one_of(std::vector<std::string> words) const;
 

@@ -105,8 +105,7 @@ Result<Json> pair_words(ParameterType type, const std::vector<std::string>& word
       return wrong(fmt::format("expected one NAME=VALUE, got '{}'; repeat the flag for each",
                                printable(word, 64)));
     const std::string text = word.substr(equals + 1);
-    const Json parsed =
-        type == ParameterType::kNumberMap ? parse_json(text).value_or(text) : json_or_text(text);
+    const Json parsed = parse_json(text).value_or(text);
     if (type == ParameterType::kWrites) {
       // Only objects and lists are stored as JSON; 7 and true stay text.
       const bool structured = parsed.object() != nullptr || parsed.array() != nullptr;
@@ -140,9 +139,8 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
     }
     case kFlag:
     case kNumber:
-      return parse_json(word).value_or(word);
     case kJson:
-      return json_or_text(word);
+      return parameter.is_free_text ? json_or_text(word) : parse_json(word).value_or(word);
     case kNumbers: {
       const auto numbers = presence::parse_numbers(word);
       if (!numbers) return std::unexpected(numbers.error());

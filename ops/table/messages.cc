@@ -91,6 +91,7 @@ std::vector<Operation> message_rows() {
        .parameters =
            {Parameter{"to", kString, "TO", "Recipient"}.may_be_empty(),
             Parameter{"body", kJson, "BODY", "Content, as JSON or text"}
+                .free_text()
                 .required()
                 .required_on_cli(false)
                 .may_be_empty(),

@@ -115,7 +115,9 @@ std::vector<Operation> proposal_rows() {
             {"proposal", kDocument, "--file FILE",
              "The whole proposal as a JSON document, instead of separate options"},
             {"proposal_id", kString, "--id ID", "Proposal id; random by default"},
-            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}.may_be_empty(),
+            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}
+                .free_text()
+                .may_be_empty(),
             {"threshold", kJson, "--threshold SHARE",
              "simple, supermajority, strong, unanimous or a fraction [simple: 0.51]"},
             {"cast", kFlag, "--cast",

@@ -153,7 +153,9 @@ std::vector<Operation> task_rows() {
             {"task", kDocument, "--file FILE",
              "The whole task as a JSON document, instead of separate options"},
             {"task_id", kString, "--id ID", "Task id; random by default"},
-            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}.may_be_empty(),
+            Parameter{"body", kJson, "--body TEXT", "Details, as JSON or text"}
+                .free_text()
+                .may_be_empty(),
             {"needs", kStrings, "--needs NAME,...", "Capabilities that a worker must have"},
             {"priority", kInteger, "--priority N", "Higher runs first; -1000 to 1000 [0]"},
             {"after", kStrings, "--after ID,...", "Tasks that must finish first"},
@@ -197,6 +199,7 @@ std::vector<Operation> task_rows() {
                       token_parameter(),
                       Parameter{"result", kJson, "--result TEXT",
                                 "Result to store with the task, as JSON or text"}
+                          .free_text()
                           .may_be_empty(),
                       {"writes", kWrites, "--write KEY=VALUE",
                        "Values to write in the same commit"}},

@@ -178,6 +178,9 @@ class OrdinaryInput(program.Case):
         self.do("vote", proposal_id="q", vote="no")
         self.assertEqual(self.json("proposal", "show", "q")["chosen"], "no")
 
+    def test_a_real_time_value_with_a_trailing_zero_is_a_number(self) -> None:
+        self.assertEqual(self.json("realtime", "set", "game", "speed", "0.50")["value"], 0.5)
+
 
 if __name__ == "__main__":
     program.main()
