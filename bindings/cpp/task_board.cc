@@ -111,7 +111,7 @@ class TaskBoard::Attempt {
     if (written->reason == "closed") return release(TaskOutcome::kCancelled);
     if (written->reason == "stale_token" || outcome != TaskOutcome::kDone)
       return release(TaskOutcome::kLost);
-    return fail({written->text});
+    return fail({written->text, /*retry=*/written->reason != "too_large"});
   }
 
   // Also frees the group place of a cancelled task.

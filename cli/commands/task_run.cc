@@ -257,6 +257,10 @@ class TaskWorker {
     client_.write_under({});
     if (!written) return std::unexpected(written.error());
     if (written->reason == Reason::kStaleToken) return "lost";
+    if (done && written->reason == Reason::kTooLarge) {
+      say(written->text);
+      return try_report(*task_failed_report(written->text, false));
+    }
     if (written->code != Code::kCommitted) return failed(written->code, written->text);
     return done ? "done" : "failed";
   }

@@ -7,7 +7,8 @@ in the swarm until its input ends. The work creates the file `started`, and does
     hang            waits until it is told to stop, creates `stopping`, waits for `go`, and fails
     report          completes the task with the result 1, and continues as for "succeed"
     fail, give up   fails the attempt, or the task for good
-    large, garbled  returns a result that is too large, or that cannot be encoded
+    large, huge     returns a result that the coordinator refuses, or that is too large to send
+    garbled         returns a result that cannot be encoded
 """
 
 import dataclasses
@@ -139,6 +140,7 @@ TABLE = {
         "succeed", Scene.interrupt_and_go, None, "done", result=7),
     "a_report_by_the_work_stands": Row("report", Scene.go, "done", "done", result=1),
     "a_result_that_is_too_large_fails_the_task_for_good": Row("large", None, "failed", "dead", 1),
+    "a_result_that_cannot_be_sent_fails_the_task_for_good": Row("huge", None, "failed", "dead", 1),
     "a_result_that_cannot_be_encoded_fails_the_task_for_good": Row(
         "garbled", None, "failed", "dead", 1),
 }

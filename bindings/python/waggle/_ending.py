@@ -57,8 +57,9 @@ class Ending:
         elif result.get("reason") in ("stale_token", "closed"):
             self._report_refused(result)
         else:
-            # A report that was never queued is invalid as it stands, and would be so again.
-            self._fail(self.refusal, retry=result["code"] != "rejected" or "seq" in result)
+            # A report that is too large, or was never queued, would be refused again.
+            invalid = result["code"] == "rejected" and "seq" not in result
+            self._fail(self.refusal, retry=not invalid and result.get("reason") != "too_large")
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
         arguments = {"why": repr(error)[:200], "retry": retry}

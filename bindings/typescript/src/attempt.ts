@@ -102,8 +102,9 @@ export class Attempt {
         if (await this.wasReported()) return { outcome: "done", result };
         return { outcome: await this.release(error), error };
       }
-      // A report that was never queued is invalid as it stands, and would be so again.
-      const invalid = error instanceof Rejected && !("seq" in error.reply);
+      // A report that is too large, or was never queued, would be refused again.
+      const invalid =
+        error instanceof Rejected && (error.reason === "too_large" || !("seq" in error.reply));
       return { outcome: await this.fail(error, !invalid), error };
     }
   }

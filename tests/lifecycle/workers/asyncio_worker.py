@@ -31,6 +31,8 @@ async def work(agent: waggle.AsyncAgent, task: waggle.Task) -> object:
         case "give up":
             raise waggle.PermanentFailure("hopeless")
         case "large":
+            return "x" * 300_000
+        case "huge":
             return "x" * 20_000_000
         case "garbled":
             return object()

@@ -28,6 +28,8 @@ def work(task: waggle.Task) -> object:
         case "give up":
             raise waggle.PermanentFailure("hopeless")
         case "large":
+            return "x" * 300_000
+        case "huge":
             return "x" * 20_000_000
         case "garbled":
             return object()

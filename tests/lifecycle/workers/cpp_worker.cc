@@ -40,7 +40,8 @@ std::expected<waggle::TaskEnd, waggle::WorkFailure> work(waggle::TaskBoard& boar
   if (task.title == "report") (void)board.done(task.id, {.result_json = "1"});
   if (task.title == "fail") throw std::runtime_error("broken");
   if (task.title == "give up") return std::unexpected(waggle::WorkFailure{"hopeless", false});
-  if (task.title == "large") return waggle::TaskEnd{'"' + std::string(2'000'000, 'x') + '"'};
+  if (task.title == "large") return waggle::TaskEnd{'"' + std::string(300'000, 'x') + '"'};
+  if (task.title == "huge") return waggle::TaskEnd{'"' + std::string(2'000'000, 'x') + '"'};
   if (task.title == "garbled") return waggle::TaskEnd{"{"};
   until(may_go);
   touch("finished");

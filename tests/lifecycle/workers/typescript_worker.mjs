@@ -23,7 +23,8 @@ async function work({ id, title, signal }) {
   if (title === "report") await agent.taskDone(id, { result: 1 });
   if (title === "fail") throw new Error("broken");
   if (title === "give up") throw new PermanentFailure("hopeless");
-  if (title === "large") return "x".repeat(20_000_000);
+  if (title === "large") return "x".repeat(300_000);
+  if (title === "huge") return "x".repeat(20_000_000);
   if (title === "garbled") return new Map();
   await until(() => existsSync("go"));
   writeFileSync("finished", "");

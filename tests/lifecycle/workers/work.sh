@@ -27,6 +27,7 @@ hang) await never ;;
 report) "$1" task "done" t --result 1 >&2 && succeed ;;
 fail) echo broken >&2 && exit 1 ;;
 "give up") "$1" task fail t --no-retry --why hopeless >&2 ;;
-large) seq 100000 ;;
+large) seq 42000 ;; # too large only as JSON
+huge) seq 100000 ;;
 garbled) printf '\377' ;;
 esac
