@@ -69,7 +69,10 @@ int run_why(const Invocation& call) {
   const std::vector<Arguments> findings = items_of(reply, "findings");
   for (const Arguments& finding : findings)
     text += (text.empty() ? "" : "\n") + finding_text(finding);
-  if (findings.empty() && reply.natural("omitted") == 0) text += "Nothing is stuck.\n";
+  if (findings.empty() && reply.natural("omitted") == 0)
+    text += reply.flag("restricted")
+                ? "No cause is visible to you, but the access rules may hide one.\n"
+                : "Nothing is stuck.\n";
   if (!print(text)) return kExitFailure;
   if (const std::uint64_t omitted = reply.natural("omitted"); omitted > 0)
     say(fmt::format("{} not shown; name a task, key or agent to see its own",

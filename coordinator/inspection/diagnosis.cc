@@ -156,6 +156,7 @@ Result<Document> Diagnosis::answer() const {
   Document document{{"findings", {std::move(items)}},
                     {"omitted", count(omitted)},
                     {"short_waits", count(short_waits_)}};
+  if (!context.reader.rights->everything(Act::kRead)) document["restricted"] = true;
   if (!subject.empty()) document["subject"] = {descriptions_};
   return document;
 }

@@ -24,12 +24,16 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   if (!active_.contains(id)) return not_open(entry.key, id);
   if (auto denied = check_may_cancel(session, entry.key, active_.at(id))) return *std::move(denied);
   if (const std::set<std::string>& direct = queue_.slots().at(id).waited_for_by;
-      !direct.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true")
+      !direct.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
+    const auto shown = std::ranges::find_if(direct, [&](const std::string& other) {
+      return session.rights->allows(Act::kRead, task_key(other).value());
+    });
     return ledger_.refusal(
         entry.key, Code::kConflict, Reason::kNone,
-        fmt::format("{} tasks depend on '{}', including '{}'; cancel them first, or give the "
-                    "argument 'dependents'",
-                    direct.size(), id, *direct.begin()));
+        fmt::format("other tasks depend on '{}'{}; cancel them first, or cancel it with its "
+                    "dependents (task cancel --dependents)",
+                    id, shown == direct.end() ? "" : fmt::format(", including '{}'", *shown)));
+  }
   const std::vector<std::string> dependents = dependents_of(id);
   std::size_t total_bytes = 0;
   for (const std::string& other : dependents)

@@ -96,7 +96,10 @@ void WaitService::unwatch_task(const WaitId& id, const Wait& wait) {
 }
 
 // An open task that cannot start is reported with the dead one in its metadata.
-void WaitService::add_tasks(const AwaitQuery& query, QueryResult& result) const {
+void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
+                            QueryResult& result) const {
+  const auto session = step_.sessions().all().find(wait.first);
+  if (session == step_.sessions().all().end()) return;
   std::map<std::string, std::string> known;
   std::size_t bytes = 0;
   for (const std::string& id : query.tasks) {
@@ -109,8 +112,10 @@ void WaitService::add_tasks(const AwaitQuery& query, QueryResult& result) const 
     const Key key = task_key(id);
     auto record = std::make_shared<Record>(*ledger_.find(key));
     record->metadata.clear();
-    if (std::string dead = tasks_.dead_dependency(id, known); !dead.empty())
-      record->metadata["blocked_by"] = std::move(dead);
+    if (std::string dead = tasks_.dead_dependency(id, known); !dead.empty()) {
+      const bool readable = session->second.rights->allows(Act::kRead, task_key(dead).value());
+      record->metadata["blocked_by"] = readable ? std::move(dead) : "(hidden)";
+    }
     bytes += wire_size(key, *record);
     result.changes.push_back({key, std::move(record)});
   }
@@ -123,7 +128,7 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
   if (for_tasks) {
     if (watch_next_task(id, wait) && !time_is_up) return 0;
     unwatch_task(id, wait);
-    add_tasks(wait.query, result);
+    add_tasks(id, wait.query, result);
   } else {
     mail_.read(wait.query.mailbox, wait.query, result, id);
     if (result.changes.empty() && !time_is_up) return 0;

@@ -52,7 +52,7 @@ class WaitService final : public SwarmService {
   // Watches a task of the wait that can still progress. Returns false if there is none.
   [[nodiscard]] bool watch_next_task(const WaitId& id, Wait& wait);
   void unwatch_task(const WaitId& id, const Wait& wait);
-  void add_tasks(const AwaitQuery& query, QueryResult& result) const;
+  void add_tasks(const WaitId& wait, const AwaitQuery& query, QueryResult& result) const;
   // Returns the size of the answer, or 0 if there is none yet.
   std::size_t try_answer(WaitId id, bool time_is_up);
   void send(const WaitId& id, QueryResult result);

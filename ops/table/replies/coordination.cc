@@ -177,7 +177,7 @@ TaskResult: A task that has ended, or that cannot start
   state 'open'|'done'|'dead'|'cancelled': Its state; `open` only with `blocked_by`
   result? any: The reported result
   why? string: The last failure of a dead task
-  blocked_by? string: The dead task that it waits for
+  blocked_by? string: The dead task that it waits for; `(hidden)` if the caller may not read it
 
 TaskWaitReply: The results of tasks. After a timeout, `pending` names those that are still open
   @reply tasks task_wait

@@ -52,6 +52,7 @@ WhyReply: What is stuck
   findings Finding[]: At most 5 of each cause, and 32 KiB in all
   omitted integer: Number of further findings
   short_waits integer: Number of waits that are shorter than `min_age`
+  restricted? boolean: True if the access rules hide keys from the caller, and so may hide causes
   subject? SubjectState[]: The state of the subject
 
 Page: A page of a listing

@@ -77,6 +77,7 @@ export const findings = () =>
     loaded(query("why", {}, POLL), (reply) => [
       reply.findings.map(findingItem),
       reply.omitted > 0 && muted(`${plural(reply.omitted, "more finding")} not shown`),
-      reply.findings.length + reply.omitted === 0 && muted("Nothing is stuck."),
+      reply.findings.length + reply.omitted === 0 &&
+        muted(reply.restricted ? "The access rules may hide causes." : "Nothing is stuck."),
     ]),
   );

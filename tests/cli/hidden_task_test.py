@@ -1,0 +1,49 @@
+"""Answers about a task do not name the tasks that the access rules hide."""
+
+import program
+
+RULES = """
+[[rule]]
+agents = ["boss"]
+allow = ["read", "write", "claim"]
+[[rule]]
+agents = ["*"]
+keys = ["~task/open*"]
+allow = ["read", "write"]
+"""
+
+
+class HiddenTasks(program.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        (self.directory / "rules").write_text(RULES)
+        self.serve("--memory", "--access-rules", "rules")
+        self.boss = self.attached_agent("boss")
+        self.calls = 0
+
+    def as_boss(self, op: str, **arguments: object) -> None:
+        self.calls += 1
+        self.boss.send({"op": op, "id": self.calls, **arguments})
+        self.assertTrue(self.boss.wait_for("settled", id=self.calls)["ok"])
+
+    def test_a_hidden_dead_dependency_is_neither_named_nor_denied(self) -> None:
+        self.as_boss("task_add", title="t", task_id="secret")
+        self.as_boss("task_add", title="t", task_id="open1", after=["secret"])
+        self.boss.ask(op="task_claim", id="claim")
+        self.as_boss("task_fail", task_id="secret", retry=False)
+        (task,) = self.json("task", "wait", "open1", code=1)["tasks"]
+        self.assertEqual(task["blocked_by"], "(hidden)")
+        answer = self.out("why", "open1")
+        self.assertIn("the access rules may hide one", answer)
+        self.assertNotIn("secret", answer)
+
+    def test_a_refused_cancellation_does_not_name_a_hidden_dependent(self) -> None:
+        self.out("task", "add", "t", "--id", "open1")
+        self.as_boss("task_add", title="t", task_id="secret", after=["open1"])
+        refusal = self.expect(4, "task", "cancel", "open1").stderr
+        self.assertIn("--dependents", refusal)
+        self.assertNotIn("secret", refusal)
+
+
+if __name__ == "__main__":
+    program.main()
