@@ -61,8 +61,7 @@ void describe_agent(Diagnosis& diagnosis) {
   if (found == agents.end() && !has_profile) return;
   std::string state = "is not connected";
   if (found != agents.end())
-    state = found->connected ? fmt::format("is connected and {}", to_text(found->health))
-                             : "disappeared without leaving";
+    state = found->connected ? "has a session" : "disappeared without leaving";
   diagnosis.describe("agent", fmt::format("Agent {} {}.", quoted_name(name.value()), state));
 }
 
