@@ -94,6 +94,20 @@ class Work(program.Case):
             self.assertEqual(self.ada.work(lambda task: task.writes.update(k=1)), {"failed": 1})
         self.assertEqual(self.state("a"), ("later", 1))
 
+    def test_an_asyncio_pool_gives_its_task_back_when_told_to_stop(self) -> None:
+        async def run() -> dict[str, int]:
+            stop = asyncio.Event()
+
+            async def work(task: waggle.Task) -> None:
+                stop.set()
+                await asyncio.sleep(600)
+
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                return await eve.work(work, wait=None, stop=stop)
+
+        self.add("a")
+        self.assertEqual(asyncio.run(run()), {"given back": 1})
+
     def test_an_idle_pool_outlasts_an_outage_and_ends_when_told(self) -> None:
         stop = threading.Event()
         outcomes = self.background.submit(self.ada.work, lambda task: 7, wait=None, stop=stop)

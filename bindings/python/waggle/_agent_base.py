@@ -3,7 +3,6 @@
 import contextlib
 import os
 import random
-import threading
 import time
 import uuid
 from abc import abstractmethod
@@ -13,7 +12,7 @@ from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, StateRequestFeed
 from ._nowait import NoWait
-from ._pool import Pool
+from ._pool import Pool, StopEvent
 from ._session import Session, in_handler, log
 from .changes import ChangeFeed, matches_key
 from .claims import Task
@@ -156,7 +155,7 @@ class AgentBase(Operations[R]):
 
     def _pool(self, function: object, can: Sequence[str] | None, of: str, ttl: Duration,
               wake: Callable[[], object], *, workers: int, wait: Duration | None,
-              count: int | None, stop: threading.Event | None = None) -> Pool:
+              count: int | None, stop: StopEvent | None) -> Pool:
         if not callable(function):
             raise Rejected(f"work() needs a function, not {type(function).__name__}")
 

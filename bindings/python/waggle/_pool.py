@@ -3,10 +3,10 @@
 import collections
 import contextlib
 import math
-import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
+from typing import Protocol
 
 from ._ending import Ending
 from ._session import Results, Session, log
@@ -21,10 +21,16 @@ _LONGEST_WAIT_SECONDS = 3600.0
 _RETRY_SECONDS = 0.5
 
 
+class StopEvent(Protocol):
+    """A threading.Event or an asyncio.Event."""
+
+    def is_set(self) -> bool: ...
+
+
 class Pool:
     def __init__(self, session: Session, claim_call: Callable[[float], Call], *, workers: int,
                  wait: Duration | None, count: int | None, patience: float,
-                 stop: threading.Event | None, wake: Callable[[], object]) -> None:
+                 stop: StopEvent | None, wake: Callable[[], object]) -> None:
         """`claim_call` takes a wait. `wake` asks for a step, from any thread."""
         for name, number in (("workers", workers), ("count", 1 if count is None else count)):
             if not isinstance(number, int) or number < 1:

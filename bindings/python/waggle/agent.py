@@ -18,7 +18,7 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
 from ._interrupts import on_interrupt
-from ._pool import STEP_SECONDS, Pool
+from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
 from ._simulation import SimulationThread
 from ._update import Replacement, read_call
@@ -132,7 +132,7 @@ class Agent(AgentBase[Reply]):
 
     def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
              of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-             count: int | None = None, stop: threading.Event | None = None
+             count: int | None = None, stop: StopEvent | None = None
              ) -> collections.Counter[str]:
         """Runs `function` on tasks, in up to `workers` threads. Returns a count of each outcome.
 

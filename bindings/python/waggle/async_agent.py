@@ -18,7 +18,7 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerTasks
 from ._interrupts import on_interrupt
-from ._pool import STEP_SECONDS, Pool
+from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
 from ._update import Replacement, read_call
 from .batch import Batch
@@ -177,12 +177,14 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     async def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
                    of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-                   count: int | None = None) -> collections.Counter[str]:
+                   count: int | None = None, stop: StopEvent | None = None
+                   ) -> collections.Counter[str]:
         """Runs `function` on up to `workers` tasks at once. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
-        ends when no task has been ready for `wait` (None: never), after `count` tasks, when it is
-        cancelled, or on SIGINT or SIGTERM. It always waits for the running functions first.
+        ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
+        is set, when it is cancelled, or on SIGINT or SIGTERM. It always waits for the running
+        functions first.
         """
         loop, woken = self._attach(), asyncio.Event()
         running: set[asyncio.Task[None]] = set()
@@ -191,7 +193,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             if not loop.is_closed():
                 loop.call_soon_threadsafe(woken.set)
 
-        pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count)
+        pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count,
+                          stop=stop)
         with on_interrupt(pool.stop, defers_exit=True), contextlib.closing(pool):
             try:
                 await self._drive(pool, function, woken, running)
