@@ -197,10 +197,10 @@ BOOST_AUTO_TEST_CASE(texts_and_lists_take_edits) {
   BOOST_TEST((take(swarm.ada->get("song")).type == ItemType::kText));
   swarm.done(swarm.ada->map("bee").text("song").append("hum"));
   BOOST_TEST((take(swarm.ada->map("bee").fields()).at(0).type == ItemType::kText));
-  BOOST_TEST((failure_of(song.insert(0, "")).code == StatusCode::kRejected));
   BOOST_TEST((failure_of(song.insert(0, "\xff")).code == StatusCode::kRejected));
-  BOOST_TEST((failure_of(song.erase(0, 0)).code == StatusCode::kRejected));
-  BOOST_TEST((failure_of(swarm.ada->list_of("tasks").insert(0, {})).code == StatusCode::kRejected));
+  BOOST_TEST(!swarm.done(song.insert(0, "")).changed);
+  BOOST_TEST(!swarm.done(song.erase(0, 0)).changed);
+  BOOST_TEST(!swarm.done(swarm.ada->list_of("tasks").insert(0, {})).changed);
 }
 
 BOOST_AUTO_TEST_CASE(another_type_than_the_key_holds_is_a_conflict_that_says_what_is_there) {
