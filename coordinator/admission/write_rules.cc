@@ -11,6 +11,7 @@
 #include "crdt/reclaim.h"
 #include "protocol/instance.h"
 #include "protocol/keyspace.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "protocol/work_keys.h"
