@@ -2205,6 +2205,7 @@ class WhyReply(Reply):
     findings: list[Finding]
     omitted: int
     short_waits: int
+    restricted: bool
     subject: list[SubjectState]
 
     @overload
@@ -2212,6 +2213,9 @@ class WhyReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["omitted", "short_waits"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["restricted"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["subject"]) -> list[SubjectState]: ...

@@ -3289,6 +3289,8 @@ export type WhyReply = {
   omitted: number;
   /** Number of waits that are shorter than `min_age` */
   short_waits: number;
+  /** True if the access rules hide keys from the caller, and so may hide causes */
+  restricted?: boolean;
   /** The state of the subject */
   subject?: SubjectState[];
 };
@@ -4530,7 +4532,7 @@ export type TaskResult = {
   result?: Json;
   /** The last failure of a dead task */
   why?: string;
-  /** The dead task that it waits for */
+  /** The dead task that it waits for; `(hidden)` if the caller may not read it */
   blocked_by?: string;
 };
 
