@@ -28,8 +28,8 @@ bool is_known_agent(ClientExecutor& executor, const std::string& name) {
 // Text is printed without quotes only if it cannot be mistaken for another body.
 std::string body_field(const Json& body) {
   const std::string* text = body.text();
-  if (text == nullptr || text->empty() || *text == "-" || text->front() == ' ' ||
-      text->back() == ' ' || printable(*text) != *text)
+  if (text == nullptr || text->empty() || text->front() == ' ' || text->back() == ' ' ||
+      printable(*text) != *text)
     return body.dump();
   const Result<Json> parsed = parse_json(*text);
   return !parsed || (parsed->is_number() && parsed->dump() != *text) ? *text : body.dump();

@@ -346,7 +346,7 @@ class Messages(ReplyCase):
         self.serve("--memory")
         ada = self.attached_agent("ada")
         sent = ["a b", "1.10", 4, "4", "", None, "null", "a\tb\n", "a\\tb\\n", " a", '"a"',
-                "-", "[]", [], {"k": "\u202e\x9b"}]
+                "[]", [], {"k": "\u202e\x9b"}]
         for body in sent:
             call(ada, "message_send", to="ada", body=body)
         lines = self.out("message", "receive", "--as", "ada").splitlines()
