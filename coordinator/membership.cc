@@ -56,9 +56,9 @@ AgentId client_id(const IdentityPtr& who, const AgentId& claimed_id, const Agent
   const std::size_t plus = is_anonymous(claimed_id) ? text.find('+') : std::string::npos;
   AgentId former = anonymous_client(who, AgentId(text.substr(0, plus)));
   if (swarm != nullptr && !swarm->ledger.writers().through(former).empty()) return former;
-  const AgentId run = plus == std::string::npos
-                          ? claimed_id
-                          : AgentId(fmt::format("{}-{}", kClientPrefix, text.substr(plus + 1)));
+  AgentId run = plus == std::string::npos
+                    ? claimed_id
+                    : AgentId(fmt::format("{}-{}", kClientPrefix, text.substr(plus + 1)));
   if (who == nullptr) return run;
   return named_client(hash128(run.value()).low, name).value_or(anonymous_client(who, run));
 }

@@ -114,7 +114,7 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
   return self;
 }
 
-void AgentExecutor::run(Json call, ReplyHandler on_reply) {
+void AgentExecutor::run(Json call, const ReplyHandler& on_reply) {
   Result<Request> request = make_request(std::move(call), options_.agent);
   if (!request) return on_reply(error_reply(request.error()));
   if (const auto taken = submit(*std::move(request), {}, on_reply); !taken)

@@ -75,7 +75,7 @@ class AgentExecutor {
       AgentHosting hosting = {});
 
   // Runs {"op":NAME, ...arguments}. An invalid call gets an "error" reply.
-  void run(Json call, ReplyHandler on_reply);
+  void run(Json call, const ReplyHandler& on_reply);
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
   [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
 
@@ -121,7 +121,7 @@ class AgentExecutor {
     ReplyHandler on_reply;
     Arguments arguments{};  // those that the reply needs
     Clock::time_point deadline{};
-    bool waits = false;    // for a claim, task or message
+    bool waits = false;   // for a claim, task or message
     std::string taker{};  // the caller that takes a claim
     bool is_offer = false;
     bool withdraws = false;                          // an offer without a value

@@ -66,7 +66,7 @@ ClaimRequest to_claim_request(const Request& request) {
   return claim;
 }
 
-void ClientExecutor::run(Json call, ReplyHandler on_reply) {
+void ClientExecutor::run(Json call, const ReplyHandler& on_reply) {
   const Result<Request> request = make_request(std::move(call));
   if (!request) return on_reply(error_reply(request.error()));
   const Result<Reply> reply = execute(*request);

@@ -48,7 +48,7 @@ class ClientExecutor {
       : client_(client), options_(std::move(options)) {}
 
   // Runs {"op":NAME, ...arguments}. An invalid call gets an "error" reply.
-  void run(Json call, ReplyHandler on_reply);
+  void run(Json call, const ReplyHandler& on_reply);
   // A refused write or claim is a Reply with a failure code. An error means there is no result.
   [[nodiscard]] Result<Reply> execute(const Request& request, FenceSource fences = {});
 
