@@ -36,7 +36,9 @@ Result<FoundProposal> find_proposal_with_votes(RequestClient& client, const std:
     const std::optional<Register> vote = register_of(change.record.get());
     if (!vote) return;
     const std::string voter(parts_of_vote(change.key.value()).second);
-    votes.set(voter, json_or_text(vote->bytes));
+    // The first vote of an equivocator stays stored, but it counts as an abstention.
+    const bool counts = !found->proposal.equivocators.contains(AgentId(voter));
+    votes.set(voter, counts ? json_or_text(vote->bytes) : Json(to_text(Stance::kAbstain)));
     const Metadata& metadata = change.record->metadata;
     if (const auto reason = metadata.find("reason"); reason != metadata.end())
       reasons.set(voter, reason->second);

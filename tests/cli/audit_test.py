@@ -103,8 +103,11 @@ class Audit(program.Case):
         shown = self.json("proposal", "show", "p", *self.with_key("a"))
         self.assertEqual(shown["state"], "open")
         self.assertEqual([v["vote"] for v in shown["equivocators"]["b"]], ["for", "against"])
+        votes = {"a": "for", "b": "abstain", "c": "for"}
+        self.assertEqual(shown["votes"], votes)
         self.assertTrue(vote("d", "for", 5)["ok"])
         shown = self.json("proposal", "show", "p", *self.with_key("a"))
+        self.assertEqual(shown["votes"], votes | {"d": "for"})
         self.assertEqual(shown["state"], "approved")
         self.assertEqual(sorted(shown["signed_votes"]), ["a", "c", "d"])
         self.assertEqual(self.out("state", "get", "plan", *self.with_key("a")), "north")
