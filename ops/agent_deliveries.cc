@@ -6,7 +6,6 @@
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
-#include "ops/op_words.h"
 #include "ops/record_json.h"
 #include "protocol/claim_end.h"
 
@@ -118,7 +117,7 @@ void AgentExecutor::on(const WriteSettled& settled) {
   if (mismatch && request->as_call && !closing_) return retry_as_call(settled.request);
   WriteSettled shown = settled;
   // An agent may write offline, so unlike a client it cannot look up the key's type.
-  if (mismatch && !types_of(request->operation->name).empty())
+  if (mismatch && !request->operation->types.empty())
     shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
   Json event = settled_json(id_of(settled.request), shown);
   std::shared_ptr<Observed> observed;

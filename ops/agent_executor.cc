@@ -12,7 +12,6 @@
 #include "agent/claims/own_claims.h"
 #include "ops/agent_events.h"
 #include "ops/client_worker.h"
-#include "ops/op_words.h"
 #include "protocol/all_calls.h"
 #include "protocol/tree_keys.h"
 
@@ -142,8 +141,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   if (direct) {
     touched.route = Footprint::Route::kDirect;
     if (scheduler_.outside_core() >= kOpenWritesMax) return agent_overloaded();
-  } else if (hosted_ && !types_of(request.operation->name).empty() &&
-             !request.arguments.has("type")) {
+  } else if (hosted_ && !request.operation->types.empty() && !request.arguments.has("type")) {
     touched.route = Footprint::Route::kCoreOrDirect;
     entry.as_call = std::make_shared<Request>(request);
   }

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "ops/agent_events.h"
-#include "ops/op_words.h"
 #include "ops/record_json.h"
 #include "protocol/messages/ephemeral.h"
 #include "runtime/io/random.h"
@@ -144,7 +143,7 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
 
 // If the caller named no type and the operation also fits the key's type, switches to that type.
 bool ClientExecutor::adopt_stored_type(const Request& request, Entry& entry) {
-  const std::span<const ValueType> types = types_of(request.operation->name);
+  const std::span<const ValueType> types = request.operation->types;
   if (types.empty() || request.arguments.has("type") || is_edit(entry.op)) return false;
   const Result<KeyRead> read = read_key(client_, entry.key, options_.timeout_millis);
   if (!read || !read->record) return false;

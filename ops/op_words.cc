@@ -16,12 +16,6 @@ namespace {
 
 using enum ValueType;
 
-constexpr std::array kCounters = {kCounter, kGrowCounter, kResettableCounter, kBoundedCounter};
-// Nothing can be removed from a grow-set, which is for check_entry() to say.
-constexpr std::array kSets = {kOrSet, kGrowSet, kRemoveWinsSet};
-constexpr std::array kFlags = {kEnableFlag, kDisableFlag};
-constexpr std::array kSequences = {kText, kList};
-
 constexpr std::array<std::string_view, 4> kKinds = {"integer", "natural", "real", "bytes"};
 
 std::unexpected<Error> not_one_of(std::string_view word, const std::vector<std::string>& known) {
@@ -38,26 +32,6 @@ std::optional<double> real_of(std::string_view text) {
 }
 
 }  // namespace
-
-std::span<const ValueType> types_of(std::string_view verb) {
-  if (verb == "incr") return kCounters;
-  if (verb == "add" || verb == "remove") return kSets;
-  if (verb == "on" || verb == "off") return kFlags;
-  if (verb == "insert" || verb == "erase" || verb == "append") return kSequences;
-  return {};
-}
-
-std::vector<std::string> type_words(std::string_view verb) {
-  std::vector<std::string> words;
-  for (const ValueType type : types_of(verb)) words.emplace_back(to_text(type));
-  return words;
-}
-
-Result<ValueType> type_for(std::string_view verb, std::string_view word) {
-  for (const ValueType type : types_of(verb))
-    if (to_text(type) == word) return type;
-  return not_one_of(word, type_words(verb));
-}
 
 Result<ValueType> field_type_of(std::string_view word) {
   if (word == "text" || word == "json" || word == "bytes") return kRegister;

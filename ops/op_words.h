@@ -3,7 +3,6 @@
 // What a write is told in words: the same words with the same meaning on the command line
 // and in the lines of `waggle agent run`.
 
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,12 +12,6 @@
 
 namespace waggle::cli {
 
-// The types that a verb can be for, the one that it means without a word first; empty for a verb
-// that leaves no choice.
-[[nodiscard]] std::span<const ValueType> types_of(std::string_view verb);
-[[nodiscard]] std::vector<std::string> type_words(std::string_view verb);
-// Errors: kRejected, with the types of that verb. REQUIRES: types_of(verb) is not empty.
-[[nodiscard]] Result<ValueType> type_for(std::string_view verb, std::string_view word);
 // Of a field that is removed, in the words of ops/value_json.h: text, json and bytes are registers.
 [[nodiscard]] Result<ValueType> field_type_of(std::string_view word);
 

@@ -100,6 +100,8 @@ struct Operation {
   std::string_view event{};         // answers an offer or a wait in JSON lines
   std::string_view generated_id{};  // the parameter that gets a random id if it is left out
   std::string_view size_limit{};    // the parameter that bounds the size of its result
+  // The CRDT types that it fits, its default first; empty if it leaves no choice.
+  std::span<const ValueType> types{};
   Paging paging = Paging::kNone;
   bool waits = false;           // for something to happen, even if no argument asks for that
   bool runs_round = false;      // it lasts until the members have answered
@@ -115,6 +117,8 @@ struct Operation {
   bool only_commits = false;     // a direct call that has no effect but its writes
   bool paged_by_offset = false;  // for front ends that must page its lists
   bool returns_node = false;     // instead of a list of a tree's nodes
+  bool switches_events = false;  // turns change events on or off, and does nothing else
+  bool subscribes = false;
   // Adds what the caller of a write learns beyond its outcome.
   void (*add_outcome)(Json& reply, const Arguments&, const Outcome&) = nullptr;
   // Makes the reply of an AwaitCommand.

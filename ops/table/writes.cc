@@ -1,6 +1,7 @@
 // Operations that write keys.
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -115,9 +116,8 @@ Status set_update(Request& request, std::function<Result<Op>(const Record*)> der
 }
 
 ValueType chosen_type(const Request& request) {
-  const std::string_view verb = request.operation->name;
-  return request.arguments.has("type") ? *type_for(verb, request.arguments.text("type"))
-                                       : types_of(verb).front();
+  return request.arguments.has("type") ? *value_type_of(request.arguments.text("type"))
+                                       : request.operation->types.front();
 }
 
 std::string shown_key(const Request& request) {
@@ -366,10 +366,19 @@ std::vector<Parameter> creating(std::vector<Parameter> own) {
   return own;
 }
 
-Parameter crdt_parameter(std::string_view verb, std::string_view syntax = "--type") {
+constexpr std::array kCounters = {ValueType::kCounter, ValueType::kGrowCounter,
+                                  ValueType::kResettableCounter, ValueType::kBoundedCounter};
+// Removing from a grow-set is refused later, by check_entry().
+constexpr std::array kSets = {ValueType::kOrSet, ValueType::kGrowSet, ValueType::kRemoveWinsSet};
+constexpr std::array kFlags = {ValueType::kEnableFlag, ValueType::kDisableFlag};
+constexpr std::array kSequences = {ValueType::kText, ValueType::kList};
+
+Parameter crdt_parameter(std::span<const ValueType> types, std::string_view syntax = "--type") {
+  std::vector<std::string> names;
+  for (const ValueType type : types) names.emplace_back(to_text(type));
   return Parameter{"type", ParameterType::kString, syntax,
                    "CRDT type; a new key gets the first one by default"}
-      .one_of(type_words(verb));
+      .one_of(std::move(names));
 }
 
 }  // namespace
@@ -474,11 +483,12 @@ std::vector<Operation> write_rows() {
        .parameters = creating(
            {Parameter{"amount", kAmount, "AMOUNT", "Amount to add; may be negative or decimal"}
                 .defaults_to(1),
-            crdt_parameter("incr")}),
+            crdt_parameter(kCounters)}),
        .example = R"({"key":"visits","amount":3})",
        .cli_example = "visits 3",
        .cli_help = "Prints the new revision. Use `waggle state get` to read the counter.",
-       .build = build_incr},
+       .build = build_incr,
+       .types = kCounters},
       {.name = "reset",
        .command = "state reset",
        .summary = "Reset a resettable counter, keeping concurrent increments",
@@ -518,17 +528,19 @@ std::vector<Operation> write_rows() {
       {.name = "add",
        .command = "state add",
        .summary = "Add elements to a set",
-       .parameters = creating({elements, objects, crdt_parameter("add")}),
+       .parameters = creating({elements, objects, crdt_parameter(kSets)}),
        .example = R"({"key":"tags","elements":["red","round"]})",
        .cli_example = "tags red round",
-       .build = build_add},
+       .build = build_add,
+       .types = kSets},
       {.name = "remove",
        .command = "state remove",
        .summary = "Remove elements from a set",
-       .parameters = updating({elements, objects, crdt_parameter("remove")}),
+       .parameters = updating({elements, objects, crdt_parameter(kSets)}),
        .example = R"({"key":"tags","elements":["red"]})",
        .cli_example = "tags red",
-       .build = build_remove},
+       .build = build_remove,
+       .types = kSets},
       {.name = "max",
        .command = "state max",
        .summary = "Keep the highest value written",
@@ -555,18 +567,20 @@ std::vector<Operation> write_rows() {
       {.name = "on",
        .command = "state on",
        .summary = "Turn a flag on",
-       .parameters = creating({crdt_parameter("on")}),
+       .parameters = creating({crdt_parameter(kFlags)}),
        .example = R"({"key":"alarm"})",
        .cli_example = "alarm",
        .cli_help = "After concurrent on and off, an enable-flag is on and a disable-flag is off.",
-       .build = build_flag<true>},
+       .build = build_flag<true>,
+       .types = kFlags},
       {.name = "off",
        .command = "state off",
        .summary = "Turn a flag off",
-       .parameters = creating({crdt_parameter("off")}),
+       .parameters = creating({crdt_parameter(kFlags)}),
        .example = R"({"key":"alarm"})",
        .cli_example = "permitted --type disable-flag",
-       .build = build_flag<false>},
+       .build = build_flag<false>,
+       .types = kFlags},
       {.name = "setfield",
        .command = "state setfield",
        .summary = "Write a field of a map",
@@ -595,7 +609,8 @@ std::vector<Operation> write_rows() {
        .example = R"({"key":"song","at":0,"text":"hum "})",
        .cli_example = "song 0 'hum '",
        .cli_help = "The position is adjusted for concurrent edits.",
-       .build = build_insert},
+       .build = build_insert,
+       .types = kSequences},
       {.name = "erase",
        .command = "state erase",
        .summary = "Erase part of a text or a list",
@@ -603,17 +618,19 @@ std::vector<Operation> write_rows() {
            {at,
             Parameter{"count", kPositive, "COUNT", "Number of characters or elements"}.defaults_to(
                 1),
-            crdt_parameter("erase", ""), list, as_of}),
+            crdt_parameter(kSequences, ""), list, as_of}),
        .example = R"({"key":"song","at":0,"count":2})",
        .cli_example = "song 0 2",
-       .build = build_erase},
+       .build = build_erase,
+       .types = kSequences},
       {.name = "append",
        .command = "state append",
        .summary = "Append to a text or a list",
        .parameters = creating({text, items, list, objects}),
        .example = R"({"key":"song","text":" and hum"})",
        .cli_example = "steps build test --list",
-       .build = build_append},
+       .build = build_append,
+       .types = kSequences},
       {.name = "group",
        .summary = "Commit several writes atomically",
        .parameters = {Parameter{"entries", kWrites, "", "Write operations, each on a different key"}

@@ -2,6 +2,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "ops/operation.h"
+
 namespace waggle::cli {
 namespace {
 
@@ -45,14 +47,17 @@ BOOST_AUTO_TEST_CASE(a_field_is_a_name_or_a_path_as_in_rfc_6901) {
 }
 
 BOOST_AUTO_TEST_CASE(a_verb_knows_its_types_and_its_own_comes_first) {
-  BOOST_TEST((types_of("incr").front() == ValueType::kCounter));
-  BOOST_TEST((types_of("add").front() == ValueType::kOrSet));
-  BOOST_TEST((types_of("off").front() == ValueType::kEnableFlag));
-  BOOST_TEST((types_of("append").front() == ValueType::kText));
-  BOOST_TEST(types_of("put").empty());
-  BOOST_TEST((*type_for("add", "remove-wins-set") == ValueType::kRemoveWinsSet));
-  BOOST_TEST(error_of(type_for("incr", "set")).contains("counter|grow-counter"));
-  BOOST_TEST(error_of(type_for("incr", "grow-countr")).contains("did you mean 'grow-counter'"));
+  BOOST_TEST((find_operation("incr")->types.front() == ValueType::kCounter));
+  BOOST_TEST((find_operation("add")->types.front() == ValueType::kOrSet));
+  BOOST_TEST((find_operation("off")->types.front() == ValueType::kEnableFlag));
+  BOOST_TEST((find_operation("append")->types.front() == ValueType::kText));
+  BOOST_TEST(find_operation("put")->types.empty());
+  const auto incr = [](const char* type) {
+    return make_request(Json::object({{"op", "incr"}, {"key", "k"}, {"type", type}}));
+  };
+  BOOST_TEST(incr("grow-counter").has_value());
+  BOOST_TEST(error_of(incr("set")).contains("counter|grow-counter"));
+  BOOST_TEST(error_of(incr("grow-countr")).contains("did you mean 'grow-counter'"));
   BOOST_TEST((*field_type_of("json") == ValueType::kRegister));
   BOOST_TEST((*field_type_of("shared-text") == ValueType::kText));
 }

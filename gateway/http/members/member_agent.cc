@@ -110,14 +110,14 @@ void MemberAgent::poll() {
 }
 
 void MemberAgent::start(WaitingCall waiting) {
-  const std::string operation = text_member(waiting.call, "op");
-  if (operation == "watch" || operation == "unwatch")
+  const Operation* const operation = find_operation(text_member(waiting.call, "op"));
+  if (operation != nullptr && operation->switches_events)
     return executor_->run(std::move(waiting.call), [&](const Reply& reply) {
       waiting.on_result(result_json(reply), nullptr);
     });
   if (const Status applied = versions_.apply(waiting.call); !applied)
     return waiting.on_result(failure_json(applied.error()), nullptr);
-  if (operation == "subscribe")
+  if (operation != nullptr && operation->subscribes)
     if (const Result<Request> request = make_request(waiting.call, agent_))
       proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
   const auto observed = std::make_shared<ObservedPtr>();
