@@ -21,21 +21,6 @@ std::string side_cell(const Arguments& side, std::size_t bytes_max) {
   return side.flag("exists") ? register_cell(side.json(), bytes_max) : "(absent)";
 }
 
-// What the key has by now, where that is not what the conflict shows; empty: what it shows.
-Result<std::string> moved_on(ClientExecutor& executor, const Key& key, const Arguments& committed) {
-  const auto read = executor.query(GetQuery{{key}, {}});
-  if (!read) return std::unexpected(read.error());
-  const RecordPtr record = read->changes.empty() ? nullptr : read->changes.front().record;
-  const bool live = record && record->live();
-  const std::uint64_t version = live ? record->version.value() : 0;
-  if (version == (committed.flag("exists") ? committed.natural("version") : 0))
-    return std::string();
-  return fmt::format("'{}' was {} since: {}, version {}; to overwrite that, add --if-version {}\n",
-                     printable(key.value(), 128), live ? "written" : "deleted",
-                     live ? preview(*record->value, 2 * kSidePreviewBytes) : "(absent)", version,
-                     version);
-}
-
 std::string cell(const std::string& json) {
   return json.empty() ? "(absent)" : printable(json, kSidePreviewBytes);
 }
@@ -102,10 +87,9 @@ int print_conflicts(const Invocation& call, const Arguments& reply) {
                                        printable(glob, 64), call.options.swarm));
 }
 
-int print_conflict(const Invocation& call, const Arguments& reply) {
+int print_conflict(const Invocation&, const Arguments& reply) {
   const std::vector<Arguments> sides = items_of(reply, "sides");
-  const Result<std::string> moved = moved_on(call.executor, Key(reply.text("key")), sides.front());
-  if (!moved) return fail(moved.error(), false);
+  const bool replaced = reply.has("current_version");
   std::string text =
       fmt::format("{} of '{}', {}, parked {}\n", reply.text("conflict"),
                   printable(reply.text("key"), 128), reply.text("kind"), reply.text("parked_at"));
@@ -117,13 +101,17 @@ int print_conflict(const Invocation& call, const Arguments& reply) {
                     side_cell(side, 2 * kSidePreviewBytes)});
     choices += side.text("side") + '|';
   }
-  rows[1].front() += moved->empty() ? " (current)" : " (replaced)";
+  rows[1].front() += replaced ? " (replaced)" : " (current)";
   text += table(rows);
   const Json* ancestor = reply.find("ancestor");
   text += fmt::format("common ancestor: {}\n", ancestor != nullptr
                                                    ? register_cell(*ancestor, 2 * kSidePreviewBytes)
                                                    : "(unknown, so the sides cannot be merged)");
-  text += *moved;
+  if (const std::uint64_t version = reply.natural("current_version"); replaced)
+    text +=
+        fmt::format("'{}' was {} since: {}, version {}; to overwrite that, add --if-version {}\n",
+                    printable(reply.text("key"), 128), version != 0 ? "written" : "deleted",
+                    version != 0 ? reply.text("current_preview") : "(absent)", version, version);
   text += fmt::format(
       "to resolve: waggle conflict resolve {} --if-state {} --take {}{}dismiss, or --value\n",
       reply.text("conflict"), reply.text("state"), choices, ancestor != nullptr ? "merged|" : "");

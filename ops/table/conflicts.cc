@@ -11,11 +11,14 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "ops/value_json.h"
 #include "protocol/request_metadata.h"
 #include "resolver/three_way.h"
 
 namespace waggle::cli {
 namespace {
+
+constexpr std::size_t kCurrentPreviewBytes = 120;
 
 Status check_conflict_argument(Request& request) {
   const Result<ConflictId> id = parse_conflict_id(request.arguments.text("conflict"));
@@ -41,7 +44,16 @@ Result<Reply> call_conflict_show(ClientExecutor& executor, const Request& reques
   const auto conflict = find_conflict(executor.client(), request.arguments.text("conflict"),
                                       executor.options().timeout_millis);
   if (!conflict) return std::unexpected(conflict.error());
-  return Reply{conflict_json(*conflict)};
+  const auto read = executor.query(GetQuery{{conflict->key}, {}});
+  if (!read) return std::unexpected(read.error());
+  const RecordPtr record = read->changes.empty() ? nullptr : read->changes.front().record;
+  const Revision version = record && record->live() ? record->version : Revision();
+  Json shown = conflict_json(*conflict);
+  if (version != parked_version(*conflict)) {
+    shown.set("current_version", version.value());
+    if (version) shown.set("current_preview", preview(*record->value, kCurrentPreviewBytes));
+  }
+  return Reply{std::move(shown)};
 }
 
 Result<SettleOp> settlement_of(const Arguments& arguments, const ParkedConflict& conflict) {

@@ -99,7 +99,11 @@ class Conflicts(program.Case):
 
     def test_a_value_that_nobody_was_shown_is_not_replaced(self):
         self.parked()
+        self.assertNotIn("current_version", self.json("conflict", "show", "C1"))
         newer = self.out("state", "put", "hand/k", "seen by nobody").strip()
+        reply = self.json("conflict", "show", "C1")
+        self.assertEqual(reply["current_version"], int(newer))
+        self.assertIn("seen by nobody", reply["current_preview"])
         shown = self.out("conflict", "show", "C1")
         self.assertIn("A (replaced)", shown)
         self.assertIn("seen by nobody", shown)

@@ -297,6 +297,8 @@ ConflictInfo: A parked conflict
   round? string: The round that parked it
   ancestor? RegisterValue: The common ancestor of the sides
   sides ConflictSide[]: The competing values, the committed one first
+  current_version? integer: From `conflict_show`, if the key has changed since: its version, or 0
+  current_preview? string: The start of the value of that version
 
 ConflictListReply: Parked conflicts
   @reply result conflict_list
