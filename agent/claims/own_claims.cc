@@ -10,6 +10,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
+#include "features/tasks/task.h"
 #include "protocol/claim_end.h"
 #include "protocol/shape.h"
 
@@ -31,6 +32,15 @@ bool opens(const Mutation& mutation) {
 
 bool cancels(const Mutation& mutation) {
   return std::holds_alternative<DeleteOp>(mutation.entries.front().op);
+}
+
+// Counts from the grant's arrival, so it is never earlier than the coordinator's deadline.
+Instant attempt_deadline(const ClaimResult& grant, Instant arrived) {
+  // Most tasks have none, and need not be parsed.
+  if (!grant.task || !grant.task->bytes.contains("deadline_ms")) return Instant::never();
+  const Result<Task> task = recover_task(task_id_of(grant.pattern), grant.task->bytes);
+  return task && task->deadline_millis > 0 ? arrived + Millis{task->deadline_millis}
+                                           : Instant::never();
 }
 
 }  // namespace
@@ -351,7 +361,8 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
                           .leaving = gives(pattern, result.token),
                           .renew_at = renew_at,
                           .lasts_until = (waited ? arrived : sent) + Millis{first},
-                          .keeps_place = asking.keeps_place};
+                          .keeps_place = asking.keeps_place,
+                          .deadline = attempt_deadline(result, arrived)};
         break;
       }
       case ClaimVerb::kRenew:
@@ -506,12 +517,16 @@ std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId
   for (const Change& one : granted)
     for (Delivery& delivery : on_record(one, number(), now)) told.push_back(std::move(delivery));
   for (auto at = held_.begin(); at != held_.end();) {
-    if (now < at->second.lasts_until) {
+    const Own& own = at->second;
+    if (now < std::min(own.lasts_until, own.deadline)) {
       ++at;
       continue;
     }
-    lose(at->first, at->second,
-         at->second.renews ? "it could not be renewed before it expired" : "it expired", told);
+    lose(at->first, own,
+         own.deadline <= own.lasts_until ? kDeadlinePassed
+         : own.renews                    ? "it could not be renewed before it expired"
+                                         : "it expired",
+         told);
     at = held_.erase(at);
   }
   return told;
@@ -534,7 +549,7 @@ Instant OwnClaims::next_wake(bool attached) const {
     if (attached) wake = std::min(wake, asking.resend_at);
   }
   for (const auto& [pattern, own] : held_) {
-    wake = std::min(wake, own.lasts_until);
+    wake = std::min({wake, own.lasts_until, own.deadline});
     if (attached && !own.leaving) wake = std::min(wake, own.renew_at);
   }
   if (attached)

@@ -99,6 +99,8 @@ class OwnClaims {
     Instant renew_at = Instant::never();
     Instant lasts_until;
     bool keeps_place = false;  // see ClaimCommand
+    // Of a task's attempt. The work must also stop while the coordinator cannot say so.
+    Instant deadline = Instant::never();
   };
   [[nodiscard]] const std::map<std::string, Own>& held() const { return held_; }
   // Nothing that the application asked waits for its answer.

@@ -12,6 +12,7 @@
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
+#include "protocol/claim_end.h"
 
 namespace waggle::coord {
 
@@ -103,11 +104,16 @@ void TaskService::on_claim_renewed(const Claim& claim) {
   unconfirmed_.erase(std::string(task_id_of(claim.pattern)));
 }
 
-void TaskService::on_claim_ending(const Claim& claim, const std::string& failure,
+void TaskService::on_claim_ending(const Claim& claim, const std::string& given_failure,
                                   std::vector<Change>& changes) {
   const std::string id(task_id_of(claim.pattern));
   const auto found = active_.find(id);
   if (found == active_.end()) return;
+  // A restart or a stall postpones the deadline here, but the worker has stopped by its own clock.
+  const bool overdue =
+      claim.started_wall_millis != 0 &&
+      step_.wall_millis() >= claim.started_wall_millis + found->second.deadline_millis;
+  const std::string failure = given_failure.empty() && overdue ? kDeadlinePassed : given_failure;
   const std::int64_t stop_millis = failure == kDeadlinePassed ? limits::kTaskStopMillis : 0;
   if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
   // A waiter that never renewed may have died before the assignment, so it costs no attempt.

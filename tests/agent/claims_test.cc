@@ -497,6 +497,26 @@ BOOST_AUTO_TEST_CASE(what_ends_after_an_unanswered_release_is_lost_unless_anothe
 }
 
 // It was dead when it was put back, or gone when it was added anew, so nobody held it.
+BOOST_AUTO_TEST_CASE(a_task_is_lost_at_its_deadline_without_word_from_the_coordinator) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "~task/t");
+  ClaimResult grant;
+  grant.session = SessionId(1);
+  grant.request = bench.up<ClaimRequest>()->request;
+  grant.pattern = "~task/t";
+  grant.token = FenceToken(7);
+  grant.ttl_millis = kTtl;
+  grant.task = Register{
+      ContentType::kJson,
+      R"({"title":"t","deadline_ms":2000,"by":"a","added_at":1,"added":1,"state":"open"})"};
+  bench.receive(std::move(grant));
+  bench.wait(1'999);
+  BOOST_TEST((bench.told<ClaimLost>() == nullptr));
+  bench.wait(1);
+  BOOST_REQUIRE((bench.told<ClaimLost>() != nullptr));
+  BOOST_TEST(to_text(claim_end_cause(bench.told<ClaimLost>()->text)) == "deadline");
+}
+
 BOOST_AUTO_TEST_CASE(a_task_that_was_put_back_under_the_old_token_is_told_to_be_lost) {
   Holder bench;
   bench.hold("~task/t", 7, 5);

@@ -99,6 +99,19 @@ BOOST_AUTO_TEST_CASE(a_worker_is_told_that_its_deadline_has_passed) {
   BOOST_TEST(to_text(claim_end_cause(refusal.text)) == "deadline");
 }
 
+BOOST_AUTO_TEST_CASE(a_release_counts_as_an_attempt_only_after_the_deadline) {
+  for (const bool overdue : {false, true}) {
+    TaskBench before;
+    before.add("t", R"(,"deadline_ms":4000)");
+    const ClaimResult taken = before.take("b", "~task/t");
+    TaskBench bench(CoreBench::defaults(), before.stored());
+    if (overdue) bench.now.wall_millis += 4'000;
+    const auto released = bench.tell("b", ClaimVerb::kRelease, taken.pattern, taken.token);
+    BOOST_TEST((released.code == Code::kCommitted));
+    BOOST_TEST(bench.task("t").attempts == (overdue ? 1U : 0U));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_that_outlives_its_session_is_reported_by_the_next_process) {
   TaskBench before;
   before.add("t");

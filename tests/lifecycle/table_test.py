@@ -81,6 +81,12 @@ class Scene(program.Case):
         self.await_reconnect()
         self.go()
 
+    def stop_during_outage(self) -> None:
+        self.server.end()
+        self.go_once_stopping()
+        self.serve_again()
+        self.until(lambda: self.json("task", "show", "t").get("attempts"), "the attempt is counted")
+
     def await_reconnect(self) -> None:
         self.until(lambda: self.json("agent", "ls")["agents"], "the worker joins again")
 
@@ -125,6 +131,9 @@ TABLE = {
         "succeed", Scene.cancel_and_go, "cancelled", "cancelled"),
     "work_stops_at_its_deadline": Row(
         "hang", Scene.go_once_stopping, "timed out", "open", 1, why="deadline",
+        flags=("--deadline", "3s")),
+    "work_stops_at_its_deadline_during_an_outage": Row(
+        "hang", Scene.stop_during_outage, "timed out", "open", 1, why="deadline",
         flags=("--deadline", "3s")),
     "work_stops_when_its_claim_is_lost": Row("hang", Scene.take_away, "lost", "open"),
     "work_that_finishes_during_an_outage_is_reported": Row(

@@ -299,6 +299,7 @@ export class Agent extends Client {
   ): Promise<Ending<T>> {
     const { closed } = this.connection;
     const lease = new Lease(grant, this.membership, this.hub, closed, this.tasksOutliveMembership);
+    if (grant.task.deadline_ms) void lease.enforceDeadline(grant.task.deadline_ms);
     this.openTasks.set(grant.pattern, lease);
     const ending = await new Attempt(this, grant, lease, { ...options, closed }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);

@@ -69,6 +69,12 @@ export class Lease {
     void this.renewRegularly();
   }
 
+  /** Ends the lease at a task's deadline, even if the server cannot say so. */
+  async enforceDeadline(millis: number): Promise<void> {
+    await pause(millis, this.held.signal);
+    if (!this.held.signal.aborted) this.lose("its deadline passed", "deadline");
+  }
+
   /** Takes a call with which the work may end the claim. */
   noteReport(reply: Promise<unknown>, outcome: Outcome): void {
     const reported = reply.then(() => (this.end(), outcome), ignore);
