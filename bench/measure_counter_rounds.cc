@@ -12,6 +12,7 @@
 #include "bench/peer.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
+#include "protocol/calls/rounds.h"
 
 namespace waggle::bench {
 namespace {

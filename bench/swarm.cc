@@ -11,6 +11,7 @@
 #include "consensus/proposal.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "runtime/coordinator_runtime.h"
 

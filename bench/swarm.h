@@ -16,6 +16,7 @@
 #include "bench/process.h"
 #include "bench/summary.h"
 #include "protocol/message.h"
+#include "protocol/messages/rounds.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle::bench {

@@ -7,6 +7,8 @@
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
 #include "ops/record_json.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/claim_end.h"
 
 namespace waggle::cli {

@@ -1,6 +1,7 @@
 #include "ops/agent_events.h"
 
 #include "ops/record_json.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::cli {
 

@@ -5,11 +5,12 @@
 
 #include "base/json/json_document.h"
 #include "ops/operation.h"
-#include "protocol/calls/claims.h"
-#include "protocol/calls/ephemeral.h"
 #include "protocol/calls/link.h"
-#include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
+
+namespace waggle {
+struct SyncReport;
+}  // namespace waggle
 
 namespace waggle::cli {
 

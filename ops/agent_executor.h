@@ -29,6 +29,15 @@
 #include "protocol/calls/tree.h"
 #include "runtime/agent_runtime.h"
 
+namespace waggle {
+struct ClaimDone;
+struct ClaimGained;
+struct ClaimLost;
+struct ClaimWaits;
+struct OfferSettled;
+struct SyncDone;
+}  // namespace waggle
+
 namespace waggle::cli {
 
 // How to recognize the calls of the state-request handler, which must not wait for the round.

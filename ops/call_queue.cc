@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "protocol/calls/claims.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/calls/waits.h"
 
 namespace waggle::cli {

@@ -7,6 +7,7 @@
 
 #include "ops/agent_events.h"
 #include "ops/record_json.h"
+#include "protocol/calls/claims.h"
 #include "protocol/messages/ephemeral.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"

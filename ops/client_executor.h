@@ -11,11 +11,14 @@
 #include <vector>
 
 #include "ops/operation.h"
-#include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
 #include "runtime/request_client.h"
+
+namespace waggle {
+struct ClaimCommand;
+}  // namespace waggle
 
 namespace waggle::cli {
 

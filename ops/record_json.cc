@@ -9,6 +9,8 @@
 #include "ops/field_values.h"
 #include "protocol/actor.h"
 #include "protocol/claim_end.h"
+#include "protocol/messages/claims.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::cli {
 namespace {

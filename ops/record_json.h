@@ -11,8 +11,6 @@
 #include "base/json/json_document.h"
 #include "features/claims/claim_line.h"
 #include "ops/value_json.h"
-#include "protocol/messages/claims.h"
-#include "protocol/messages/rounds.h"
 #include "protocol/mutation.h"
 #include "protocol/record.h"
 #include "runtime/request_client.h"

@@ -12,6 +12,7 @@
 #include "features/tree/rules.h"
 #include "ops/queries/records.h"
 #include "protocol/dry_run.h"
+#include "protocol/messages/session.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "protocol/calls/rounds.h"
+
 namespace waggle::cli {
 
 StateHandler RunningHandlers::watch(std::shared_ptr<RunningHandlers> running,

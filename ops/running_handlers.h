@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 
+#include "base/ids.h"
 #include "runtime/state_responder.h"
 
 namespace waggle::cli {

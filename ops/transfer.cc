@@ -15,6 +15,7 @@
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
 #include "protocol/keyspace.h"
+#include "protocol/messages/session.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {

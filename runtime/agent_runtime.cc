@@ -17,6 +17,7 @@
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "protocol/shape.h"
 #include "runtime/io/addresses/beacon.h"

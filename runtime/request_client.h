@@ -26,7 +26,6 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "protocol/messages/queries.h"
-#include "protocol/messages/session.h"
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/local_peers.h"
 #include "runtime/sealing.h"
@@ -43,6 +42,7 @@ struct PresenceRequest;
 struct RealtimePacket;
 struct SyncReport;
 struct SyncRequest;
+struct Welcome;
 
 class MessagePort;  // runtime/message_port.h
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "protocol/calls/rounds.h"
 
 namespace waggle {
 namespace {

@@ -8,11 +8,14 @@
 #include <stop_token>
 #include <vector>
 
-#include "protocol/calls/rounds.h"
-#include "protocol/event.h"
+#include "base/status.h"
 #include "runtime/handler_pool.h"
 
 namespace waggle {
+
+struct OfferCommand;
+struct StateReplyCommand;
+struct StateRequested;
 
 // Returns the agent's current values. After an error the agent does not answer that round.
 // The token is stopped when the agent closes. Calls overlap if one of them is slow.

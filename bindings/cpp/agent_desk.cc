@@ -16,6 +16,7 @@
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/presence.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/calls/subscriptions.h"
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"

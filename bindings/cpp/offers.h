@@ -4,6 +4,7 @@
 
 #include <waggle/agent.h>
 
+#include "protocol/calls/rounds.h"
 #include "runtime/state_responder.h"
 
 namespace waggle {

@@ -23,6 +23,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "protocol/features.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

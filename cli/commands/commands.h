@@ -15,6 +15,10 @@
 #include "runtime/agent_runtime.h"
 #include "runtime/request_client.h"
 
+namespace waggle {
+struct SyncCommand;
+}  // namespace waggle
+
 namespace waggle::cli {
 
 // The whole program.

@@ -12,6 +12,8 @@
 #include "cli/process/output.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
+#include "protocol/calls/claims.h"
+#include "protocol/calls/rounds.h"
 #include "protocol/sealed.h"
 
 namespace waggle::cli {

@@ -18,6 +18,7 @@
 #include "ops/queries/proposals.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
+#include "protocol/messages/rounds.h"
 
 namespace waggle::cli {
 namespace {

@@ -12,6 +12,7 @@
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
+#include "protocol/calls/rounds.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/request_client.h"
 

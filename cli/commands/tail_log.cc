@@ -18,6 +18,7 @@
 #include "cli/process/signals.h"
 #include "ops/queries/history.h"
 #include "ops/record_json.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

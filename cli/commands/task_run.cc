@@ -23,6 +23,7 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/features.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

@@ -15,6 +15,7 @@
 #include "base/limits.h"
 #include "ops/operation.h"
 #include "ops/record_json.h"
+#include "protocol/calls/rounds.h"
 
 namespace waggle::cli {
 namespace {

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "base/ids.h"
 #include "cli/process/child.h"
 #include "runtime/state_responder.h"
 

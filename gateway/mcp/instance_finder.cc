@@ -11,6 +11,7 @@
 
 #include "base/hash.h"
 #include "protocol/instance.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::gateway::mcp {
 namespace {

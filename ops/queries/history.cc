@@ -8,6 +8,7 @@
 
 #include "ops/durations.h"
 #include "protocol/counter_shares.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "protocol/messages/session.h"
+
 namespace waggle::cli {
 
 Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) {

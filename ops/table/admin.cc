@@ -15,6 +15,7 @@
 #include "ops/shard_status.h"
 #include "ops/table/rows.h"
 #include "protocol/mail_keys.h"
+#include "protocol/messages/session.h"
 #include "protocol/request_metadata.h"
 
 namespace waggle::cli {

@@ -16,6 +16,7 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "protocol/calls/claims.h"
 
 namespace waggle::cli {
 namespace {

@@ -12,6 +12,7 @@
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
 #include "ops/value_json.h"
+#include "protocol/messages/session.h"
 #include "protocol/request_metadata.h"
 #include "resolver/three_way.h"
 

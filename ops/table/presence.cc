@@ -13,7 +13,9 @@
 #include "ops/presence/presence_json.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
+#include "protocol/messages/claims.h"
 #include "protocol/messages/presence.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

@@ -13,6 +13,7 @@
 #include "ops/presence/values.h"
 #include "ops/realtime/realtime_json.h"
 #include "ops/table/rows.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

@@ -1,5 +1,7 @@
 // Operations for sync rounds.
 
+#include "protocol/calls/rounds.h"
+
 #include <utility>
 
 #include <fmt/format.h>

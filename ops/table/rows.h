@@ -2,12 +2,16 @@
 
 // The sections of the operation table, one per source file.
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "ops/operation.h"
 #include "ops/table/touches.h"
-#include "protocol/messages/claims.h"
+
+namespace waggle {
+enum class ClaimVerb : std::uint8_t;
+}  // namespace waggle
 
 namespace waggle::cli {
 

@@ -14,6 +14,7 @@
 #include "ops/table/rows.h"
 #include "ops/timestamp.h"
 #include "ops/waits.h"
+#include "protocol/messages/claims.h"
 
 namespace waggle::cli {
 namespace {

@@ -9,6 +9,7 @@
 #include "ops/record_json.h"
 #include "ops/tree/replies.h"
 #include "protocol/calls/tree.h"
+#include "protocol/messages/session.h"
 
 namespace waggle::cli {
 namespace {

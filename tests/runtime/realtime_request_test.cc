@@ -5,6 +5,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/messages/realtime.h"
+#include "protocol/messages/session.h"
 #include "runtime/message_port.h"
 #include "runtime/request_client.h"
 

@@ -11,6 +11,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "protocol/messages/claims.h"
+#include "protocol/messages/session.h"
 #include "protocol/messages/writes.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/message_port.h"

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
+#include "protocol/calls/claims.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {

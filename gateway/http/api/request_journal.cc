@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/prng.h"
+#include "protocol/calls/claims.h"
 #include "protocol/calls/realtime.h"
 #include "protocol/calls/tree.h"
 #include "protocol/request_note.h"

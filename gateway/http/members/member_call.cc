@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "gateway/http/api/operation_call.h"
 #include "ops/call_queue.h"
+#include "protocol/calls/claims.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
