@@ -20,6 +20,12 @@ AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
   return is_anonymous(agent) && !claim.label.empty() ? AgentId(claim.label) : actor_name(agent);
 }
 
+bool TaskService::is_overdue(const Claim& claim) const {
+  const auto task = active_.find(task_id_of(claim.pattern));
+  return claim.started_wall_millis != 0 && task != active_.end() &&
+         step_.wall_millis() >= claim.started_wall_millis + task->second.deadline_millis;
+}
+
 ClaimResult TaskService::take(const Session& session, const ClaimRequest& request) {
   follow_wall_clock();
   WaitingClaim wanted;
@@ -35,7 +41,9 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   const Claim* held = claims_.table().find(
       taken != assignments_.end() ? task_key(taken->second).value() : request.pattern);
   if (held != nullptr && !held->stopping && held->holder == wanted.wanted.holder) {
-    return attach_document(session, claims_.extend(*held));
+    if (!is_overdue(*held)) return attach_document(session, claims_.extend(*held));
+    step_.count("tasks_past_deadline");
+    claims_.revoke(std::string(held->pattern), kDeadlinePassed);
   }
   if (const Status room = claims_.table().room_for(kTaskKeys); !room)
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
@@ -109,11 +117,8 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
   const std::string id(task_id_of(claim.pattern));
   const auto found = active_.find(id);
   if (found == active_.end()) return;
-  // A restart or a stall postpones the deadline here, but the worker has stopped by its own clock.
-  const bool overdue =
-      claim.started_wall_millis != 0 &&
-      step_.wall_millis() >= claim.started_wall_millis + found->second.deadline_millis;
-  const std::string failure = given_failure.empty() && overdue ? kDeadlinePassed : given_failure;
+  const std::string failure =
+      given_failure.empty() && is_overdue(claim) ? kDeadlinePassed : given_failure;
   const std::int64_t stop_millis = failure == kDeadlinePassed ? limits::kTaskStopMillis : 0;
   if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
   // A waiter that never renewed may have died before the assignment, so it costs no attempt.

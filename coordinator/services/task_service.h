@@ -100,6 +100,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
                                    const std::string& id);
   [[nodiscard]] ClaimResult attach_document(const Session& worker, ClaimResult taken) const;
   void set_deadline(const std::string& id, Instant at);  // never: removes it
+  // A restart or a stall postpones the deadline here, but the worker stops by its own clock.
+  [[nodiscard]] bool is_overdue(const Claim& claim) const;
   // Keeps a place in the task's group occupied while a timed-out attempt is being stopped.
   void reserve_slot(const Task& task, Instant until);
   // Leaves the task in queue_. Invalidates `found`.

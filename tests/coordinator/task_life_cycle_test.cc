@@ -112,6 +112,16 @@ BOOST_AUTO_TEST_CASE(a_release_counts_as_an_attempt_only_after_the_deadline) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_worker_does_not_get_its_timed_out_attempt_back) {
+  TaskBench before;
+  before.add("t", R"(,"deadline_ms":4000)");
+  BOOST_REQUIRE((before.take("b", "~task/t").code == Code::kCommitted));
+  TaskBench bench(CoreBench::defaults(), before.stored());
+  bench.now.wall_millis += 4'000;
+  BOOST_TEST((bench.take("b", "~task/t").code == Code::kNotFound));
+  BOOST_TEST(bench.task("t").attempts == 1U);
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_that_outlives_its_session_is_reported_by_the_next_process) {
   TaskBench before;
   before.add("t");
