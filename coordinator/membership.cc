@@ -265,7 +265,10 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   fresh.inner = received.inner;
   fresh.token = hello.token;
   fresh.features = hello.features;
-  if (!hello.incarnations.empty()) fresh.process = hello.incarnations.back();
+  if (!hello.incarnations.empty()) {
+    fresh.process = hello.incarnations.back();
+    fresh.resumed.assign(hello.incarnations.begin(), hello.incarnations.end() - 1);
+  }
   fresh.nonce = step_.random().id<Nonce>();
   fresh.opened = fresh.heard = step_.now();
   fresh.cursor = hello.cursor;

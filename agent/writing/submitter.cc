@@ -83,7 +83,7 @@ void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
     return;
   }
   if (outcome.returned || (outcome.code != Code::kDenied && outcome.code != Code::kRejected) ||
-      has_trait(first.value(), &Keyspace::holds_documents))
+      (settled.request && has_trait(first.value(), &Keyspace::holds_documents)))
     return;
   const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
   outcome.returned = returned_value(entries, names_entry ? outcome.key : first);

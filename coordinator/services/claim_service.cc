@@ -484,6 +484,15 @@ void ClaimService::on_stall(Millis duration) {
   table_.give_time(duration);
 }
 
+bool ClaimService::await_queued_report(const Claim& claim, const Session& successor) {
+  if (!is_task_key(claim.pattern) ||
+      std::ranges::count(successor.resumed, claim.holder.process) == 0)
+    return false;
+  const Instant end = step_.now() + Millis{limits::kQueuedReportMillis};
+  table_.ends_at(claim.pattern, std::min(end, table_.end_of(claim.pattern)), true);
+  return true;
+}
+
 // A process that reconnects gets its full leases back. Claims of the agent's earlier processes end.
 void ClaimService::on_session_opened(const Session& session) {
   if (!session.process) return;
@@ -491,7 +500,7 @@ void ClaimService::on_session_opened(const Session& session) {
   for (const Claim* claim : table_.held_by(session.holder_id())) {
     if (!claim->of_session) continue;
     if (claim->holder.process != session.process) {
-      superseded.push_back(*claim);
+      if (!await_queued_report(*claim, session)) superseded.push_back(*claim);
     } else if (table_.holder_lost(claim->pattern)) {
       table_.ends_at(claim->pattern, step_.now() + Millis{claim->ttl_millis});
     }
@@ -517,6 +526,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
   for (const Claim* claim : table_.held_by(claimant))
     if (claim->of_session) claims.push_back(*claim);
   for (const Claim& claim : claims) {
+    if (successor != nullptr && await_queued_report(claim, *successor)) continue;
     const std::int64_t grace = step_.policy(claim.pattern).claim_grace_millis;
     if (end_now) {
       end(claim, ended.left ? ClaimEnd::kLeft : ClaimEnd::kLost, why);

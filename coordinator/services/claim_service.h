@@ -102,6 +102,9 @@ class ClaimService final : public SwarmService {
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});
   void notify_holder(const Claim& claim, const char* why);
+  // Keeps a task held for a short time if its holder's successor may have the report in its outbox.
+  // Returns false if that does not apply.
+  [[nodiscard]] bool await_queued_report(const Claim& claim, const Session& successor);
   void end_expired();
   void serve_waiters();
   void serve_claim_waiters();

@@ -48,7 +48,8 @@ struct Session {
   bool inner = false;          // of the coordinator's own process
   std::uint64_t features = 0;  // from its Hello
   Token token{};
-  Incarnation process;  // names the agent's process, see Hello
+  Incarnation process;               // names the agent's process, see Hello
+  std::vector<Incarnation> resumed;  // earlier processes whose queued writes it has yet to send
   Nonce nonce;
   bool attached = false;   // the broadcast leg was seen live
   bool left = false;       // it said goodbye

@@ -22,6 +22,8 @@ inline constexpr std::size_t kTaskOutputBytes = 4'096;  // kept with the last fa
 inline constexpr std::int64_t kEndedTaskMillis = std::int64_t{24} * 3600 * 1000;
 inline constexpr std::uint64_t kEndedTaskBytes = std::uint64_t{32} << 20;
 inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
+// How long a task stays held for a restarted worker, whose queued writes may include its report.
+inline constexpr std::int64_t kQueuedReportMillis = 10'000;
 // How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
 inline constexpr std::int64_t kTaskStopMillis = 6'000;
 // The dependents that one cancellation rewrites. Beyond: `rejected`.

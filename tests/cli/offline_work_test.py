@@ -39,6 +39,32 @@ class Device(program.Case):
         return [side.get("value") for side in conflict["sides"]]
 
 
+class QueuedReports(Device):
+    def finish_offline(self):
+        server = self.serve()
+        self.out("task", "add", "work", "--id", "t", "--retries", 0)
+        worker = self.attached_agent("w", "--data", "w")
+        self.token = worker.ask(op="task_claim", ttl="1h")["token"]
+        server.end()
+        worker.send({"op": "task_done", "task_id": "t", "result": "costly", "id": "report"})
+        worker.wait_for("queued", id="report")
+        worker.end()
+        self.serve(listen=self.endpoint)
+
+    def test_the_next_process_completes_the_task(self):
+        self.finish_offline()
+        self.assertEqual([outcome["code"] for outcome in self.online("w")], ["committed"])
+        task = self.json("task", "show", "t")
+        self.assertEqual((task["state"], task["result"]), ("done", "costly"))
+
+    def test_a_report_that_comes_too_late_is_handed_back(self):
+        self.finish_offline()
+        self.out("claim", "release", "~task/t", "--token", self.token)
+        [outcome] = self.online("w")
+        self.assertEqual(outcome["reason"], "stale_token")
+        self.assertEqual(outcome["returned"]["value"]["result"], "costly")
+
+
 class ConflictingSaves(Device):
     def setUp(self):
         super().setUp()

@@ -122,6 +122,25 @@ BOOST_AUTO_TEST_CASE(a_worker_does_not_get_its_timed_out_attempt_back) {
   BOOST_TEST(bench.task("t").attempts == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(a_task_waits_briefly_for_the_queued_writes_of_a_restarted_worker) {
+  for (const bool reports : {false, true}) {
+    TaskBench bench;
+    bench.add("t");
+    ClaimRequest request = CoreBench::takes(bench.sessions.at("b"), "~task/t");
+    request.ttl_millis = 3'600'000;
+    const ClaimResult taken = bench.ask("b", request);
+    Hello hello = CoreBench::hello("b");
+    hello.incarnations = {Incarnation(1), Incarnation(2)};
+    bench.receive("b", hello);
+    bench.close();
+    bench.sessions.at("b") = *bench.to<Welcome>("b");
+    BOOST_TEST(bench.task("t").attempts == 0U);
+    if (reports) BOOST_TEST(bench.report("b", taken, R"({"state":"done"})").changed);
+    bench.pass(limits::kQueuedReportMillis + 200);
+    BOOST_TEST(bench.task("t").attempts == (reports ? 0U : 1U));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_that_outlives_its_session_is_reported_by_the_next_process) {
   TaskBench before;
   before.add("t");
