@@ -117,7 +117,8 @@ class TaskBoard::Attempt {
   // Also frees the group place of a cancelled task.
   TaskOutcome release(TaskOutcome outcome) {
     const RunningTasks::State now = state();
-    if (!now.superseded) (void)agent_.release_claim(key_of(task_.id));
+    const bool released = now.superseded || agent_.release_claim(key_of(task_.id));
+    if (!released && outcome == TaskOutcome::kGivenBack) outcome = TaskOutcome::kUnknown;
     return now.ended.value_or(outcome);
   }
 

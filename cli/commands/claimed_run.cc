@@ -329,7 +329,7 @@ void ClaimedRun::confirm_stop() {
     (void)client_.claim(request_to(ClaimVerb::kRelease), kGiveBackMillis);
 }
 
-void ClaimedRun::release(bool finished) {
+bool ClaimedRun::release(bool finished) {
   ClaimRequest request = request_to(ClaimVerb::kRelease);
   if (!finished) {
     const Key key = claim_key(request.pattern);
@@ -341,6 +341,7 @@ void ClaimedRun::release(bool finished) {
   if (!result)
     say(fmt::format("cannot release the claim, so it stays until it expires: {}",
                     result.error().text));
+  return result.has_value();
 }
 
 void ClaimedRun::send(int signal) const {

@@ -85,7 +85,8 @@ class ClaimedRun {
   // Whether the last command could be started.
   [[nodiscard]] bool started() const { return started_; }
   // `finished`: the work is done. Else how far it came waits for the next holder.
-  void release(bool finished);
+  // Returns false if the coordinator did not answer.
+  bool release(bool finished);
   // After a loss: tells the coordinator that the command has stopped, which frees a task's place in
   // its group.
   void confirm_stop();

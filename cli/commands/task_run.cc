@@ -201,10 +201,7 @@ class TaskWorker {
   }
 
   // Releases the task without counting a failed attempt.
-  std::string_view give_back() {
-    run_.release(false);
-    return "given back";
-  }
+  std::string_view give_back() { return run_.release(false) ? "given back" : "unknown"; }
 
   std::string_view report_success(const std::string& output) {
     const std::string_view outcome = report_exit(output_report(output));

@@ -103,6 +103,15 @@ class Scene(program.Case):
     def terminate(self) -> None:
         self.interrupt(signal.SIGTERM)
 
+    def interrupt_during_outage(self) -> None:
+        self.server.end()
+        self.interrupt()
+        self.worker.close_input()
+        self.worker.wait()
+        self.assertNotIn("given back", self.worker.messages)
+        self.serve_again()
+        self.out("claim", "release", "~task/t", "--token", self.json("task", "show", "t")["token"])
+
     def interrupt_and_go(self) -> None:
         self.worker.signal(signal.SIGINT)
         self.go()
@@ -145,6 +154,8 @@ TABLE = {
         "hang", Scene.cancel_after_outage, "cancelled", "cancelled"),
     "sigint_returns_the_task": Row("hang", Scene.interrupt, None, "open"),
     "sigterm_returns_the_task": Row("hang", Scene.terminate, None, "open"),
+    "a_task_is_not_called_returned_without_an_answer": Row(
+        "hang", Scene.interrupt_during_outage, None, "open", timeout=f"{SHORT_TIMEOUT}s"),
     "interrupted_work_that_succeeds_is_reported": Row(
         "succeed", Scene.interrupt_and_go, None, "done", result=7),
     "a_report_by_the_work_stands": Row("report", Scene.go, "done", "done", result=1),

@@ -101,10 +101,15 @@ class Ending:
     def _release(self, outcome: str) -> None:
         """Also frees the group place of a cancelled task."""
         waits = self._session.connected
-        self._send("claim_release", {"pattern": self._task.pattern},
-                   lambda result: self._finish(outcome) if waits else None)
+        unconfirmed = "unknown" if outcome == "given back" else outcome
+
+        def answered(result: Mapping[str, Any]) -> None:
+            if waits:
+                self._finish(outcome if result["code"] == "committed" else unconfirmed)
+
+        self._send("claim_release", {"pattern": self._task.pattern}, answered)
         if not waits:
-            self._finish(outcome)
+            self._finish(unconfirmed)
 
     def _send(self, op: str, arguments: dict[str, Any],
               answered: Callable[[Mapping[str, Any]], None]) -> None:

@@ -138,7 +138,8 @@ export class Attempt {
     const { pattern, token } = this.grant;
     const released = this.agent.claimRelease(pattern, { token }).catch(ignore);
     if (cause !== "lost") await released; // otherwise the server may well be away
-    return cause ? STOP_OUTCOMES[cause] : "given back";
+    if (cause) return STOP_OUTCOMES[cause];
+    return (await released) ? "given back" : "unknown";
   }
 
   /** Repeats a call for as long as the claim can last. */
