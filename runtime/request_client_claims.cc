@@ -21,6 +21,9 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   Parts& p = *parts_;
   if (!request.request) request.request = p.random.id<RequestId>();
   const bool taking = request.verb == ClaimVerb::kTake;
+  const std::int64_t wait = taking ? std::min(request.wait_millis, limits::kClaimMillisMax) : 0;
+  const Instant until = Conversation::in(wait);
+  const auto left = [&] { return (until - Conversation::in(0)).count; };
   std::optional<Result<ClaimResult>> answer;
   std::uint32_t place = 0;
   Conversation::Asking asking;
@@ -28,6 +31,8 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   asking.for_others = true;
   asking.build = [&] {
     request.session = p.talk.session();
+    // A restarted coordinator must not start the whole wait again.
+    if (wait > 0) request.wait_millis = std::max<std::int64_t>(left(), 1);
     return request;
   };
   asking.take = [&](const Message& message) {
@@ -44,9 +49,6 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     }
     return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
   };
-  const std::int64_t wait = taking ? std::min(request.wait_millis, limits::kClaimMillisMax) : 0;
-  const Instant until = Conversation::in(wait);
-  const auto left = [&] { return (until - Conversation::in(0)).count; };
   const auto wait_again = [&] {
     ClaimRequest again = request;
     again.wait_millis = std::max<std::int64_t>(left(), 1);

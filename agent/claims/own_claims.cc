@@ -147,6 +147,9 @@ std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
     asking.sent.push_back(now);
     asking.resend_at = now + kResend;
     requests.push_back(asking.request);
+    // A restarted coordinator must not start the whole wait again.
+    if (std::int64_t& wait = requests.back().wait_millis; wait > 0)
+      wait = std::clamp<std::int64_t>(((asking.deadline - now) - kClaimAnswerTime).count, 1, wait);
   }
   std::ranges::stable_sort(requests, {}, &ClaimRequest::order);
   return requests;

@@ -143,6 +143,14 @@ BOOST_AUTO_TEST_CASE(a_claim_is_asked_for_until_it_is_answered) {
   BOOST_TEST((bench.told<ClaimDone>() == nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(a_repeated_request_asks_only_for_the_rest_of_its_wait) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "k", 20'000);
+  bench.wait_unanswered(3);
+  BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
+  BOOST_TEST(bench.up<ClaimRequest>()->wait_millis == 17'000);
+}
+
 BOOST_AUTO_TEST_CASE(its_place_in_line_is_told_once_and_silence_ends_in_its_time) {
   Holder bench;
   bench.ask(ClaimVerb::kTake, "k", 20'000);
