@@ -12,9 +12,11 @@
 #include "base/limits.h"
 #include "ops/object_writes.h"
 #include "ops/queries/history.h"
+#include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/whole_values.h"
 #include "protocol/keyspace.h"
+#include "protocol/mail_keys.h"
 #include "protocol/messages/session.h"
 #include "protocol/shape.h"
 
@@ -142,6 +144,12 @@ Result<std::set<std::string>> export_records(ClientExecutor& executor, const Arg
   const Result<QueryResult> parked = executor.query(ConflictsQuery{glob, {}, {}});
   if (!parked) return std::unexpected(parked.error());
   if (!parked->conflicts.empty()) omitted.emplace("parked conflicts");
+  // No listing includes messages.
+  if (glob.empty() || globs_overlap(glob, fmt::format("{}*", kMailKeys))) {
+    const auto mailboxes = optional_view_items(executor, {.view = "mailbox_sizes"});
+    if (!mailboxes) return std::unexpected(mailboxes.error());
+    if (!mailboxes->empty()) omitted.emplace(keyspace_of(kMailKeys)->contents);
+  }
   return omitted;
 }
 

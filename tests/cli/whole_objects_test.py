@@ -245,8 +245,10 @@ class Transfers(ObjectCase):
         self.must(self.attached_agent("ada"), "presence_set", space="sea", entity="buoy", lat=54,
                   lon=11, durable=True)
         self.out("task", "add", "sweep")
+        self.assertNotIn("messages", self.expect(0, "state", "export").stderr)
+        self.out("message", "send", "ada", "hello", "--as", "bob")
         export = self.expect(0, "state", "export")
-        self.assertRegex(export.stderr, "left out: .*tasks")
+        self.assertRegex(export.stderr, "left out: .*messages.*tasks")
         self.out("state", "import", "--swarm", "copy", input=export.stdout)
         forged = export.stdout.replace("sea/buoy", "sea/other")
         self.assertIn("not the exported form",
