@@ -69,7 +69,9 @@ int run_why(const Invocation& call) {
   const std::vector<Arguments> findings = items_of(reply, "findings");
   for (const Arguments& finding : findings)
     text += (text.empty() ? "" : "\n") + finding_text(finding);
-  if (findings.empty() && reply.natural("omitted") == 0)
+  if (reply.flag("rejoining"))
+    text += "The coordinator has just started, and workers may still return. Ask again shortly.\n";
+  else if (findings.empty() && reply.natural("omitted") == 0)
     text += reply.flag("restricted")
                 ? "No cause is visible to you, but the access rules may hide one.\n"
                 : "Nothing is stuck.\n";

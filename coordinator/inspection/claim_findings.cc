@@ -298,7 +298,7 @@ class ClaimSurvey {
         return Trouble{Cause::kFrozenWorker, session->heard};
       }
       if (notes != nullptr && notes->lost) return Trouble{Cause::kCrashedWorker, *notes->lost};
-      if (step.is_rejoining(swarm_.ledger.id(), Millis{beat.degraded()})) return std::nullopt;
+      if (diagnosis_.awaits_return(Millis{beat.degraded()})) return std::nullopt;
       // Its session timed out, or it has not returned since the start.
       return Trouble{Cause::kCrashedWorker,
                      notes != nullptr ? notes->asked : step.now() + Millis{-step.uptime().count}};

@@ -129,6 +129,12 @@ std::string Diagnosis::command(std::string_view verb, std::string_view operand,
   return like_option ? line + " -- " + shell_word(operand) : line;
 }
 
+bool Diagnosis::awaits_return(Millis grace) {
+  const bool waits = context.step.is_rejoining(context.swarm.ledger.id(), grace);
+  rejoining_ = rejoining_ || waits;
+  return waits;
+}
+
 Result<Document> Diagnosis::answer() const {
   // Every cause gets its first finding before any gets its second.
   std::map<Cause, Json::Array> kept;
@@ -156,6 +162,7 @@ Result<Document> Diagnosis::answer() const {
                     {"omitted", count(omitted)},
                     {"short_waits", count(short_waits_)}};
   if (!context.reader.rights->everything(Act::kRead)) document["restricted"] = true;
+  if (rejoining_) document["rejoining"] = true;
   if (!subject.empty()) document["subject"] = {descriptions_};
   return document;
 }

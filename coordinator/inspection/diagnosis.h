@@ -77,6 +77,8 @@ class Diagnosis {
   // False if the cause has its share of findings; the next one then counts as omitted.
   [[nodiscard]] bool admit(Cause cause);
   void add(Finding finding);
+  // True for `grace` after the members' time to rejoin. The answer then says that it is early.
+  [[nodiscard]] bool awaits_return(Millis grace);
   // Says what the subject is.
   void describe(std::string_view type, std::string_view sentence);
 
@@ -110,6 +112,7 @@ class Diagnosis {
   Json::Array descriptions_;
   std::size_t omitted_ = 0;
   std::size_t short_waits_ = 0;
+  bool rejoining_ = false;
 };
 
 // A name inside a sentence.

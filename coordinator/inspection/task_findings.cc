@@ -62,7 +62,7 @@ class TaskSurvey {
     }
     context_.scanned += slots_.size() / kTasksPerScannedItem;
     report_dead();
-    if (!context_.step.is_rejoining(swarm_.ledger.id(), kWorkerReturn))
+    if (!supplies_.empty() && !diagnosis_.awaits_return(kWorkerReturn))
       for (const auto& [needs, supply] : supplies_) report_unserved(needs, supply.unserved);
     report_groups();
   }

@@ -404,6 +404,18 @@ class Answers(WhyCase):
         self.assertIn("busy worker are unknown", finding["text"])
         self.assertEqual(self.causes("--min-age", "0s"), ["missing_capability", "dead_task"])
 
+    def test_it_says_when_workers_may_still_return(self) -> None:
+        coordinator = self.serve(heartbeat="1m")
+        self.out("task", "add", "t", "--id", "t")
+        worker = self.attached_agent("w")
+        self.call(worker, "task_claim", ttl="1h")
+        self.assertNotIn("rejoining", self.json("why"))
+        coordinator.end()
+        worker.end()
+        self.serve(heartbeat="1m")
+        self.assertTrue(self.json("why")["rejoining"])
+        self.assertNotIn("Nothing is stuck", self.out("why"))
+
     def test_findings_reveal_nothing_that_the_caller_may_not_read(self) -> None:
         rules = self.directory / "rules.toml"
         rules.write_text(RULES)

@@ -53,6 +53,7 @@ WhyReply: What is stuck
   omitted integer: Number of further findings
   short_waits integer: Number of waits that are shorter than `min_age`
   restricted? boolean: True if the access rules hide keys from the caller, and so may hide causes
+  rejoining? boolean: True if absent workers are not reported yet, because the coordinator has just started
   subject? SubjectState[]: The state of the subject
 
 Page: A page of a listing

@@ -77,7 +77,9 @@ export const findings = () =>
     loaded(query("why", {}, POLL), (reply) => [
       reply.findings.map(findingItem),
       reply.omitted > 0 && muted(`${plural(reply.omitted, "more finding")} not shown`),
+      reply.rejoining && muted("The coordinator has just started, and workers may still return."),
       reply.findings.length + reply.omitted === 0 &&
+        !reply.rejoining &&
         muted(reply.restricted ? "The access rules may hide causes." : "Nothing is stuck."),
     ]),
   );
