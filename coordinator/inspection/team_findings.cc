@@ -8,6 +8,7 @@
 #include "base/glob.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "protocol/actor.h"
+#include "protocol/instance.h"
 
 namespace waggle::coord::inspection {
 namespace {
@@ -112,6 +113,10 @@ void find_unread_mail(Diagnosis& diagnosis) {
     finding.text = fmt::format("{} has {} unacknowledged message{}{}.", finding.on.listed(), size,
                                size == 1 ? "" : "s", connected ? "" : " and is not connected");
     finding.advice = "Let it receive and acknowledge its mail.";
+    if (const AgentId owner = owner_of_instance(agent); owner != agent && !connected)
+      finding.advice +=
+          fmt::format(" After ten minutes away, its mail goes to {} if that agent exists.",
+                      quoted_name(owner.value()));
     const bool named = !is_reserved_agent(agent);
     finding.commands = {
         diagnosis.command("message receive", {}, named ? shell_option("--as", agent.value()) : "")};
