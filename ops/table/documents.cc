@@ -15,8 +15,8 @@ Result<Json> draft_document(Arguments& arguments, const std::string& kind,
   const std::string id = kind + "_id";
   if (!arguments.has(id)) arguments.set(id, to_hex(random_seed()));
   if (arguments.has(kind) == arguments.has("title"))
-    return wrong(
-        fmt::format(R"(expected either "title" or a whole document in "{}", but not both)", kind));
+    return wrong(fmt::format(R"(expected either "title" or a whole document in "{}"{})", kind,
+                             arguments.has(kind) ? ", but not both" : ""));
   if (const Json* whole = arguments.find(kind)) {
     for (const auto& [name, value] : arguments.json().members())
       if (name != kind && name != id && name != "metadata")
