@@ -1989,6 +1989,8 @@ class ConflictInfo(TypedDict):
     round: NotRequired[str]
     ancestor: NotRequired[RegisterValue]
     sides: list[ConflictSide]
+    current_version: NotRequired[int]
+    current_preview: NotRequired[str]
 
 
 class ConflictListReply(Reply):
@@ -2017,10 +2019,12 @@ class ConflictInfoReply(Reply):
     round: str
     ancestor: RegisterValue
     sides: list[ConflictSide]
+    current_version: int
+    current_preview: str
 
     @overload
     def __getitem__(self, name: Literal[
-        "conflict", "key", "kind", "parked_at", "state", "round"
+        "conflict", "key", "kind", "parked_at", "state", "round", "current_preview"
     ]) -> str: ...
 
     @overload
@@ -2028,6 +2032,9 @@ class ConflictInfoReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["sides"]) -> list[ConflictSide]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["current_version"]) -> int: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2206,6 +2213,7 @@ class WhyReply(Reply):
     omitted: int
     short_waits: int
     restricted: bool
+    rejoining: bool
     subject: list[SubjectState]
 
     @overload
@@ -2215,7 +2223,7 @@ class WhyReply(Reply):
     def __getitem__(self, name: Literal["omitted", "short_waits"]) -> int: ...
 
     @overload
-    def __getitem__(self, name: Literal["restricted"]) -> bool: ...
+    def __getitem__(self, name: Literal["restricted", "rejoining"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["subject"]) -> list[SubjectState]: ...

@@ -3219,6 +3219,10 @@ export type ConflictInfo = {
   ancestor?: RegisterValue;
   /** The competing values, the committed one first */
   sides: ConflictSide[];
+  /** From `conflict_show`, if the key has changed since: its version, or 0 */
+  current_version?: number;
+  /** The start of the value of that version */
+  current_preview?: string;
 };
 
 /** The result of resolving a conflict */
@@ -3291,6 +3295,8 @@ export type WhyReply = {
   short_waits: number;
   /** True if the access rules hide keys from the caller, and so may hide causes */
   restricted?: boolean;
+  /** True if absent workers are not reported yet, because the coordinator has just started */
+  rejoining?: boolean;
   /** The state of the subject */
   subject?: SubjectState[];
 };
