@@ -44,7 +44,7 @@ class QueuedReports(Device):
         server = self.serve()
         self.out("task", "add", "work", "--id", "t", "--retries", 0)
         worker = self.attached_agent("w", "--data", "w")
-        self.token = worker.ask(op="task_claim", ttl="1h")["token"]
+        self.token = worker.ask(id="claim", op="task_claim", ttl="1h")["token"]
         server.end()
         worker.send({"op": "task_done", "task_id": "t", "result": "costly", "id": "report"})
         worker.wait_for("queued", id="report")
