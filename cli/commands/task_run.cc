@@ -32,6 +32,8 @@ namespace {
 constexpr std::int64_t kIdleWaitMillis = 250;
 // A timed-out attempt occupies its place in a group for a while, which the worker must outwait.
 constexpr std::int64_t kSlotWaitMillis = limits::kTaskStopMillis + 1'000;
+// An absent coordinator may delay the stop of a command past its deadline by only this much.
+constexpr std::int64_t kOverdueCheckMillis = 1'000;
 
 // Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
@@ -237,7 +239,7 @@ class TaskWorker {
   Result<std::string_view> try_report(const std::string& report) {
     // Reading also advances the client's revision, without which the coordinator could mistake
     // the report for a repeat of a write that it has forgotten.
-    const Result<FenceToken> holder = refresh();
+    const Result<FenceToken> holder = refresh(config_.timeout_millis);
     if (!holder) return std::unexpected(holder.error());
     if (attempt_.cancelled) {
       run_.release(true);  // frees the task's place in its group
@@ -266,7 +268,9 @@ class TaskWorker {
   // A command that reported the task itself may finish its work, unless another worker takes over.
   bool command_may_continue() {
     if (attempt_.reported == TaskState::kDone) return true;
-    const Result<FenceToken> holder = refresh();
+    const bool overdue = Clock::now() >= attempt_.deadline;
+    const Result<FenceToken> holder =
+        refresh(overdue ? kOverdueCheckMillis : config_.timeout_millis);
     // Without access to the claim, a takeover would go unnoticed.
     if (attempt_.claim_unreadable) return attempt_.reported == TaskState::kDone;
     // The coordinator records a missed deadline like a failure that the command reported.
@@ -276,13 +280,12 @@ class TaskWorker {
 
   // Updates `attempt_.reported`. Returns the token of the task's current claim, 0 if it has none.
   // If the claim is unreadable, assumes that it lasts until the task records the attempt's end.
-  Result<FenceToken> refresh() {
+  Result<FenceToken> refresh(std::int64_t timeout_millis) {
     const Key key = task_key(attempt_.task_id);
     Result<QueryResult> found =
-        client_.query(GetQuery{{claim_key(key.value()), key}, {}}, config_.timeout_millis);
+        client_.query(GetQuery{{claim_key(key.value()), key}, {}}, timeout_millis);
     attempt_.claim_unreadable = !found && found.error().code == Code::kDenied;
-    if (attempt_.claim_unreadable)
-      found = client_.query(GetQuery{{key}, {}}, config_.timeout_millis);
+    if (attempt_.claim_unreadable) found = client_.query(GetQuery{{key}, {}}, timeout_millis);
     if (!found) return std::unexpected(found.error());
     FenceToken holder;
     for (const Change& change : found->changes) {
