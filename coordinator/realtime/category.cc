@@ -123,7 +123,8 @@ void Category::on_update(const Session& session, std::uint64_t sequence, Update 
 }
 
 void Category::on_snapshot(PeerStream& stream, std::uint64_t sequence) {
-  UpdateReply reply{{}, store_.snapshot(tick())};
+  UpdateReply reply;
+  reply.snapshot = store_.snapshot(tick());
   reply.snapshot->authority = authority_;
   if (stream.takes_predictions() && !store_.predictions().empty())
     reply.predictions = encode_delta({}, store_.predictions().table());
