@@ -26,7 +26,7 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
     gauges.open_rounds = rounds.open_rounds(id);
     gauges.dead_tasks = swarm->tasks.dead_count();
     gauges.open_tasks = swarm->tasks.active().size() - gauges.dead_tasks;
-    gauges.mail_bytes = swarm->mail.quota_used();
+    gauges.mail_bytes = swarm->mail.mailboxes().quota_used();
     gauges.entities = swarm->presence.entity_count();
     for (const AgentCondition& agent : swarm->lost_agents.with_connected()) {
       ++gauges.agents[static_cast<std::size_t>(agent.health)];

@@ -59,7 +59,7 @@ COORDINATOR_ORDER = """
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/task_writes
     services/task_assignment services/task_cancellation services/proposal_service
-    services/mail_directory services/mail_service services/wait_service
+    services/mail_directory services/mailboxes services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run

@@ -23,7 +23,7 @@ Document agent_extras(const Context& context, const AgentId& agent) {
   if (const auto profile = readable_profile(context, agent); profile && !profile->status.empty())
     extras["status"] = text(profile->status);
   if (may_open_mailbox(context.reader, agent)) {
-    const auto& mailboxes = context.swarm.mail.mailboxes();
+    const auto& mailboxes = context.swarm.mail.mailboxes().all();
     const auto found = mailboxes.find(agent);
     extras["unread"] = count(found == mailboxes.end() ? 0 : found->second.ids.size());
   }
@@ -117,7 +117,7 @@ Result<Document> agent_show(Context& context) {
 
 // Those that are not empty, and that the reader may open.
 Result<Document> mailbox_sizes(Context& context) {
-  const auto& mailboxes = context.swarm.mail.mailboxes();
+  const auto& mailboxes = context.swarm.mail.mailboxes().all();
   Json::Array items;
   std::string last;
   for (auto next = mailboxes.upper_bound(AgentId(context.query.after)); next != mailboxes.end();

@@ -96,8 +96,8 @@ void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound
 
 void find_unread_mail(Diagnosis& diagnosis) {
   Context& context = diagnosis.context;
-  context.scanned += context.swarm.mail.mailboxes().size();
-  for (const auto& [agent, mailbox] : context.swarm.mail.mailboxes()) {
+  context.scanned += context.swarm.mail.mailboxes().all().size();
+  for (const auto& [agent, mailbox] : context.swarm.mail.mailboxes().all()) {
     if (!diagnosis.concerns(agent.value()) || !may_open_mailbox(context.reader, agent)) continue;
     Finding finding{Cause::kUnreadMail,
                     diagnosis.changed_at(message_key(agent, mailbox.ids.begin()->second))};

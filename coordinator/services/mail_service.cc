@@ -1,13 +1,11 @@
 #include "coordinator/services/mail_service.h"
 
 #include <algorithm>
-#include <memory>
 #include <span>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/check.h"
 #include "base/hash.h"
 #include "features/mail/limits.h"
 #include "protocol/actor.h"
@@ -15,19 +13,9 @@
 namespace waggle::coord {
 namespace {
 
-constexpr std::size_t kMailPageBytes = std::size_t{1} << 20;
-// This fraction of the quota is kept for agents that are present, so that mail which nobody reads
-// cannot block theirs.
-constexpr std::uint64_t kMailReserveDivisor = 4;
 // Each forwarded message takes a commit. The next sweep continues with the rest.
 constexpr std::size_t kForwardedPerStep = 1'024;
 constexpr std::size_t kNamedIdsMax = 10;
-// What a message counts for its key and metadata.
-constexpr std::size_t kMessageOverheadBytes = 256;
-
-const std::string& body_of(const Entry& entry) {
-  return std::get<PutOp>(entry.op).bytes;
-}
 
 AgentId named_agent(const Session& session, const AgentId& name) {
   return name.empty() || name.value() == kOwnName ? actor_of(session) : name;
@@ -70,15 +58,16 @@ MailService::MailService(StepContext& step, Ledger& ledger, AccessControl& acces
     : step_(step),
       ledger_(ledger),
       access_(access),
+      mailboxes_(step, ledger),
       directory_(step, ledger,
-                 [this](const AgentId& agent) { return mailboxes_.contains(agent); }) {}
+                 [this](const AgentId& agent) { return mailboxes_.all().contains(agent); }) {}
 
 Outcome MailService::apply(const Session& session, const Mutation& mutation, const Author& author) {
   const Entry& entry = mutation.entries.front();
   if (is_profile_key(entry.key.value()))
     return std::holds_alternative<DeleteOp>(entry.op) ? forget(session, entry, author)
                                                       : describe(session, entry, author);
-  expire();
+  mailboxes_.expire();
   return std::holds_alternative<SetRemoveOp>(entry.op) ? acknowledge(session, entry, author)
                                                        : send(session, entry, author);
 }
@@ -120,10 +109,10 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   }
   if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
     return *std::move(outcome);
-  if (std::optional<Outcome> full = check_room(entry, 1)) return *std::move(full);
+  if (std::optional<Outcome> full = mailboxes_.check_room(entry, 1)) return *std::move(full);
   directory_.note_active(message.from);
   directory_.start_storing();
-  ledger_.commit({deliver(to, body_of(entry), message)}, author);
+  ledger_.commit({mailboxes_.deliver(to, body_of(entry), message)}, author);
   Outcome outcome = ledger_.committed();
   if (!directory_.has_left(to)) return outcome;
   // It passes through the instance's mailbox, which keeps the order and recognizes repetitions.
@@ -173,17 +162,18 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   if (!skipped.empty() && skipped.size() == audience.size()) return last_refusal;
 
   if (!recipients.empty()) {
-    if (std::optional<Outcome> full = check_room(entry, recipients.size())) return *std::move(full);
+    if (std::optional<Outcome> full = mailboxes_.check_room(entry, recipients.size()))
+      return *std::move(full);
     directory_.note_active(message.from);
     directory_.start_storing();
   }
   // The commits of one mutation become durable together.
   const std::size_t per_commit = std::clamp<std::size_t>(
-      kMailPageBytes / (body_of(entry).size() + 1), 1, Ledger::kChangesPerChunk);
+      Mailboxes::kPageBytes / (body_of(entry).size() + 1), 1, Ledger::kChangesPerChunk);
   std::vector<Change> changes;
   for (const AgentId& agent : recipients) {
     if (changes.size() == per_commit) ledger_.commit_for_session(std::exchange(changes, {}));
-    changes.push_back(deliver(agent, body_of(entry), message));
+    changes.push_back(mailboxes_.deliver(agent, body_of(entry), message));
   }
   if (!changes.empty()) ledger_.commit(std::move(changes), author);
   Outcome outcome = recipients.empty() ? ledger_.unchanged() : ledger_.committed();
@@ -241,89 +231,30 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                       "different id",
                       to.value(), message.id));
   }
-  if (!directory_.has_left(to) || !has_room(to, body_of(entry).size()))
-    return check_mailbox(entry, to, earlier_copies);
+  if (!directory_.has_left(to) || !mailboxes_.has_room(to, body_of(entry).size()))
+    return mailboxes_.check_mailbox(entry, to, directory_.is_present(to), earlier_copies);
   if (!directory_.was_restored())
     if (std::optional<Outcome> later = check_rejoined(entry)) return later;
   const AgentId owner = owner_of_instance(to);
-  if (find_recipient(owner)) return check_mailbox(entry, owner, earlier_copies);
+  if (find_recipient(owner))
+    return mailboxes_.check_mailbox(entry, owner, directory_.is_present(owner), earlier_copies);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
                          fmt::format("'{}' has left, and there is no agent '{}' to take its "
                                      "messages",
                                      to.value(), owner.value()));
 }
 
-bool MailService::has_room(const AgentId& agent, std::size_t body_bytes) const {
-  const auto found = mailboxes_.find(agent);
-  return found == mailboxes_.end() || (found->second.ids.size() < limits::kMailboxMessages &&
-                                       found->second.bytes + body_bytes <= limits::kMailboxBytes);
-}
-
-std::optional<Outcome> MailService::check_mailbox(const Entry& entry, const AgentId& reader,
-                                                  std::size_t earlier_copies) const {
-  const std::uint64_t quota = limits::mail_quota(step_.options().state_bytes_max);
-  const std::uint64_t open_to_all = quota - quota / kMailReserveDivisor;
-  const std::uint64_t needed =
-      (earlier_copies + 1) * (body_of(entry).size() + kMessageOverheadBytes);
-  if (quota_used_ + needed > open_to_all && !directory_.is_present(reader))
-    return ledger_.refusal(
-        entry.key, Code::kRejected, Reason::kMailboxFull,
-        fmt::format("'{}' is absent, and the swarm's unacknowledged messages would use {} bytes; "
-                    "above {} only agents that are present get mail. Remove departed agents with "
-                    "`waggle agent rm`",
-                    reader.value(), quota_used_ + needed, open_to_all));
-  if (has_room(reader, body_of(entry).size())) return std::nullopt;
-  const Mailbox& mailbox = mailboxes_.at(reader);
-  return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
-                         fmt::format("the mailbox of '{}' is full: it has {} unacknowledged "
-                                     "messages with {} bytes",
-                                     reader.value(), mailbox.ids.size(), mailbox.bytes));
-}
-
-std::optional<Outcome> MailService::check_room(const Entry& entry, std::size_t copies) const {
-  if (ledger_.full())
-    return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
-                           ledger_.state_full_text());
-  const std::uint64_t quota = limits::mail_quota(step_.options().state_bytes_max);
-  const std::uint64_t needed = copies * (body_of(entry).size() + kMessageOverheadBytes);
-  if (quota_used_ + needed <= quota) return std::nullopt;
-  return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
-                         fmt::format("the swarm's unacknowledged messages use {} bytes, and this "
-                                     "one needs {}; the limit is {} (a quarter of "
-                                     "limits.state_bytes_max)",
-                                     quota_used_, needed, quota));
-}
-
-Change MailService::deliver(const AgentId& to, std::string body, const StoredMessage& message) {
-  Change change{
-      message_key(to, message.id),
-      ledger_.system_record(Register{ContentType::kJson, std::move(body)}, to_metadata(message))};
-  index(change.key, *change.record, message);
-  step_.count(message.sent_to.empty() ? "messages_delivered" : "messages_forwarded");
-  return change;
-}
-
-void MailService::index(const Key& key, const Record& record, const StoredMessage& message) {
-  const AgentId agent = address_of(key).agent;
-  Mailbox& mailbox = mailboxes_[agent];
-  if (is_instance(agent)) instances_.insert(agent);
-  mailbox.ids.emplace_hint(mailbox.ids.end(), record.version, message.id);
-  mailbox.bytes += size_of(*record.value);
-  quota_used_ += size_of(*record.value) + kMessageOverheadBytes;
-  if (!message.reply_to.empty()) mailbox.replies.emplace(message.reply_to, record.version);
-  if (message.expires_wall_millis != 0) expiring_.emplace(message.expires_wall_millis, key);
-}
-
 // ---- instances that have left ------------------------------------------------------------------
 
 void MailService::forward(const AgentId& instance) {
   const AgentId owner = owner_of_instance(instance);
-  if (!mailboxes_.contains(instance) || !directory_.has_left(instance) || !step_.writable() ||
+  if (!mailboxes_.all().contains(instance) || !directory_.has_left(instance) || !step_.writable() ||
       !find_recipient(owner))
     return;
   directory_.store();
-  for (std::size_t moved = 0; moved < kForwardedPerStep && mailboxes_.contains(instance); ++moved) {
-    const Key key = message_key(instance, mailboxes_.at(instance).ids.begin()->second);
+  for (std::size_t moved = 0; moved < kForwardedPerStep && mailboxes_.all().contains(instance);
+       ++moved) {
+    const Key key = message_key(instance, mailboxes_.all().at(instance).ids.begin()->second);
     const RecordPtr record = ledger_.find(key);
     StoredMessage message = stored_message(key, *record);
     const Key target = message_key(owner, message.id);
@@ -332,13 +263,13 @@ void MailService::forward(const AgentId& instance) {
     const bool redundant =
         (earlier && stored_message(target, *earlier).fingerprint == message.fingerprint) ||
         (message.broadcast && message.from == owner);
-    if (!redundant && !has_room(owner, size_of(*record->value))) return;
-    std::vector<Change> changes = {remove(key, *record, true)};
+    if (!redundant && !mailboxes_.has_room(owner, size_of(*record->value))) return;
+    std::vector<Change> changes = {mailboxes_.remove(key, *record, true)};
     if (!redundant) {
       while (ledger_.find(message_key(owner, message.id)))
         message.id = substitute_id(instance, message.id);
       message.sent_to = instance;
-      changes.push_back(deliver(owner, register_of(record.get())->bytes, message));
+      changes.push_back(mailboxes_.deliver(owner, register_of(record.get())->bytes, message));
     }
     ledger_.commit(std::move(changes));
   }
@@ -365,47 +296,12 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
     access_.audit_denial(session, Act::kRead, mailbox_key(agent).value(), text);
     return failed(Code::kDenied, std::move(text));
   }
-  expire();
+  mailboxes_.expire();
   if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
   if (session.role == Role::kClient ? !directory_.note_receiver(agent) : !directory_.note(agent))
     return failed(Code::kRejected, directory_full_text());
   directory_.start_storing();
   return agent;
-}
-
-void MailService::read(const AgentId& agent, const AwaitQuery& query, QueryResult& result,
-                       const std::optional<Receive>& receive) {
-  const auto found = mailboxes_.find(agent);
-  result.counters = {{"unread", found == mailboxes_.end() ? 0 : found->second.ids.size()}};
-  if (found == mailboxes_.end() || query.subject != AwaitSubject::kMessages) return;
-  Mailbox& mailbox = found->second;
-  const std::size_t limit = std::clamp<std::size_t>(query.limit, 1, limits::kMessagesPerCall);
-  std::size_t bytes = 0;
-  const auto add = [&](const std::string& id) {
-    result.more = result.changes.size() == limit || bytes >= kMailPageBytes;
-    if (result.more) return;
-    Key key = message_key(agent, id);
-    auto record = std::make_shared<Record>(*ledger_.find(key));
-    StoredMessage message = stored_message(key, *record);
-    // An expired message is still here while the disk is full.
-    if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
-      return;
-    Deliveries& deliveries = mailbox.deliveries[record->version];
-    if (!receive || std::exchange(deliveries.latest, receive) != receive) ++deliveries.count;
-    message.deliveries = deliveries.count;
-    record->metadata = to_metadata(message);
-    bytes += size_of(*record->value);
-    result.changes.push_back({std::move(key), std::move(record)});
-  };
-  if (query.reply_to.empty()) {
-    for (auto next = mailbox.ids.upper_bound(query.after);
-         next != mailbox.ids.end() && !result.more; ++next)
-      add(next->second);
-    return;
-  }
-  for (auto next = mailbox.replies.upper_bound({query.reply_to, query.after});
-       next != mailbox.replies.end() && next->first == query.reply_to && !result.more; ++next)
-    add(mailbox.ids.at(next->second));
 }
 
 Outcome MailService::acknowledge(const Session& session, const Entry& entry, const Author& author) {
@@ -441,7 +337,7 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   }
   std::vector<Change> changes;
   changes.reserve(keys.size());
-  for (const Key& key : keys) changes.push_back(remove(key, *ledger_.find(key), true));
+  for (const Key& key : keys) changes.push_back(mailboxes_.remove(key, *ledger_.find(key), true));
   step_.count("messages_acknowledged", changes.size());
   if (unknown.empty()) {
     if (keys.empty()) return ledger_.unchanged();
@@ -457,44 +353,6 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
                   fmt::join(std::span(unknown).first(named), ", "),
                   named < unknown.size() ? fmt::format(" and {} more", unknown.size() - named) : "",
                   unknown.size() < ids.size() ? "; the others are acknowledged" : ""));
-}
-
-// A tombstone can still route a reply. That of an acknowledged message also recognizes a
-// repetition.
-Change MailService::remove(const Key& key, const Record& record, bool acknowledged) {
-  const StoredMessage message = stored_message(key, record);
-  const auto found = mailboxes_.find(address_of(key).agent);
-  Mailbox& mailbox = found->second;
-  mailbox.ids.erase(record.version);
-  mailbox.deliveries.erase(record.version);
-  mailbox.bytes -= size_of(*record.value);
-  quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
-  if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
-  if (message.expires_wall_millis != 0) expiring_.erase({message.expires_wall_millis, key});
-  if (acknowledged) mailbox.acknowledged_wall_millis = step_.wall_millis();
-  if (mailbox.ids.empty()) {
-    instances_.erase(found->first);
-    mailboxes_.erase(found);
-  }
-  Metadata kept = to_metadata(
-      {.id = {}, .from = message.from, .fingerprint = acknowledged ? message.fingerprint : ""});
-  return {key, ledger_.system_record(std::nullopt, std::move(kept))};
-}
-
-void MailService::discard(const std::vector<Key>& keys) {
-  ledger_.commit_in_chunks(
-      keys, [this](const Key& key) { return remove(key, *ledger_.find(key), false); });
-}
-
-void MailService::expire() {
-  std::vector<Key> due;
-  for (const auto& [at, key] : expiring_) {
-    if (at > step_.wall_millis() || !step_.writable()) break;
-    due.push_back(key);
-  }
-  if (due.empty()) return;
-  step_.count("messages_expired", due.size());
-  discard(due);
 }
 
 // ---- profiles ----------------------------------------------------------------------------------
@@ -550,9 +408,9 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
 
   std::vector<Key> messages;
   for (const AgentId& one : removed)
-    if (const auto found = mailboxes_.find(one); found != mailboxes_.end())
+    if (const auto found = mailboxes_.all().find(one); found != mailboxes_.all().end())
       for (const auto& [version, id] : found->second.ids) messages.push_back(message_key(one, id));
-  discard(messages);
+  mailboxes_.discard(messages);
   for (const AgentId& one : removed) directory_.forget(one);
   directory_.store();
   std::erase(removed, agent);
@@ -580,19 +438,18 @@ void MailService::restore() {
       } else if (address.id.empty()) {
         directory_.restore(address.agent, *record);
       } else {
-        index(key, *record, stored_message(key, *record));
-        mailboxes_.at(address.agent).acknowledged_wall_millis = step_.wall_millis();
+        mailboxes_.restore(key, *record);
       }
     }
   }
 }
 
 void MailService::sweep() {
-  expire();
+  mailboxes_.expire();
   directory_.expire_members();
   directory_.store();
   // A copy, because forwarding empties mailboxes.
-  for (const AgentId& instance : std::set(instances_)) forward(instance);
+  for (const AgentId& instance : std::set(mailboxes_.instances())) forward(instance);
 }
 
 void MailService::on_session_opened(const Session& session) {
@@ -610,26 +467,7 @@ void MailService::on_session_ended(const Session& ended, const Session* successo
 
 void MailService::on_clear() {
   mailboxes_.clear();
-  instances_.clear();
-  expiring_.clear();
-  quota_used_ = 0;
   directory_.on_clear();
-}
-
-void MailService::check_invariants() const {
-  std::uint64_t used = 0;
-  for (const auto& [agent, mailbox] : mailboxes_) {
-    std::size_t bytes = 0;
-    for (const auto& [version, id] : mailbox.ids) {
-      const RecordPtr record = ledger_.find(message_key(agent, id));
-      WAGGLE_CHECK(record && record->live() && record->version == version);
-      bytes += size_of(*record->value);
-    }
-    WAGGLE_CHECK(!mailbox.ids.empty() && bytes == mailbox.bytes);
-    WAGGLE_CHECK(instances_.contains(agent) == is_instance(agent));
-    used += bytes + mailbox.ids.size() * kMessageOverheadBytes;
-  }
-  WAGGLE_CHECK(used == quota_used_);
 }
 
 }  // namespace waggle::coord

@@ -1,16 +1,12 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/services/mail_directory.h"
+#include "coordinator/services/mailboxes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/swarm_service.h"
 #include "features/mail/mail.h"
@@ -18,35 +14,16 @@
 
 namespace waggle::coord {
 
-// Delivers, lists, acknowledges and expires messages, and keeps the agents' profiles. A mailbox is
-// ordered by the revisions of its records.
+// Decides who may send, receive and acknowledge messages and where they go, and keeps the agents'
+// profiles.
 class MailService final : public SwarmService, public KeyspaceHandler {
  public:
-  using Receive = std::pair<SessionId, RequestId>;
-  struct Deliveries {
-    std::uint64_t count = 0;  // since the coordinator's start
-    std::optional<Receive> latest;
-  };
-  struct Mailbox {
-    std::map<Revision, std::string> ids;
-    std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
-    std::map<Revision, Deliveries> deliveries;
-    std::size_t bytes = 0;
-    std::int64_t acknowledged_wall_millis = 0;  // of the latest acknowledgement, or the start
-  };
-
   MailService(StepContext& step, Ledger& ledger, AccessControl& access);
 
   // The mailbox that a query names, if the session may read it. Receiving makes it a recipient.
   [[nodiscard]] Result<AgentId> open(const Session& session, const AwaitQuery& query);
-  // Adds a page of messages and the mailbox's size to `result`, and counts their delivery unless
-  // `receive` is a retransmission.
-  void read(const AgentId& agent, const AwaitQuery& query, QueryResult& result,
-            const std::optional<Receive>& receive = {});
-  // Those that are not empty.
-  [[nodiscard]] const std::map<AgentId, Mailbox>& mailboxes() const { return mailboxes_; }
-  // In bytes; see limits::mail_quota().
-  [[nodiscard]] std::uint64_t quota_used() const { return quota_used_; }
+  [[nodiscard]] Mailboxes& mailboxes() { return mailboxes_; }
+  [[nodiscard]] const Mailboxes& mailboxes() const { return mailboxes_; }
 
   [[nodiscard]] bool owns(std::string_view key) const override {
     return is_mail_or_profile_key(key);
@@ -58,7 +35,7 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   void on_session_opened(const Session& session) override;
   void on_session_ended(const Session& ended, const Session* successor) override;
   void on_clear() override;
-  void check_invariants() const override;
+  void check_invariants() const override { mailboxes_.check_invariants(); }
 
  private:
   [[nodiscard]] Outcome send(const Session& session, const Entry& entry, const Author& author);
@@ -83,19 +60,6 @@ class MailService final : public SwarmService, public KeyspaceHandler {
                                                       const AgentId& to,
                                                       const StoredMessage& message,
                                                       std::size_t earlier_copies = 0);
-  [[nodiscard]] bool has_room(const AgentId& agent, std::size_t body_bytes) const;
-  // Returns a refusal if this reader can take no further copy of the message.
-  [[nodiscard]] std::optional<Outcome> check_mailbox(const Entry& entry, const AgentId& reader,
-                                                     std::size_t earlier_copies) const;
-  // Returns a refusal if the swarm has no room for this many copies of the message.
-  [[nodiscard]] std::optional<Outcome> check_room(const Entry& entry, std::size_t copies) const;
-  // These update the index, and return the change that the caller must commit next.
-  [[nodiscard]] Change deliver(const AgentId& to, std::string body, const StoredMessage& message);
-  [[nodiscard]] Change remove(const Key& key, const Record& record, bool acknowledged);
-  void index(const Key& key, const Record& record, const StoredMessage& message);
-  // Deletes any number of messages, in commits of a bounded size.
-  void discard(const std::vector<Key>& keys);
-  void expire();
   // If the instance has left, moves its messages to the mailbox of its agent while that has room.
   void forward(const AgentId& instance);
   // The key of the copy that forward() has made of a message, if that is still unacknowledged.
@@ -105,10 +69,7 @@ class MailService final : public SwarmService, public KeyspaceHandler {
   StepContext& step_;
   Ledger& ledger_;
   AccessControl& access_;
-  std::map<AgentId, Mailbox> mailboxes_;             // those that are not empty
-  std::set<AgentId> instances_;                      // those of them that belong to instances
-  std::set<std::pair<std::int64_t, Key>> expiring_;  // by wall time
-  std::uint64_t quota_used_ = 0;                     // bytes
+  Mailboxes mailboxes_;
   MailDirectory directory_;
 };
 

@@ -32,7 +32,7 @@ std::size_t WaitService::on_query(const Session& session, RequestId request,
   }
   if (query.subject == AwaitSubject::kInbox) {
     QueryResult inbox;
-    mail_.read(wait.query.mailbox, query, inbox);
+    mail_.mailboxes().read(wait.query.mailbox, query, inbox);
     for (Key& key : proposals_.awaiting_vote_of(wait.query.mailbox))
       if (filter_.may_read(*session.rights, key, ledger_.find(key).get()))
         inbox.changes.push_back({std::move(key), nullptr});
@@ -130,7 +130,7 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
     unwatch_task(id, wait);
     add_tasks(id, wait.query, result);
   } else {
-    mail_.read(wait.query.mailbox, wait.query, result, id);
+    mail_.mailboxes().read(wait.query.mailbox, wait.query, result, id);
     if (result.changes.empty() && !time_is_up) return 0;
     if (result.changes.empty()) result.code = Code::kTimeout;
   }
