@@ -347,12 +347,14 @@ Outcome MailService::acknowledge(const Session& session, const Entry& entry, con
   // One wrong id must not cause the handled messages to be delivered again.
   if (!keys.empty()) ledger_.commit_for_session(std::move(changes));
   const std::size_t named = std::min(unknown.size(), kNamedIdsMax);
-  return ledger_.refusal(
+  Outcome outcome = ledger_.refusal(
       entry.key, Code::kRejected, Reason::kInvalid,
       fmt::format("the mailbox of '{}' has no message {}{}{}", agent.value(),
                   fmt::join(std::span(unknown).first(named), ", "),
                   named < unknown.size() ? fmt::format(" and {} more", unknown.size() - named) : "",
                   unknown.size() < ids.size() ? "; the others are acknowledged" : ""));
+  outcome.changed = !keys.empty();
+  return outcome;
 }
 
 // ---- profiles ----------------------------------------------------------------------------------

@@ -338,7 +338,9 @@ class Messages(ReplyCase):
         for caller in (bob, web):
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": []})["ok"])
             _, mistyped = caller.run({"op": "message_ack", "message_id": ["m", "typo"]})
-            self.assertEqual(mistyped["code"], "rejected")
+            self.assertEqual((mistyped["code"], mistyped["changed"]), ("rejected", True))
+            _, repeated = caller.run({"op": "message_ack", "message_id": ["m", "typo"]})
+            self.assertEqual((repeated["code"], repeated["changed"]), ("rejected", False))
             self.assertEqual(caller.ask({"op": "inbox"})["unread"], 0)
             self.assertTrue(caller.ask({"op": "message_ack", "message_id": "m"})["ok"])
 
