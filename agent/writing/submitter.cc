@@ -322,6 +322,13 @@ bool Submitter::must_wait(const Pending& pending, const Outcome& outcome) const 
          outbox_.first_unanswered() != &pending && rebuilder_.has_dependents(pending);
 }
 
+// A duplicate is a write whose outcome an earlier process received and lost in a power failure.
+// That process may have reported it as committed, so it stays in the view until the replica has it.
+bool Submitter::counts_as_committed(const Pending& pending, const Outcome& outcome) {
+  return outcome.code == Code::kCommitted ||
+         (outcome.code == Code::kDuplicate && pending.in_view());
+}
+
 void Submitter::settle(Pending& pending, const Outcome& outcome) {
   std::vector<Delivery> lost_claims;
   // The application knows nothing of an earlier process's report, so its claim counts as lost.
@@ -348,7 +355,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   // Only its outcome puts a conditional write in the view, so that must survive a power failure.
   if (pending.conditional && outcome.code == Code::kCommitted) step_.require_sync();
   outbox_.answer(settled.incarnation, settled.seq, outcome.revision,
-                 outcome.code == Code::kCommitted, step_.rows(), must_keep_row(pending, outcome));
+                 counts_as_committed(pending, outcome), step_.rows(),
+                 must_keep_row(pending, outcome));
   if (!pending.intent.superseded) step_.deliver(std::move(settled));
   rebuilder_.note(pending, outcome);
   step_.deliver_all(std::move(lost_claims));
@@ -356,7 +364,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
 
 // True if only the outbox row would keep this write in the view after a restart.
 bool Submitter::must_keep_row(const Pending& pending, const Outcome& outcome) const {
-  return step_.options().stored && outcome.code == Code::kCommitted && outcome.changed &&
+  return step_.options().stored && counts_as_committed(pending, outcome) &&
+         (outcome.changed || outcome.code == Code::kDuplicate) &&
          outcome.revision > follower_.stored_revision() &&
          std::ranges::any_of(pending.mutation.entries,
                              [this](const Entry& entry) { return follower_.covers(entry.key); });

@@ -74,6 +74,7 @@ class Submitter final : public Component {
   [[nodiscard]] bool is_unsupported_empty(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
+  [[nodiscard]] static bool counts_as_committed(const Pending& pending, const Outcome& outcome);
   void settle(Pending& pending, const Outcome& outcome);
   [[nodiscard]] bool must_keep_row(const Pending& pending, const Outcome& outcome) const;
   void on_gap(const MutationResult& result);

@@ -212,6 +212,28 @@ BOOST_AUTO_TEST_CASE(an_acknowledged_write_stays_on_disk_until_the_stored_replic
   BOOST_CHECK(app.stored().outbox.empty());
 }
 
+BOOST_AUTO_TEST_CASE(a_duplicate_stays_in_the_view_and_on_disk_until_the_replica_has_it) {
+  Application app;
+  app.put("x");
+  app.settle(1, Code::kDuplicate, 2);
+  BOOST_CHECK_EQUAL(app.view("x"), "mine");
+  BoundsBench restarted(app.stored());
+  restarted.feed(Tick{});
+  BOOST_CHECK_EQUAL(restarted.view("x"), "mine");
+  BOOST_CHECK_EQUAL(restarted.core.outbox().unanswered(), 0U);
+
+  app.commit_of_another("x", "later");
+  BOOST_CHECK_EQUAL(app.view("x"), "later");
+  BOOST_CHECK(app.stored().outbox.empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_conditional_duplicate_does_not_enter_the_view) {
+  Application app;
+  app.put("x", ExpectVersion{Revision(1)});
+  app.settle(1, Code::kDuplicate, 2);
+  BOOST_CHECK_EQUAL(app.view("x"), "old");
+}
+
 BOOST_AUTO_TEST_CASE(a_write_that_the_replica_has_does_not_count_twice_after_a_restart) {
   Application app;
   app.put("x");
