@@ -194,6 +194,8 @@ void FullFollower::publish(StateChanged change, std::vector<WriteOverruled> over
   std::vector<Change> claims;
   for (const Change& one : change.changes)
     if (is_claim_key(one.key.value())) claims.push_back(one);
+  // The first state is not reported then, but it can hold a claim that was just handed over.
+  if (!change.from.epoch && step_.options().start_from_head) change.changes.clear();
   step_.deliver(std::move(change));
   for (const Change& one : claims) step_.notify(&Component::on_claim_record, one);
   step_.notify(&Component::on_replica_changed);
@@ -395,7 +397,6 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
     step_.notify(&Component::on_writes_applied, applied, chunk.to);
 
   const CaughtUp caught_up{{}, pull.from, change.to, pull.snapshot, pull.changes, pull.bytes};
-  if (first_state && step_.options().start_from_head) change.changes.clear();
   publish(std::move(change), std::move(overruled));
   step_.notify(&Component::on_state_loaded);
   report_caught_up(caught_up);

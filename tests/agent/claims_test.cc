@@ -587,6 +587,18 @@ BOOST_AUTO_TEST_CASE(what_is_handed_over_to_it_is_told_and_renewed) {
   BOOST_TEST((other.told<ClaimGained>() == nullptr && other.up<ClaimRequest>() == nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(a_handover_in_the_first_state_is_reported_although_that_state_is_not) {
+  AgentOptions options = Holder::options();
+  options.start_from_head = true;
+  const Holder same;  // the same seed gives the same incarnation
+  BoundsBench bench({}, options);
+  bench.attach(1, {Holder::record("k", 1, same.claim("k", 9, same.self(), "b"))});
+  BOOST_REQUIRE(bench.told<StateChanged>() != nullptr);
+  BOOST_TEST(bench.told<StateChanged>()->changes.empty());
+  BOOST_REQUIRE(bench.told<ClaimGained>() != nullptr);
+  BOOST_TEST(bench.told<ClaimGained>()->token.value() == 9u);
+}
+
 BOOST_AUTO_TEST_CASE(what_was_asked_is_asked_anew_when_the_link_is_back) {
   Holder bench;
   bench.ask(ClaimVerb::kTake, "k", 60'000);
