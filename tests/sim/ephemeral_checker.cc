@@ -58,6 +58,7 @@ void EphemeralChecker::check_durable(const std::vector<Change>& changes, const c
 }
 
 void EphemeralChecker::on_send(const Send& send) {
+  if (holds_alternative<CloseChannel>(send)) swarm_deleted_ = true;
   const auto* to = get_if<SendTo>(&send);
   const auto* all = get_if<Broadcast>(&send);
   const Message* message = to != nullptr    ? to->message.get()
@@ -74,6 +75,8 @@ void EphemeralChecker::on_send(const Send& send) {
       start_ = news->start;
       at_ = {};
     }
+    // A swarm that is created again skips a number, which outdates the copies of its old keys.
+    if (std::exchange(swarm_deleted_, false)) at_ = std::max(at_, news->from);
     if (news->from != at_ || news->to <= news->from)
       truth_.found("ephemeral", fmt::format("an update is of {} to {}, the one before ended at {}",
                                             news->from.value(), news->to.value(), at_.value()));

@@ -31,6 +31,7 @@ class EphemeralChecker final : public Checker {
 
   StartId start_;
   Revision at_;
+  bool swarm_deleted_ = false;  // since the last update
   std::map<std::string, Application> applications_;
 };
 
