@@ -49,6 +49,7 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   to.setOrder(from.order);
   to.setAttended(from.attended);
   to.setOutlivesSession(from.outlives_session);
+  to.setKeepsCheckpoint(from.keeps_checkpoint);
   write_texts(from.can, [&](unsigned size) { return to.initCan(size); });
 }
 
@@ -66,7 +67,8 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
           .order = from.getOrder(),
           .attended = from.getAttended(),
-          .outlives_session = from.getOutlivesSession()};
+          .outlives_session = from.getOutlivesSession(),
+          .keeps_checkpoint = from.getKeepsCheckpoint()};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {

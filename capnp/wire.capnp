@@ -504,6 +504,7 @@ struct ClaimRequest {
   order @11 :UInt64;
   attended @12 :Bool;
   outlivesSession @13 :Bool;
+  keepsCheckpoint @14 :Bool;
 }
 
 struct ClaimResult {

@@ -243,8 +243,11 @@ void OwnClaims::give_back(const std::string& pattern, FenceToken token,
   back.request.verb = ClaimVerb::kRelease;
   back.request.pattern = pattern;
   back.request.token = token;
-  back.request.checkpoint = std::move(checkpoint);  // a release without one would discard it
-  back.request.order = 1;  // a renewal that has overtaken the grant keeps its checkpoint
+  back.request.keeps_checkpoint = true;
+  // An older coordinator discards the checkpoint of a release that brings none, and takes this one
+  // unless it remembers a renewal with a higher order.
+  back.request.checkpoint = std::move(checkpoint);
+  back.request.order = 1;
   back.resend_at = now;
   back.deadline = deadline;
   std::erase_if(giving_back_, [this](RequestId over) { return !asking_.contains(over); });

@@ -39,6 +39,8 @@ struct ClaimRequest {
   bool attended = false;
   // To take: a member's claim ends only by its time, like that of a client.
   bool outlives_session = false;
+  // To release: the claim's current checkpoint stays. `checkpoint` is for older coordinators.
+  bool keeps_checkpoint = false;
 };
 // With `request` 0, it tells a holder that its claim was revoked.
 struct ClaimResult {

@@ -195,6 +195,7 @@ BOOST_AUTO_TEST_CASE(what_its_record_grants_and_no_answer_does_is_given_back) {
     BOOST_REQUIRE((bench.told<ClaimDone>() != nullptr));
     BOOST_TEST((bench.told<ClaimDone>()->result.code == Code::kTimeout));
     BOOST_REQUIRE(bench.gives_back(5));
+    BOOST_TEST(bench.up<ClaimRequest>()->keeps_checkpoint);
     BOOST_TEST(bench.up<ClaimRequest>()->pattern == pattern);
   }
 }

@@ -356,6 +356,22 @@ BOOST_AUTO_TEST_CASE(a_release_keeps_the_checkpoint_of_a_later_call) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_returned_grant_keeps_a_checkpoint_whose_order_is_not_known) {
+  Place place;
+  place.enter("a");
+  ClaimRequest request;
+  request.pattern = "k";
+  request.token = place.take("a", "k").token;
+  (void)place.tell("a", ClaimVerb::kRenew, "k", request.token, "newer");
+  request.verb = ClaimVerb::kRelease;
+  request.checkpoint = Register{ContentType::kText, "older"};
+  request.order = 1;
+  request.keeps_checkpoint = true;
+  (void)place.ask("a", request);
+  BOOST_TEST(!place.held("k"));
+  BOOST_TEST(place.checkpoint("k") == "newer");
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_is_handed_over_to_who_is_there) {
   Place place;
   for (const char* agent : {"a", "b"}) place.enter(agent);
