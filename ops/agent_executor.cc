@@ -107,9 +107,7 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
       [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); });
   if (!runtime) return std::unexpected(runtime.error());
   self->runtime_ = std::move(*runtime);
-  self->runtime_->inspect([&](const Agent& agent) {
-    self->scheduler_.set_recovered_writes(agent.outbox().unanswered());
-  });
+  self->scheduler_.set_recovered_writes(self->runtime_->recovered_writes());
   return self;
 }
 

@@ -105,6 +105,7 @@ struct AgentRuntime::Parts {
   std::optional<StateResponder> responder;
   bool stopped_responding = false;
   bool hands_over_changes = false;
+  std::size_t recovered_writes = 0;
 
   mutable std::mutex mutex;
   Error stopped{Code::kCommitted, {}};  // guarded by mutex
@@ -270,6 +271,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   if (sockets->keys != nullptr && options.sign)
     core.sign = [own = sockets->keys->own](std::string_view bytes) { return own->sign(bytes); };
   parts->core = std::make_unique<Agent>(std::move(core), std::move(*state));
+  parts->recovered_writes = parts->core->outbox().awaited_outcomes();
   AgentLoop::Parts& shared = parts->loop->parts();
   Parts* const borrowed = parts.get();
   if (options.open_port) {
@@ -341,6 +343,10 @@ bool AgentRuntime::post(Command command, std::size_t captured_bytes) {
 void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {
   if (parts_->responder && !std::exchange(parts_->stopped_responding, true))
     parts_->responder->stop(deadline);
+}
+
+std::size_t AgentRuntime::recovered_writes() const {
+  return parts_->recovered_writes;
 }
 
 bool AgentRuntime::keeps_writes() const {

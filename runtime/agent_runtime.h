@@ -90,6 +90,9 @@ class AgentRuntime {
   // True if the next start will find the outbox: there is a data directory, and it has not been
   // moved, deleted or replaced. Thread-safe.
   [[nodiscard]] bool keeps_writes() const;
+  // The number of WriteSettled deliveries for the writes of an earlier process, including those
+  // that have already been made. Thread-safe.
+  [[nodiscard]] std::size_t recovered_writes() const;
   // Ids for commands, unique in this process. Thread-safe.
   [[nodiscard]] RequestId next_request();
   // Runs on the loop's thread and waits for it; the core may be read there. REQUIRES: not on the

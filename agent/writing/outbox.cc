@@ -268,6 +268,11 @@ const Pending* Outbox::first_unanswered() const {
   return unanswered_.empty() ? nullptr : &pending_.at(*unanswered_.begin());
 }
 
+std::size_t Outbox::awaited_outcomes() const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      unanswered_, [this](const Place& place) { return !pending_.at(place).intent.superseded; }));
+}
+
 const Pending* Outbox::last_unanswered(const std::function<bool(const Pending&)>& wanted) const {
   for (auto p = pending_.rbegin(); p != pending_.rend(); ++p)
     if (!p->second.answered && wanted(p->second)) return &p->second;

@@ -131,6 +131,8 @@ class Outbox {
   // Place before that seq of that incarnation, to send it again.
   [[nodiscard]] Place before(Incarnation incarnation, Seq seq) const;
   [[nodiscard]] const Pending* first_unanswered() const;
+  // The unanswered writes whose outcome will be delivered, which a superseded write's is not.
+  [[nodiscard]] std::size_t awaited_outcomes() const;
   // The newest unanswered write that is `wanted`, or null.
   [[nodiscard]] const Pending* last_unanswered(
       const std::function<bool(const Pending&)>& wanted) const;

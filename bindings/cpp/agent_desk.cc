@@ -107,10 +107,10 @@ void AgentDesk::adapt(AgentRuntimeOptions& options) {
 }
 
 void AgentDesk::connect(AgentRuntime& runtime) {
-  runtime.inspect([&](const Agent& agent) {
+  runtime.inspect([&](const Agent& /*agent*/) {
     const std::lock_guard lock(mutex_);
     runtime_ = &runtime;
-    scheduler_.set_recovered_writes(agent.outbox().unanswered());
+    scheduler_.set_recovered_writes(runtime.recovered_writes());
     for (Command& command : std::exchange(early_, {})) (void)runtime.post(std::move(command));
   });
 }

@@ -436,6 +436,7 @@ BOOST_AUTO_TEST_CASE(a_patch_that_was_written_again_is_not_sent_twice_after_a_re
   BOOST_REQUIRE_EQUAL(sent.size(), 3U);
   BOOST_CHECK(sent[0].kind == MutationKind::kWithdrawn);
   BOOST_CHECK_EQUAL(put_text(sent[2]), "new+1+2");
+  BOOST_CHECK_EQUAL(restarted.core.outbox().awaited_outcomes(), 2U);
 }
 
 BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_only_plain_mutations) {
