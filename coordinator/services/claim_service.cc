@@ -131,8 +131,9 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
       ClaimResult result;
       result.token = claim->token;
       const auto last = checkpoint_order_.find(claim->token);
-      const bool keeps = request.keeps_checkpoint || (ordered && last != checkpoint_order_.end() &&
-                                                      request.order <= last->second);
+      const bool outdated =
+          ordered && last != checkpoint_order_.end() && request.order <= last->second;
+      const bool keeps = request.keeps_checkpoint || outdated;
       end(Claim(*claim), ClaimEnd::kReleased, "released",
           keeps ? checkpoint_of(ledger_.find(claim_key(claim->pattern)).get())
                 : request.checkpoint);
