@@ -76,6 +76,11 @@ void Follower::advance(const Cursor& cursor) {
   step_.notify(&Component::on_cursor_moved);
 }
 
+void Follower::deliver(StateChanged change) {
+  if (!change.from.epoch && step_.options().start_from_head) change.changes.clear();
+  step_.deliver(std::move(change));
+}
+
 void Follower::note_overruled(const Change& change, std::vector<WriteOverruled>& overruled) const {
   const Choice* const choice = change.record->choice.get();
   if (choice == nullptr || choice->writer.agent != step_.options().agent ||

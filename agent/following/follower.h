@@ -127,6 +127,8 @@ class Follower : public Component {
   // Notifies the other components if the coordinator was restored or rolled back.
   void adopt_history(Revision at, const std::vector<OwnThrough>& applied);
   void advance(const Cursor& cursor);
+  // Reports the change to the application. With `start_from_head`, the first state has no keys.
+  void deliver(StateChanged change);
   // Call this before applying the change. It notes whether a rule overrode this agent's register.
   void note_overruled(const Change& change, std::vector<WriteOverruled>& overruled) const;
   [[nodiscard]] static Status not_arrived(const Key& key);

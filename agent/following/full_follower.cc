@@ -191,12 +191,11 @@ void FullFollower::publish(StateChanged change, std::vector<WriteOverruled> over
     awaited_ = {};
     if (buffered_.empty() && link_.head() <= change.to.revision) pull_at_ = Instant::never();
   }
+  // Even a first state that `start_from_head` hides can hold a claim that was just handed over.
   std::vector<Change> claims;
   for (const Change& one : change.changes)
     if (is_claim_key(one.key.value())) claims.push_back(one);
-  // The first state is not reported then, but it can hold a claim that was just handed over.
-  if (!change.from.epoch && step_.options().start_from_head) change.changes.clear();
-  step_.deliver(std::move(change));
+  deliver(std::move(change));
   for (const Change& one : claims) step_.notify(&Component::on_claim_record, one);
   step_.notify(&Component::on_replica_changed);
   for (WriteOverruled& one : overruled) step_.deliver(std::move(one));

@@ -191,9 +191,8 @@ void PartialFollower::apply_batches() {
 
   if (applied.reloaded || (new_history && change.from.epoch)) on_reload();
   if (applied.snapshot) change.source = ChangeSource::kSnapshot;
-  if (change.from.epoch || !step_.options().start_from_head)
-    for (auto& [key, record] : applied.durable) change.changes.push_back({key, std::move(record)});
-  if (change.from != change.to || !change.changes.empty()) step_.deliver(std::move(change));
+  for (auto& [key, record] : applied.durable) change.changes.push_back({key, std::move(record)});
+  if (change.from != change.to || !change.changes.empty()) deliver(std::move(change));
   if (!applied.ephemeral.empty())
     step_.deliver(EphemeralChanged{ephemeral_.at(), std::move(applied.ephemeral)});
   for (const Change& record : applied.claims) step_.notify(&Component::on_claim_record, record);
