@@ -104,10 +104,10 @@ Result<std::unique_ptr<AgentExecutor>> AgentExecutor::open(const AgentRuntimeOpt
       new AgentExecutor(options, timeout_millis, std::move(callbacks), hosting));
   auto runtime = AgentRuntime::open(
       self->options_, hosting.loop ? hosting.loop : std::make_shared<AgentLoop>(),
-      [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); });
+      [&queue = self->queue_](const Delivery& delivery) { queue.push(delivery); },
+      [&](AgentRuntime&, std::size_t writes) { self->scheduler_.set_recovered_writes(writes); });
   if (!runtime) return std::unexpected(runtime.error());
   self->runtime_ = std::move(*runtime);
-  self->scheduler_.set_recovered_writes(self->runtime_->recovered_writes());
   return self;
 }
 

@@ -241,8 +241,8 @@ void CallScheduler::note_received(ReceivedCommand command) {
 }
 
 void CallScheduler::set_recovered_writes(std::size_t count) {
-  recovered_writes_ = count - std::min(count, settled_before_count_);
-  if (recovered_writes_ == 0) return;
+  recovered_writes_ = count;
+  if (count == 0) return;
   Footprint touched;
   touched.add_glob("*").changes = true;
   touched.kind = Footprint::Kind::kWrite;
@@ -250,11 +250,8 @@ void CallScheduler::set_recovered_writes(std::size_t count) {
 }
 
 void CallScheduler::on_recovered_write_settled() {
-  if (recovered_writes_ == 0) {
-    ++settled_before_count_;
-  } else if (--recovered_writes_ == 0) {
-    finish(kRecoveredWrites);
-  }
+  if (recovered_writes_ == 0) return;
+  if (--recovered_writes_ == 0) finish(kRecoveredWrites);
 }
 
 void CallScheduler::fail_held(const Error& error) {

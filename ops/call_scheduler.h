@@ -60,8 +60,7 @@ class CallScheduler {
   void release_round(RequestId id);
   // Posts the command, but not ahead of a held write, which was made without knowing it.
   void note_received(ReceivedCommand command);
-  // Rounds and direct calls wait for these writes of an earlier process. Some may have been settled
-  // before their count is set.
+  // Rounds and direct calls wait for these writes of an earlier process.
   void set_recovered_writes(std::size_t count);
   void on_recovered_write_settled();
 
@@ -124,7 +123,6 @@ class CallScheduler {
   std::set<std::pair<std::string, RequestId>> held_keys_;
   std::size_t held_bytes_ = 0;
   std::size_t recovered_writes_ = 0;
-  std::size_t settled_before_count_ = 0;
   std::optional<std::string> offline_;
   Clock::time_point offline_since_;
   bool stopped_ = false;

@@ -105,7 +105,6 @@ struct AgentRuntime::Parts {
   std::optional<StateResponder> responder;
   bool stopped_responding = false;
   bool hands_over_changes = false;
-  std::size_t recovered_writes = 0;
 
   mutable std::mutex mutex;
   Error stopped{Code::kCommitted, {}};  // guarded by mutex
@@ -223,7 +222,8 @@ Result<ZmqAgentTransport::Options> socket_options(const AgentRuntimeOptions& opt
 
 Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptions& options,
                                                          std::shared_ptr<AgentLoop> loop,
-                                                         DeliverFn deliver) {
+                                                         DeliverFn deliver,
+                                                         const BeforeStart& before_start) {
   if (loop->on_loop_thread())
     return failed(Code::kRejected,
                   "opening an agent from another agent's callback would deadlock; open it on a "
@@ -271,7 +271,6 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   if (sockets->keys != nullptr && options.sign)
     core.sign = [own = sockets->keys->own](std::string_view bytes) { return own->sign(bytes); };
   parts->core = std::make_unique<Agent>(std::move(core), std::move(*state));
-  parts->recovered_writes = parts->core->outbox().awaited_outcomes();
   AgentLoop::Parts& shared = parts->loop->parts();
   Parts* const borrowed = parts.get();
   if (options.open_port) {
@@ -300,6 +299,8 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
       (void)borrowed->post(std::move(reply));
     });
 
+  std::unique_ptr<AgentRuntime> runtime(new AgentRuntime(std::move(parts)));
+  if (before_start) before_start(*runtime, borrowed->core->outbox().awaited_outcomes());
   call_and_wait(shared.loop, [&shared, borrowed] {
     shared.on_stopped[borrowed->host.get()] = [borrowed](const Error& error) {
       {
@@ -311,7 +312,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
     };
     shared.loop.add(*borrowed->host, borrowed->sources);
   });
-  return std::unique_ptr<AgentRuntime>(new AgentRuntime(std::move(parts)));
+  return runtime;
 }
 
 AgentRuntime::AgentRuntime(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
@@ -343,10 +344,6 @@ bool AgentRuntime::post(Command command, std::size_t captured_bytes) {
 void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {
   if (parts_->responder && !std::exchange(parts_->stopped_responding, true))
     parts_->responder->stop(deadline);
-}
-
-std::size_t AgentRuntime::recovered_writes() const {
-  return parts_->recovered_writes;
 }
 
 bool AgentRuntime::keeps_writes() const {

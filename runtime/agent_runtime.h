@@ -69,10 +69,15 @@ struct AgentRuntimeOptions {
 
 class AgentRuntime {
  public:
+  // Runs inside open(), before the first delivery, and must not post or inspect. `recovered_writes`
+  // is the number of WriteSettled deliveries to expect for the writes of earlier processes.
+  using BeforeStart = std::function<void(AgentRuntime& runtime, std::size_t recovered_writes)>;
+
   // Deliveries come on the loop's thread, in revision order, and must not block. Errors: of
   // parse_dial(), of check_agent_id(), of open_rocksdb(). Never because no coordinator answers.
   [[nodiscard]] static Result<std::unique_ptr<AgentRuntime>> open(
-      const AgentRuntimeOptions& options, std::shared_ptr<AgentLoop> loop, DeliverFn deliver);
+      const AgentRuntimeOptions& options, std::shared_ptr<AgentLoop> loop, DeliverFn deliver,
+      const BeforeStart& before_start = {});
   // Leaves the loop at once; what is in the outbox stays there. Within the loop's thread it leaves
   // a little later: what was posted before gets into the outbox still. Use LeaveCommand before it
   // to free the id at the coordinator.
@@ -90,9 +95,6 @@ class AgentRuntime {
   // True if the next start will find the outbox: there is a data directory, and it has not been
   // moved, deleted or replaced. Thread-safe.
   [[nodiscard]] bool keeps_writes() const;
-  // The number of WriteSettled deliveries for the writes of an earlier process, including those
-  // that have already been made. Thread-safe.
-  [[nodiscard]] std::size_t recovered_writes() const;
   // Ids for commands, unique in this process. Thread-safe.
   [[nodiscard]] RequestId next_request();
   // Runs on the loop's thread and waits for it; the core may be read there. REQUIRES: not on the

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/agent.h"
 #include "base/limits.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/interval.h"
@@ -106,23 +105,16 @@ void AgentDesk::adapt(AgentRuntimeOptions& options) {
       cli::RunningHandlers::watch(handlers_, std::move(options.on_state_request));
 }
 
-void AgentDesk::connect(AgentRuntime& runtime) {
-  runtime.inspect([&](const Agent& /*agent*/) {
-    const std::lock_guard lock(mutex_);
-    runtime_ = &runtime;
-    scheduler_.set_recovered_writes(runtime.recovered_writes());
-    for (Command& command : std::exchange(early_, {})) (void)runtime.post(std::move(command));
-  });
+void AgentDesk::connect(AgentRuntime& runtime, std::size_t recovered_writes) {
+  const std::lock_guard lock(mutex_);
+  runtime_ = &runtime;
+  scheduler_.set_recovered_writes(recovered_writes);
 }
 
 // The scheduler calls these while the mutex is held.
 cli::CallScheduler::Hooks AgentDesk::scheduler_hooks() {
   return {.next_request = [this] { return runtime_->next_request(); },
-          .post =
-              [this](Command command) {
-                if (runtime_ == nullptr) return early_.push_back(std::move(command));
-                (void)runtime_->post(std::move(command));
-              },
+          .post = [this](Command command) { (void)runtime_->post(std::move(command)); },
           .flush =
               [this] {
                 if (batches_) (void)runtime_->post(CatchUpCommand{});
@@ -139,10 +131,6 @@ Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t c
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
-  if (runtime == nullptr) {
-    lock.unlock();
-    return refuse(request);
-  }
   if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
     lock.unlock();
     if (runtime->post(std::move(command), captured_bytes)) return {};
@@ -171,7 +159,7 @@ void AgentDesk::withdraw(RequestId request) {
   AgentRuntime* const runtime = runtime_;
   if (!scheduler_.is_held(request)) {
     lock.unlock();
-    if (runtime != nullptr) (void)runtime->post(WithdrawCommand{request});
+    (void)runtime->post(WithdrawCommand{request});
     return;
   }
   scheduler_.finish(request);

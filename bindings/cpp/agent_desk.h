@@ -40,10 +40,10 @@ class AgentDesk {
         coordinator_(std::move(coordinator)),
         scheduler_(scheduler_hooks()) {}
 
-  // Call this on the options before the runtime is opened, and connect() right after it.
+  // Call this on the options before the runtime is opened.
   void adapt(AgentRuntimeOptions& options);
-  // Borrows the runtime until close().
-  void connect(AgentRuntime& runtime);
+  // Call this before the first delivery. Borrows the runtime until close().
+  void connect(AgentRuntime& runtime, std::size_t recovered_writes);
 
   // ---- the agent's thread
   void deliver(const Delivery& delivery);
@@ -126,7 +126,6 @@ class AgentDesk {
   std::multiset<RequestId> kept_;
   cli::CallScheduler scheduler_;
   AgentRuntime* runtime_ = nullptr;
-  std::vector<Command> early_;            // wait for connect()
   RequestId pause_;                       // until it is answered, no held call starts
   std::vector<CommandFailed> unstarted_;  // not reported yet
   LinkStatus link_;

@@ -254,10 +254,10 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
   Result<std::unique_ptr<AgentRuntime>> runtime = AgentRuntime::open(
       options, std::move(loop),
-      [desk = parts->desk](const Delivery& delivery) { desk->deliver(delivery); });
+      [desk = parts->desk](const Delivery& delivery) { desk->deliver(delivery); },
+      [&](AgentRuntime& opened, std::size_t writes) { parts->desk->connect(opened, writes); });
   if (!runtime) return failure_of(runtime);
   parts->runtime = std::move(*runtime);
-  parts->desk->connect(*parts->runtime);
   std::unique_ptr<SwarmAgent> agent(new SwarmAgent(std::move(parts)));
   if (leaders)
     agent->parts_->show_standing(

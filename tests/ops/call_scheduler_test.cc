@@ -198,12 +198,6 @@ BOOST_FIXTURE_TEST_CASE(a_round_waits_for_the_writes_of_an_earlier_process, Sche
   BOOST_TEST(news() == "2");
 }
 
-BOOST_FIXTURE_TEST_CASE(a_recovered_write_can_settle_before_the_count_is_known, Scheduled) {
-  scheduler.on_recovered_write_settled();
-  scheduler.set_recovered_writes(3);
-  BOOST_TEST(scheduler.recovered_writes() == 2U);
-}
-
 BOOST_FIXTURE_TEST_CASE(a_change_is_not_received_ahead_of_a_held_write, Scheduled) {
   call(kSyncK);
   call(kPutK);
