@@ -464,6 +464,11 @@ Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline
           : "the write was not answered in time, no coordinator is attached; it remains queued");
 }
 
+// REQUIRES: the mutex is held.
+std::size_t AgentDesk::unanswered_writes() const {
+  return open_.writes() + scheduler_.recovered_writes();
+}
+
 Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   std::unique_lock lock(mutex_);
   std::vector<RequestId> before;
@@ -474,7 +479,7 @@ Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   std::size_t answered = 0;
   const auto all_answered = [&] {
     while (answered < before.size() && !find_write(before[answered])) ++answered;
-    return answered == before.size();
+    return answered == before.size() && scheduler_.recovered_writes() == 0;
   };
   const auto none_will_be = [&] {
     return link_.state == LinkState::kEnded && std::ranges::all_of(open_, [&](const auto& one) {
@@ -486,16 +491,16 @@ Expected<void> AgentDesk::wait_all_writes(Deadline deadline) {
   if (link_.state == LinkState::kEnded) return std::unexpected(unanswered_failure());
   return failure(
       StatusCode::kTimeout,
-      fmt::format("{} writes were not answered in time; they remain queued", open_.writes()));
+      fmt::format("{} writes were not answered in time; they remain queued", unanswered_writes()));
 }
 
 std::size_t AgentDesk::wait_handed_over(Deadline deadline) {
   std::unique_lock lock(mutex_);
   changed_.wait_until(lock, deadline, [&] {
-    return open_.writes() == 0 || link_.state == LinkState::kLost ||
+    return unanswered_writes() == 0 || link_.state == LinkState::kLost ||
            link_.state == LinkState::kEnded;
   });
-  return open_.writes();
+  return unanswered_writes();
 }
 
 Expected<void> AgentDesk::wait_attached(Deadline deadline) {

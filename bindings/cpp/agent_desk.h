@@ -110,6 +110,8 @@ class AgentDesk {
   [[nodiscard]] Failure unanswered_failure() const;
   [[nodiscard]] LinkStatus status_of(const LinkChanged& link) const;
   [[nodiscard]] bool stays_open(const Requests::Open& write) const;
+  // Includes those of earlier processes.
+  [[nodiscard]] std::size_t unanswered_writes() const;
 
   const AgentEvents events_;
   const std::string coordinator_;

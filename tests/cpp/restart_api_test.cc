@@ -122,6 +122,49 @@ BOOST_AUTO_TEST_CASE(unsent_writes_of_an_earlier_process_are_sent_and_told) {
   BOOST_TEST(take(hive->get_state("bees", "n")).number == 10);
 }
 
+namespace recovered_writes {
+
+// A data directory with more queued writes than an agent sends at once.
+struct Backlog {
+  static constexpr int kWrites = 3'000;
+
+  Backlog() {
+    const auto agent = take(SwarmAgent::open(config));
+    for (int i = 0; i < kWrites; ++i) take(agent->incr("n", 1));
+  }
+
+  TempDirectory scratch;
+  const AgentConfig config{.coordinator = "ipc://" + scratch.file("hive.sock"),
+                           .swarm = "bees",
+                           .agent = "one",
+                           .data = scratch.file("agent")};
+};
+
+BOOST_FIXTURE_TEST_CASE(flush_waits_for_the_writes_of_an_earlier_process, Backlog) {
+  const auto agent = take(SwarmAgent::open(config));
+  const Expected<void> offline = agent->flush(std::chrono::milliseconds(1));
+  BOOST_REQUIRE(!offline.has_value());
+  BOOST_TEST(offline.error().text.starts_with("3000 writes were not answered"));
+  const auto hive = serve({.listen = config.coordinator});
+  take(agent->flush(kPatience));
+  BOOST_TEST(take(hive->get_state("bees", "n")).number == kWrites);
+}
+
+BOOST_FIXTURE_TEST_CASE(leave_waits_for_the_writes_of_an_earlier_process, Backlog) {
+  const auto hive = serve({.listen = config.coordinator});
+  take(join(config)->leave(kPatience));
+  BOOST_TEST(take(hive->get_state("bees", "n")).number == kWrites);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_round_follows_the_writes_of_an_earlier_process, Backlog) {
+  const auto hive = serve({.listen = config.coordinator});
+  const auto agent = join(config);
+  take(agent->synchronize({"n"}));
+  BOOST_TEST(take(agent->status()).unsent == 0U);
+}
+
+}  // namespace recovered_writes
+
 BOOST_AUTO_TEST_CASE(an_unsent_write_is_counted_once_when_agent_and_coordinator_restart) {
   TempDirectory scratch;
   const SynchronizerConfig config{.listen = "ipc://" + scratch.file("hive.sock"),
