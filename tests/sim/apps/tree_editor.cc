@@ -13,6 +13,14 @@
 namespace waggle::sim {
 namespace {
 
+std::set<std::string> ancestors_of(std::string node,
+                                   const std::map<std::string, std::string>& parents) {
+  std::set<std::string> ancestors;
+  while (parents.contains(node) && ancestors.insert(parents.at(node)).second)
+    node = parents.at(node);
+  return ancestors;
+}
+
 class TreeEditor final : public Application {
  public:
   using Application::Application;
@@ -23,9 +31,6 @@ class TreeEditor final : public Application {
     checker_.take(batch);
   }
   void on_restore() override { start_over(); }
-  void on_stop(const AgentSeen& agent) override {
-    if (devices_[agent.index].deleting) allow_any_removal();
-  }
 
   void at_end(const std::vector<AgentSeen>& agents) override {
     for (const std::string& node : removable_) checker_.allow_removal(node);
@@ -40,7 +45,7 @@ class TreeEditor final : public Application {
  private:
   struct Device {
     std::vector<tree::Node> listed;
-    bool deleting = false;  // what a hard delete may remove is not known yet
+    std::int64_t edited_at = -1;
   };
 
   void start(std::size_t n) override {
@@ -64,9 +69,13 @@ class TreeEditor final : public Application {
   void edit(std::size_t n) {
     const TreeEdit edit = random_tree_edit(random_, devices_[n].listed, ++edits_);
     if (const auto* deletion = std::get_if<tree::HardDelete>(&edit.action)) {
-      if (devices_[n].deleting) return;
+      // The view does not include an edit of the same instant yet.
+      if (devices_[n].edited_at == world_.now()) return;
       allow_subtree_removal(n, deletion->id);
+      // A deletion commits only if the application has received the subtree's current version.
+      ask(n, tree_command({}, tree::Listing{.deleted = true}));
     }
+    devices_[n].edited_at = world_.now();
     ask(n, tree_command({}, edit.action),
         [this, node = edit.node, line = edit.line, era = era_](const Delivery& delivery) {
           const auto* settled = get_if<WriteSettled>(&delivery);
@@ -78,20 +87,21 @@ class TreeEditor final : public Application {
         });
   }
 
-  // A hard delete may remove exactly what the device shows below the node just before it.
+  // A hard delete may remove exactly what the device's view has below the node just before it. A
+  // listing cannot tell that: if it has to wait, it shows a later state.
   void allow_subtree_removal(std::size_t n, const std::string& root) {
-    devices_[n].deleting = true;
-    ask(n, tree_command({}, tree::Listing{.deleted = true}),
-        [this, n, root](const Delivery& delivery) {
-          devices_[n].deleting = false;
-          const auto* read = get_if<TreeDelivery>(&delivery);
-          if (read == nullptr) return allow_any_removal();
-          removable_.merge(subtree_of(read->answer->nodes, root));
-        });
-  }
-
-  void allow_any_removal() {
-    for (std::uint64_t node = 1; node <= edits_; ++node) removable_.insert(std::to_string(node));
+    std::map<std::string, std::string> parents;
+    const Key places = tree::make_key("t", tree::Field::kPlace, "*");
+    for (const Change& change : world_.agent(n).view_all(places.value())) {
+      const std::string place = register_of(change.record.get()).value().bytes;
+      parents.emplace(tree::parse_key(change.key).value().node, place.substr(0, place.rfind('@')));
+    }
+    // A pending move can close a cycle, which is shown with its lowest id at the top level.
+    if (const auto cycle = ancestors_of(root, parents); cycle.contains(root))
+      parents.erase(*cycle.begin());
+    removable_.insert(root);
+    for (const auto& [node, parent] : parents)
+      if (ancestors_of(node, parents).contains(root)) removable_.insert(node);
   }
 
   // A restore or a clear discards nodes and lines by design, so check from the remaining state on.
