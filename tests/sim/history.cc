@@ -325,7 +325,7 @@ Deed* History::take_commit(const Writer& writer, Revision revision, const std::s
 void History::check_effect(const RecordRow& row, const Record* before) {
   const Record& record = *row.record;
   const std::string what = fmt::format("{}@{}", row.key.value(), record.version.value());
-  stamps_.take(what, row.key, record, found_);
+  stamps_.take(what, row.key, record, before, found_);
   if (tree::is_tree_key(row.key)) return;  // the rules between its keys are TreeChecker's
   if (is_decision_key(row.key.value())) {
     decisions_.take(row.key, record, found_);

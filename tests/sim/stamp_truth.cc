@@ -1,5 +1,6 @@
 #include "tests/sim/stamp_truth.h"
 
+#include <algorithm>
 #include <utility>
 #include <variant>
 
@@ -23,10 +24,15 @@ bool later(Hlc hlc, const AgentId& agent, const Record& than) {
 }  // namespace
 
 void StampTruth::take(const std::string& what, const Key& key, const Record& record,
-                      const Found& found) {
+                      const Record* before, const Found& found) {
   const bool own = record.writer.agent == AgentId(kCoordinatorName);
-  const auto latest =
-      static_cast<std::uint64_t>(record.commit_wall_millis) + HlcClock::kDriftMillis;
+  wall_peak_ = std::max(wall_peak_, record.commit_wall_millis);
+  // A write that only renews a time to live keeps the value's timestamp, which may be from before
+  // the coordinator's clock was set back.
+  const bool kept =
+      before != nullptr && record.hlc == before->hlc && record.content == before->content;
+  const auto latest = static_cast<std::uint64_t>(kept ? wall_peak_ : record.commit_wall_millis) +
+                      HlcClock::kDriftMillis;
   if (!own && record.hlc.millis() > latest)
     found("stamps", fmt::format("{}: stamped {} ms ahead of the coordinator", what,
                                 record.hlc.millis() + HlcClock::kDriftMillis - latest));

@@ -10,6 +10,7 @@
 //
 // One thread.
 
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -25,7 +26,8 @@ class StampTruth {
   using Found = std::function<void(CheckerName checker, std::string text)>;
 
   // Every record, as it is committed.
-  void take(const std::string& what, const Key& key, const Record& record, const Found& found);
+  void take(const std::string& what, const Key& key, const Record& record, const Record* before,
+            const Found& found);
   // A write that was committed over a record that it had not seen.
   static void check_winner(const std::string& what, const Key& key, const Entry& entry,
                            const Record& record, const Record& before, const Found& found);
@@ -36,6 +38,7 @@ class StampTruth {
 
  private:
   Hlc own_;
+  std::int64_t wall_peak_ = 0;  // the latest wall time of any commit
 };
 
 }  // namespace waggle::sim
