@@ -58,7 +58,7 @@ bool ClaimClient::Call::takes_any_task() const {
 }
 
 ClaimClient::ClaimClient(Step& step, SessionLink& link, Follower& follower, Replies& replies,
-                         const Outbox& outbox)
+                         Outbox& outbox)
     : step_(step),
       link_(link),
       follower_(follower),
@@ -250,9 +250,27 @@ bool ClaimClient::has_doomed_write(const ClaimResult& result) const {
   if (result.code != Code::kCommitted || !result.token) return false;
   return outbox_.last_unanswered([&](const Pending& write) {
     const Mutation& mutation = write.mutation;
-    return mutation.fence && mutation.fence != result.token && !write.awaits_claim &&
-           !write.decided_at && covers_any(result.pattern, mutation.entries);
+    // In a partial replica, one subscription can report the decision before another has reached it.
+    const bool left_view = write.decided_at && follower_.reached(*write.decided_at);
+    return mutation.fence && mutation.fence != result.token && !write.awaits_claim && !left_view &&
+           covers_any(result.pattern, mutation.entries);
   }) != nullptr;
+}
+
+bool ClaimClient::has_stale_token(const Mutation& write) const {
+  return write.fence && std::ranges::any_of(own_.held(), [&](const auto& held) {
+           return held.second.token > write.fence && covers_any(held.first, write.entries);
+         });
+}
+
+// A handover does not wait for the refusal of such writes, and a grant cannot wait for those that
+// are queued behind its request.
+void ClaimClient::hide_stale_writes(const std::string& pattern, FenceToken token) {
+  outbox_.for_each([&](Pending& write) {
+    const Mutation& mutation = write.mutation;
+    if (mutation.fence && mutation.fence < token && covers_any(pattern, mutation.entries))
+      write.stale_token = true;
+  });
 }
 
 // The former holder's late writes and release would pass the fence of the new one.
@@ -286,12 +304,15 @@ void ClaimClient::report(std::vector<Delivery> deliveries) {
     if (const auto* waits = get_if<ClaimWaits>(&delivery)) {
       if (const auto found = started_.find(waits->request); found != started_.end())
         found->second->waits = true;
+    } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
+      hide_stale_writes(gained->pattern, gained->token);
     } else if (auto* done = get_if<ClaimDone>(&delivery)) {
       if (const auto found = started_.find(done->request); found != started_.end()) {
         const Calls::iterator call = found->second;
         started_.erase(found);
         call->started = false;
         const bool granted = call->takes() && done->result.code == Code::kCommitted;
+        if (granted) hide_stale_writes(done->result.pattern, done->result.token);
         if (granted && !accept_grant(*call, *done)) continue;
         if (done->result.code == Code::kTimeout) note_timeout(call->command);
         calls_.erase(call);

@@ -27,8 +27,7 @@ namespace waggle::agent_core {
 
 class ClaimClient final : public Component {
  public:
-  ClaimClient(Step& step, SessionLink& link, Follower& follower, Replies& replies,
-              const Outbox& outbox);
+  ClaimClient(Step& step, SessionLink& link, Follower& follower, Replies& replies, Outbox& outbox);
 
   [[nodiscard]] OwnClaims& own() { return own_; }
   [[nodiscard]] const OwnClaims& own() const { return own_; }
@@ -41,6 +40,8 @@ class ClaimClient final : public Component {
   void advance();
   // True if a request made before write number `call` concerns these keys and has no answer.
   [[nodiscard]] bool precedes(const std::vector<Entry>& entries, std::uint64_t call) const;
+  // True if the agent holds one of the write's keys under a later token.
+  [[nodiscard]] bool has_stale_token(const Mutation& write) const;
 
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
@@ -87,6 +88,7 @@ class ClaimClient final : public Component {
   // True if the result grants one caller the token that another caller has had.
   [[nodiscard]] bool would_share_token(const ClaimResult& result) const;
   [[nodiscard]] bool has_doomed_write(const ClaimResult& result) const;
+  void hide_stale_writes(const std::string& pattern, FenceToken token);
   void report(std::vector<Delivery> deliveries);
   // False if another caller has this grant, so that the call must start again.
   bool accept_grant(const Call& call, ClaimDone& done);
@@ -96,7 +98,7 @@ class ClaimClient final : public Component {
   SessionLink& link_;
   Follower& follower_;
   Replies& replies_;
-  const Outbox& outbox_;
+  Outbox& outbox_;
   OwnClaims own_;
   Calls calls_;  // in the order made
   std::multimap<RequestId, Calls::iterator> started_;

@@ -78,6 +78,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   pending.remake = options.remake;
   pending.call = call;
   pending.awaits_claim = awaits_claim;
+  pending.stale_token = command.fence && claims_.has_stale_token(pending.mutation);
   if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
   for (const Entry& entry : pending.mutation.entries)
@@ -226,12 +227,7 @@ bool WriteClient::release_writes() {
   if (!std::exchange(any_awaits_claim_, false)) return released;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
-    if (!pending.awaits_claim) return;
-    // The grant cannot wait for the refusal of this write, which must not hide the current value.
-    if (mutation.fence &&
-        claims_.own().fence_of(mutation.entries).value_or(FenceToken()) > mutation.fence)
-      pending.stale_token = true;
-    if (any_awaits_claim_) return;
+    if (!pending.awaits_claim || any_awaits_claim_) return;
     any_awaits_claim_ = claims_.precedes(mutation.entries, pending.call);
     if (any_awaits_claim_) return;
     pending.awaits_claim = false;

@@ -588,6 +588,36 @@ BOOST_AUTO_TEST_CASE(what_is_handed_over_to_it_is_told_and_renewed) {
   BOOST_TEST((other.told<ClaimGained>() == nullptr && other.up<ClaimRequest>() == nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(a_late_write_under_an_earlier_token_is_hidden_from_the_holder) {
+  Holder bench;
+  bench.hold("k", 9);
+  bench.put({"k"}, 7);
+  BOOST_TEST(bench.view("k") == "(absent)");
+  bench.put({"k"}, 9);
+  BOOST_TEST(bench.view("k") == "v");
+}
+
+BOOST_AUTO_TEST_CASE(a_grant_hides_a_write_behind_it_that_has_an_earlier_token) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "k");
+  const ClaimRequest asked = *bench.up<ClaimRequest>();
+  bench.put({"k"}, 7);
+  bench.answer(asked, Code::kCommitted, 9);
+  BOOST_REQUIRE(bench.told<ClaimDone>() != nullptr);
+  BOOST_TEST(bench.view("k") == "(absent)");
+}
+
+BOOST_AUTO_TEST_CASE(a_handover_hides_the_writes_to_its_keys_that_have_an_earlier_token) {
+  Holder bench;
+  bench.put({"k"}, 7);
+  bench.put({"other"}, 8);
+  bench.hear(
+      Holder::update(0, 1, {Holder::record("k", 1, bench.claim("k", 9, bench.self(), "b"))}));
+  BOOST_REQUIRE(bench.told<ClaimGained>() != nullptr);
+  BOOST_TEST(bench.view("k") == "(absent)");
+  BOOST_TEST(bench.view("other") == "v");
+}
+
 BOOST_AUTO_TEST_CASE(a_handover_in_the_first_state_is_reported_although_that_state_is_not) {
   AgentOptions options = Holder::options();
   options.start_from_head = true;
