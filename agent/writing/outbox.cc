@@ -132,7 +132,9 @@ bool Outbox::answer(Incarnation incarnation, Seq seq, Revision decided_at, bool 
   Line& line = lines_[incarnation];
   pending->answered = true;
   pending->committed = committed;
-  decide({line.order, seq}, *pending, pending->decided_at.value_or(decided_at));
+  // Another subscription may have named a later revision, which a refused write must not wait for.
+  const Revision known = pending->decided_at.value_or(decided_at);
+  decide({line.order, seq}, *pending, committed ? known : std::min(known, decided_at));
   unanswered_.erase({line.order, seq});
   --line.unanswered;
   mark_answered(line, seq);

@@ -48,6 +48,15 @@ BOOST_AUTO_TEST_CASE(an_update_before_the_result_ends_the_overlay_and_not_the_wa
   BOOST_TEST(!box.outbox.answer(Incarnation(5), Seq(1), Revision(7), true, box.rows));
 }
 
+BOOST_AUTO_TEST_CASE(a_refused_write_leaves_the_overlay_at_the_revision_of_its_refusal) {
+  Box box;
+  box.add("x");
+  box.outbox.reflected(Incarnation(5), Seq(1), Revision(9));
+  box.outbox.answer(Incarnation(5), Seq(1), Revision(7), false, box.rows);
+  box.outbox.drop_reflected(Revision(7));
+  BOOST_TEST(box.outbox.overlay(Key("x")).empty());
+}
+
 BOOST_AUTO_TEST_CASE(what_comes_back_into_the_overlay_stands_before_later_writes) {
   Box box;
   for (int i = 0; i < 3; ++i) box.add("x");
