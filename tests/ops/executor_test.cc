@@ -4,6 +4,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "memory/rocksdb_store.h"
 #include "ops/agent_executor.h"
 #include "ops/client_executor.h"
 #include "tests/cpp/scratch.h"
@@ -70,6 +71,42 @@ BOOST_FIXTURE_TEST_CASE(a_long_lived_client_writes_against_the_current_state, Ex
     const Reply removed = run(client, R"({"op":"remove","key":"s","elements":["a"]})");
     BOOST_TEST(Arguments(removed.body).flag("changed"));
   }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_restarted_agent_does_not_wait_for_a_superseded_patch, ExecutorFixture) {
+  const test::TempDirectory scratch;
+  AgentRuntimeOptions member;
+  member.coordinator = "ipc://" + scratch.file("absent.sock");
+  member.swarm = SwarmId(options.swarm);
+  member.agent = AgentId("bob");
+  member.data = scratch.file("bob");
+  {
+    const auto offline = test::take(SwarmAgent::open({.coordinator = member.coordinator,
+                                                      .swarm = options.swarm,
+                                                      .agent = "bob",
+                                                      .data = member.data}));
+    for (int i = 0; i < 2; ++i)
+      test::take(offline->patch("doc", R"({"a":1})", SwarmAgent::PatchRule::kPolicy));
+  }
+  {
+    // The state of a process that died after it had written a patch again.
+    RocksdbOptions disk;
+    disk.path = member.data;
+    disk.kind = StoreKind::kAgent;
+    const auto store = test::take(open_rocksdb(disk));
+    OutboxRow first = test::take(store->load_agent()).outbox.at(0);
+    first.intent.superseded = true;
+    BOOST_REQUIRE(store->commit({.rows = {first}, .sync = true}) == CommitResult::kDone);
+  }
+  member.coordinator = options.coordinator;
+  const auto restarted = test::take(AgentExecutor::open(member, options.timeout_millis, {}));
+  BOOST_TEST(!restarted->idle());
+  BOOST_REQUIRE(test::eventually([&] {
+    restarted->poll();
+    return restarted->idle();
+  }));
+  BOOST_TEST(restarted->close().outbox == 0U);
+  BOOST_TEST(test::take(hive->get_state("bees", "doc")).bytes == R"({"a":1})");
 }
 
 }  // namespace waggle::cli
