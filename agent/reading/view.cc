@@ -7,12 +7,23 @@
 #include <utility>
 
 #include "base/glob.h"
+#include "base/json/json_document.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::agent_core {
 
 bool overwrites(const Op& op) {
   const auto* put = std::get_if<PutOp>(&op);
   return put != nullptr ? put->type == ValueType::kRegister : std::holds_alternative<DeleteOp>(op);
+}
+
+bool changes_task(const Op& op) {
+  const auto* put = std::get_if<PutOp>(&op);
+  if (put == nullptr) return std::holds_alternative<DeleteOp>(op);
+  // Most new tasks need not be parsed.
+  if (!put->bytes.contains(R"("state")")) return false;
+  const Result<Json> document = parse_json_document(put->bytes);
+  return document && document->find("state") != nullptr;
 }
 
 // In a partial replica, a group stays in the overlay until all of its keys have arrived.
@@ -52,6 +63,13 @@ RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes) 
   mutations.reserve(writes.size());
   for (const Pending* pending : writes)
     if (!in_replica(*pending, key)) mutations.push_back(&pending->mutation);
+  // Only the coordinator can apply a write to a task that exists, so just a new task is shown.
+  if (is_task_key(key.value())) {
+    if (RecordPtr committed = replica().find(key)) return committed;
+    std::erase_if(mutations,
+                  [](const Mutation* one) { return changes_task(one->entries.front().op); });
+    if (mutations.size() > 1) mutations.resize(1);
+  }
   if (!own_view_) own_view_.emplace(agent_);
   return own_view_->of(key, replica().find(key), mutations);
 }
@@ -97,6 +115,7 @@ bool View::has_pending_write(const Key& key) const {
 }
 
 bool View::known_locally(const Key& key) const {
+  if (is_task_key(key.value())) return find(key) != nullptr;
   return has_pending_write(key) || ephemeral_.find(key);
 }
 

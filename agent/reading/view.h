@@ -16,6 +16,8 @@ namespace waggle::agent_core {
 
 // True if the operation replaces the whole value, whatever it was.
 [[nodiscard]] bool overwrites(const Op& op);
+// True if this write to a task's key reports on the task, retries it or cancels it.
+[[nodiscard]] bool changes_task(const Op& op);
 
 class View {
  public:

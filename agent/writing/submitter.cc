@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/reading/view.h"
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
 #include "crdt/extensions.h"
@@ -259,9 +260,11 @@ Revision Submitter::revision_needed(const SubmitResult& result) const {
   for (const auto& [incarnation, seq, outcome, followers] : result.results) {
     const Pending* const pending = outcome.final() ? outbox_.find(incarnation, seq) : nullptr;
     if (pending == nullptr || pending->answered) continue;
-    // A task report or a vote can commit further keys.
-    const std::string& key = pending->mutation.entries.front().key.value();
-    const bool decides = is_decision_key(key) || (is_task_key(key) && pending->mutation.fence);
+    // A task report or a vote can commit further keys, and the view cannot predict a task's record.
+    const Entry& first = pending->mutation.entries.front();
+    const std::string& key = first.key.value();
+    const bool decides = is_decision_key(key) ||
+                         (is_task_key(key) && (pending->mutation.fence || changes_task(first.op)));
     // The outcome names a key if the value was merged or only partly applied.
     if (outcome.code != Code::kCommitted || !outcome.key.empty() || decides)
       needed = std::max(needed, outcome.revision);

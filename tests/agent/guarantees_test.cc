@@ -199,6 +199,29 @@ BOOST_AUTO_TEST_CASE(a_patch_is_retried_under_its_claim_and_before_the_release) 
 
 // ---- own writes
 
+BOOST_AUTO_TEST_CASE(a_task_keeps_its_record_until_a_change_to_it_is_acknowledged) {
+  for (const Op& op : {Op(PutOp{ContentType::kJson, R"({"state":"open"})"}), Op(DeleteOp{})}) {
+    Application app;
+    app.commit_of_another("~task/t", "before");
+    app.write(1, op, "~task/t");
+    BOOST_CHECK_EQUAL(app.view("~task/t"), "before");
+    app.settle(1, Code::kCommitted, 3);
+    BOOST_CHECK(app.told<WriteSettled>() == nullptr);
+    app.commit_of_another("~task/t", "after");
+    BOOST_CHECK(app.told<WriteSettled>() != nullptr);
+    BOOST_CHECK_EQUAL(app.view("~task/t"), "after");
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_queued_task_is_shown_but_a_queued_report_is_not) {
+  Application app;
+  app.write(1, PutOp{ContentType::kJson, R"({"state":"done"})"}, "~task/t");
+  BOOST_CHECK_EQUAL(app.view("~task/t"), "(absent)");
+  app.write(2, PutOp{ContentType::kJson, R"({"title":"state"})"}, "~task/t");
+  app.write(3, PutOp{ContentType::kJson, R"({"title":"same id"})"}, "~task/t");
+  BOOST_CHECK_EQUAL(app.view("~task/t"), R"({"title":"state"})");
+}
+
 BOOST_AUTO_TEST_CASE(an_acknowledged_write_stays_on_disk_until_the_stored_replica_has_it) {
   Application app;
   app.put("x");
