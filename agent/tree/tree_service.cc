@@ -5,6 +5,7 @@
 
 #include "features/tree/planner.h"
 #include "features/tree/queries.h"
+#include "protocol/calls/claims.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -123,6 +124,11 @@ bool TreeService::filter(Delivery& delivery) {
     for (const Entry& entry : pending->mutation.entries)
       trees_.invalidate(entry.key, pending->decided_at.value_or(Revision()));
   };
+  // A new claim hides the pending writes that carry an earlier token.
+  const auto invalidate_pending = [this](const std::string& pattern) {
+    if (!pattern.starts_with(tree::kKeyPrefix)) return;
+    for (const Key& key : view_.outbox().overlaid_keys()) trees_.invalidate(key);
+  };
   if (const auto* queued = get_if<WriteQueued>(&delivery)) {
     invalidate_write(queued->incarnation, queued->seq);
     return trees_.on_queued(queued->request);
@@ -138,6 +144,11 @@ bool TreeService::filter(Delivery& delivery) {
     for (const Change& change : changed->changes) trees_.invalidate(change.key);
   } else if (holds_alternative<SubscriptionsListed>(delivery)) {
     trees_.invalidate_all();
+  } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
+    invalidate_pending(gained->pattern);
+  } else if (const auto* done = get_if<ClaimDone>(&delivery);
+             done && done->verb == ClaimVerb::kTake) {
+    invalidate_pending(done->result.pattern);
   }
   return true;
 }

@@ -11,6 +11,8 @@
 
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/tree/calls.h"
+#include "protocol/calls/tree.h"
 #include "protocol/calls/waits.h"
 #include "protocol/claim_end.h"
 #include "protocol/messages/writes.h"
@@ -616,6 +618,33 @@ BOOST_AUTO_TEST_CASE(a_handover_hides_the_writes_to_its_keys_that_have_an_earlie
   BOOST_REQUIRE(bench.told<ClaimGained>() != nullptr);
   BOOST_TEST(bench.view("k") == "(absent)");
   BOOST_TEST(bench.view("other") == "v");
+}
+
+BOOST_AUTO_TEST_CASE(a_new_claim_on_a_tree_hides_a_node_written_under_an_earlier_token) {
+  for (const bool handed_over : {false, true}) {
+    Holder bench;
+    const auto run = [&](auto action) {
+      const auto call = std::make_shared<const tree::Call>(tree::Call{"t", std::move(action)});
+      bench.feed(
+          Command(TreeCommand{RequestId(++bench.commands), call, call->is_edit(), FenceToken(7)}));
+    };
+    const auto nodes = [&] {
+      run(tree::Listing{});
+      BOOST_REQUIRE(bench.told<TreeDelivery>() != nullptr);
+      return bench.told<TreeDelivery>()->answer->nodes.size();
+    };
+    const std::string pattern = "~tree/t/*";
+    bench.ask(ClaimVerb::kTake, handed_over ? "other" : pattern);
+    const ClaimRequest asked = *bench.up<ClaimRequest>();
+    run(tree::NewNode{"n", {}, "text"});
+    BOOST_TEST(nodes() == 1U);
+    const Claim claim = bench.claim(pattern, 9, bench.self(), "b");
+    if (handed_over)
+      bench.hear(Holder::update(0, 1, {Holder::record(pattern, 1, claim)}));
+    else
+      bench.answer(asked, Code::kCommitted, 9);
+    BOOST_TEST(nodes() == 0U);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_handover_in_the_first_state_is_reported_although_that_state_is_not) {
