@@ -1,14 +1,28 @@
 #include "runtime/io/local_peers.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <mutex>
 #include <utility>
 
 #include "capnp/codec.h"
+#include "protocol/messages/writes.h"
 #include "runtime/io/polling/wake_signal.h"
 
 namespace waggle {
+namespace {
+
+// A receiver counts on the codec to expand a run of results.
+MessagePtr with_expanded_results(MessagePtr message) {
+  const auto* submitted = get_if<SubmitResult>(message.get());
+  if (submitted == nullptr || std::ranges::none_of(submitted->results, &MutationResult::followers))
+    return message;
+  Result<Message> expanded = decode(encode(*message));
+  return expanded ? make_message(*std::move(expanded)) : message;
+}
+
+}  // namespace
 
 // What waits for one port.
 struct LocalPort::Queue {
@@ -93,7 +107,8 @@ MessagePtr LocalPort::receive(std::chrono::milliseconds timeout) {
   if (queue_->messages.empty()) return nullptr;
   MessagePtr message = std::move(queue_->messages.front());
   queue_->messages.pop_front();
-  return message;
+  lock.unlock();
+  return with_expanded_results(std::move(message));
 }
 
 void LocalPort::on_arrival(std::function<void()> notify) {
