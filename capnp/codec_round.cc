@@ -225,6 +225,7 @@ void write(wire::StateResponse::Builder to, const StateResponse& from) {
   to.setRest(number_of(from.rest));
   write_list(from.answers, [&](unsigned size) { return to.initAnswers(size); }, write_answer);
   if (from.delta) write_delta(to.initDelta(), *from.delta);
+  to.setHandlerFailed(from.handler_failed);
 }
 
 StateResponse read(wire::StateResponse::Reader from) {
@@ -235,7 +236,8 @@ StateResponse read(wire::StateResponse::Reader from) {
       .round = RoundId(from.getRound()),
       .rest = read_enum<AnswerKind>(from.getRest()),
       .answers = read_list(from.getAnswers(), limits::kMessageOffers, "answers", read_answer),
-      .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta())) : std::nullopt};
+      .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta())) : std::nullopt,
+      .handler_failed = from.getHandlerFailed()};
 }
 
 void write(wire::OfferResult::Builder to, const OfferResult& from) {

@@ -582,6 +582,7 @@ struct StateResponse {
   rest @2 :UInt8;  # AnswerKind
   answers @3 :List(Answer);
   delta @4 :AnswerDelta;  # only to a coordinator with kFeatureCompactMessages
+  handlerFailed @5 :Bool;  # only to a coordinator with kFeatureFailedHandlers
 }
 
 struct AnswerDelta {

@@ -43,12 +43,14 @@ inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
 // Writes without content; see is_empty_write().
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
+// StateResponse::handler_failed.
+inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
 inline constexpr std::uint64_t kFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
     kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen |
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
-    kFeatureRebuilding | kFeatureWorkerLifeCycle;
+    kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers;
 
 }  // namespace waggle

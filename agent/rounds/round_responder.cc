@@ -246,12 +246,21 @@ void RoundResponder::handle(const StateRequest& request) {
     if (polled && step_.now() >= known->replied_at + kAskAgainAfter)
       ask_application(*known, request);
     if (known->reply) respond(request, known);
+    report_failure(*known);
     return;
   }
   if (asked_.size() == limits::kOpenRounds) asked_.pop_front();
   asked_.push_back({.request = request, .asked_at = step_.now()});
   if (request.hlc == Hlc{}) asked_.back().request.hlc = step_.timestamp();  // older coordinator
   ask_application(asked_.back(), request);
+}
+
+void RoundResponder::report_failure(const AskedRound& asked) {
+  if (!asked.failure_reported || asked.reply || asked.replied_at == Instant::never()) return;
+  if (!link_.welcomed() || !link_.supports(kFeatureFailedHandlers)) return;
+  StateResponse response{link_.session(), asked.request.round, AnswerKind::kBehind, {}};
+  response.handler_failed = true;
+  link_.send(make_message(std::move(response)));
 }
 
 void RoundResponder::ask_application(AskedRound& asked, const StateRequest& request) {
@@ -275,7 +284,7 @@ void RoundResponder::reply(const StateReplyCommand& command) {
   if (const Status valid = check_reply(command); !valid) {
     if (!std::exchange(asked->failure_reported, true))
       step_.deliver(Alarm{"the state-request handler failed: " + valid.error().text});
-    return;
+    return report_failure(*asked);
   }
   // After an empty first answer, the coordinator knows that the round has waited for this one.
   if (asked->failure_reported && !asked->reply && asked->request.waits && link_.welcomed())

@@ -73,6 +73,8 @@ class RoundResponder final : public Component {
   // A timestamp after `latest_`, however slow the agent's clock is.
   [[nodiscard]] Hlc timestamp();
   void go_back(Revision end);
+  // If the handler has failed to answer, tells the coordinator not to wait.
+  void report_failure(const AskedRound& asked);
   void ask_application(AskedRound& asked, const StateRequest& request);
   void note_answered(const StateRequest& request, std::size_t offers);
   void withdraw(std::map<Key, Offer>::iterator offer);

@@ -32,6 +32,10 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   if (swarm == nullptr) return;
   Round* asked = rounds_.find_recent(response.round);
   if (asked != nullptr && asked->swarm != session.swarm) asked = nullptr;
+  if (response.handler_failed) {
+    if (asked != nullptr && asked->misses(session.agent)) asked->failed.insert(session.agent);
+    return;
+  }
   const bool needed =
       asked != nullptr && (asked->awaits(session.agent) || asked->misses(session.agent));
   // Rebuilding an answer can cost far more than its delta, so only a round may cause that work.

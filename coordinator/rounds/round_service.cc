@@ -183,6 +183,7 @@ void RoundService::ask(Round round) {
   round.over = false;
   round.looked = {};
   round.answered = 0;
+  round.failed.clear();
   round.asked_full.clear();
   round.mentioned.clear();
   round.late.clear();

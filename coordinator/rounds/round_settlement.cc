@@ -71,7 +71,8 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   for (auto& [id, round] : open_) {
     if (round.swarm != state.id()) continue;
     if (round.lacks_offers() && now < round.deadline) continue;
-    if (now >= round.deadline || round.answered == round.roster.size()) round.over = true;
+    if (now >= round.deadline || round.answered + round.failed.size() == round.roster.size())
+      round.over = true;
     if (round.over) {
       over.push_back(id);
       continue;

@@ -135,6 +135,7 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, Memb
 bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer) {
   if (round.misses(agent)) {
     ++round.answered;
+    round.failed.erase(agent);
   } else if (round.awaits(agent)) {
     round.looked = {};
     if (answer.usable && round.lacks_offers() && !round.offering.contains(agent))

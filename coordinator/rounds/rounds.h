@@ -102,6 +102,7 @@ struct Round : RoundOptions {
   std::size_t answered = 0;
   std::set<AgentId> offering;    // members whose answer is usable; only with `min_offers`
   bool waited = false;           // members or offers were added after the first answers
+  std::set<AgentId> failed;      // missing members whose handler has failed
   std::set<AgentId> asked_full;  // members whose delta could not be used
   std::set<Key> mentioned;       // with `all`: reported even if no answer names them
   std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look

@@ -54,6 +54,8 @@ struct StateResponse {
   AnswerKind rest = AnswerKind::kSame;  // for every asked key without an own answer
   std::vector<Answer> answers;
   std::optional<AnswerDelta> delta = {};  // empty: `answers` is the whole answer
+  // Not an answer: the round reports the member as missing, but need not wait for it.
+  bool handler_failed = false;
 };
 struct OfferOutcome {
   Key key;

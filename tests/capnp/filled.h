@@ -69,7 +69,7 @@ inline constexpr int kFields<OfferBasis> = 3;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
-inline constexpr int kFields<StateResponse> = 5;
+inline constexpr int kFields<StateResponse> = 6;
 template <>
 inline constexpr int kFields<AnswerDelta> = 6;
 template <>
