@@ -180,8 +180,8 @@ void Agent::Parts::run(const Command& command) {
     follower->catch_up(catch_up->request);
   } else if (const auto* status = get_if<StatusCommand>(&command)) {
     report_status(status->request);
-  } else if (holds_alternative<LeaveCommand>(command)) {
-    link.leave();
+  } else if (const auto* leave = get_if<LeaveCommand>(&command)) {
+    link.leave(leave->lost);
   } else {
     for (Service* service : services)
       if (service->on_command(command)) return;

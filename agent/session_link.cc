@@ -137,14 +137,14 @@ void SessionLink::withdraw(RequestId request) {
 
 // The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
 // forgets this agent's sequence numbers.
-void SessionLink::leave() {
+void SessionLink::leave(bool lost) {
   if (ended()) return;
   if (welcomed()) {
     const bool all_answered = outbox_.unanswered() == 0;
     // Outbox rows were updated without a sync. They must not reappear and be sent again.
     if (all_answered && outbox_.last()) store_identity();
     send_heartbeat(all_answered ? std::vector<Incarnation>{} : outbox_.incarnations());
-    send(make_message(Bye{session_}));
+    send(make_message(Bye{session_, lost}));
   }
   end(Code::kCommitted, "left");
 }

@@ -55,7 +55,7 @@ class SessionLink final : public Component {
   void rejoin(Code code, std::string why);
   // Tells the coordinator, if it can be told, that a request no longer waits.
   void withdraw(RequestId request);
-  void leave();
+  void leave(bool lost);
   // Makes the first heartbeat of the session leave now, so that listings show the new cursor.
   void hasten_first_heartbeat();
   // Moves the next attempt to join.

@@ -132,10 +132,11 @@ Withdraw read(wire::Withdraw::Reader from) {
 
 void write(wire::Bye::Builder to, const Bye& from) {
   to.setSession(from.session.value());
+  to.setLost(from.lost);
 }
 
 Bye read(wire::Bye::Reader from) {
-  return {SessionId(from.getSession())};
+  return {SessionId(from.getSession()), from.getLost()};
 }
 
 void write(wire::AgentHeartbeat::Builder to, const AgentHeartbeat& from) {

@@ -14,11 +14,11 @@
 # - Revisions, seqs and other numbers that count are at most 2^62.
 # - A hash of 128 bits is two numbers, `high` and `low`.
 #
-# Example: Bye{session = 7} as a frame of 40 bytes, each line one word of little-endian bytes:
+# Example: NoSession{session = 7} as a frame of 40 bytes, each line one little-endian word:
 #   00 00 00 00 04 00 00 00   segment table: 1 segment of 4 words
 #   00 00 00 00 01 00 01 00   pointer to Envelope: 1 word of data, 1 pointer
-#   57 61 67 6c 01 00 06 00   magic "Wagl", protocol 1, union member 6: bye
-#   00 00 00 00 01 00 00 00   pointer to Bye: 1 word of data
+#   57 61 67 6c 01 00 04 00   magic "Wagl", protocol 1, union member 4: noSession
+#   00 00 00 00 01 00 00 00   pointer to NoSession: 1 word of data
 #   07 00 00 00 00 00 00 00   session
 
 @0xf15dbac99df90652;
@@ -317,6 +317,7 @@ struct Withdraw {
 
 struct Bye {
   session @0 :UInt64;
+  lost @1 :Bool;
 }
 
 # ---- beats ---------------------------------------------------------------------------------------

@@ -425,8 +425,9 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
   step_.send(session.peer, make_message(ack));
 }
 
-void Membership::on_bye(Session& session) {
+void Membership::on_bye(Session& session, const Bye& bye) {
   session.left = true;
+  session.lost = bye.lost;
   if (Swarm* swarm = swarms_.find(session.swarm))
     swarm->notify(&SwarmService::on_withdrawn, session, RequestId());
   if (session.wrote_all)

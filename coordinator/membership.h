@@ -25,7 +25,7 @@ class Membership {
   void on_relay_request(Session& session, const RelayRequest& request);
   void on_heartbeat(Session& session, const AgentHeartbeat& beat);
 
-  void on_bye(Session& session);
+  void on_bye(Session& session, const Bye& bye);
   void on_peer_lost(const PeerId& peer);
   void on_identity_ended(const Identity& who);
   // Sessions whose rights changed must join again, because rights decide what a replica holds.

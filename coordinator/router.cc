@@ -85,7 +85,7 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
         if (Swarm* swarm = swarms_.find(session.swarm); swarm != nullptr && withdraw.request)
           swarm->notify(&SwarmService::on_withdrawn, session, withdraw.request);
       },
-      [&](const Bye&) { membership_.on_bye(session); },
+      [&](const Bye& bye) { membership_.on_bye(session, bye); },
       [&](const auto&) {
         step_.count("ignored_wrong_direction");
         step_.send_error(

@@ -522,7 +522,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
   const bool end_now = step_.writable() && (ended.left || ended.revoked || successor != nullptr);
   const char* why = "its holder was taken over by a later process";
   if (ended.revoked) why = "its holder's key was revoked";
-  if (ended.left) why = "its holder left";
+  if (ended.left) why = ended.lost ? "its holder was lost" : "its holder left";
   std::vector<Claim> claims;
   for (const Claim* claim : table_.held_by(claimant))
     if (claim->of_session) claims.push_back(*claim);

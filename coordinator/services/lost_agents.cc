@@ -29,7 +29,9 @@ std::vector<AgentCondition> LostAgents::with_connected() const {
 void LostAgents::on_session_ended(const Session& ended, const Session* successor) {
   forget(ended.agent);
   // A reserved id belongs to one run of a command, which cannot return.
-  if (successor != nullptr || ended.left || ended.revoked || is_reserved_agent(ended.agent)) return;
+  if (successor != nullptr || (ended.left && !ended.lost) || ended.revoked ||
+      is_reserved_agent(ended.agent))
+    return;
   if (lost_.size() == kMaxLostAgents) forget(by_time_.begin()->second);
   lost_.emplace(ended.agent, Loss{step_.now(), condition_of(ended)});
   by_time_.emplace(step_.now(), ended.agent);

@@ -53,6 +53,7 @@ struct Session {
   Nonce nonce;
   bool attached = false;   // the broadcast leg was seen live
   bool left = false;       // it said goodbye
+  bool lost = false;       // see Bye
   bool revoked = false;    // its key was: it can't come back
   bool wrote_all = false;  // its newest beat lists no writer: what it wrote can't come again
   int beats_behind = 0;    // beats in a row with its broadcast leg behind

@@ -86,6 +86,8 @@ struct Fenced {
 struct Bye {
   static constexpr MessageKind kKind{6, "bye"};
   SessionId session;
+  // A server says it for a remote program that has vanished. The agent stays listed as lost.
+  bool lost = false;
 };
 
 // The sender no longer waits for a claim, task or message. It has no answer: if it is lost, the

@@ -35,7 +35,7 @@ inline constexpr int kFields<NoSession> = 1;
 template <>
 inline constexpr int kFields<Fenced> = 2;
 template <>
-inline constexpr int kFields<Bye> = 1;
+inline constexpr int kFields<Bye> = 2;
 template <>
 inline constexpr int kFields<Withdraw> = 2;
 template <>
