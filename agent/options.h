@@ -3,6 +3,7 @@
 // The settings of an agent core.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -32,6 +33,8 @@ struct AgentOptions {
   std::optional<IntervalOptions> interval = {};  // empty: syncs continuously
   bool accept_new_store = false;  // give up the stored replica for an unrelated store
   bool assigned_name = false;     // see kFeatureAssignedName
+  // By pattern: claims that the application got from an earlier agent and has not released.
+  std::map<std::string, FenceToken> lost_claims = {};
 };
 
 }  // namespace waggle

@@ -4,6 +4,7 @@
 // program `waggle agent run`, `waggle tail` and the public SwarmAgent are faces of it.
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -65,6 +66,7 @@ struct AgentRuntimeOptions {
   bool delivers_state_requests = false;
   // If set, the agent uses such ports instead of sockets and keys. It must be a partial replica.
   PortOpener open_port = {};
+  std::map<std::string, FenceToken> lost_claims = {};  // see AgentOptions
 };
 
 class AgentRuntime {

@@ -64,7 +64,7 @@ ClaimClient::ClaimClient(Step& step, SessionLink& link, Follower& follower, Repl
       follower_(follower),
       replies_(replies),
       outbox_(outbox),
-      own_(Claimant{step.options().agent, step.process()}) {}
+      own_(Claimant{step.options().agent, step.process()}, step.options().lost_claims) {}
 
 // ---- call order --------------------------------------------------------------------------------
 

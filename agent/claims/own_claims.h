@@ -33,7 +33,8 @@ namespace waggle {
 
 class OwnClaims {
  public:
-  explicit OwnClaims(Claimant self) : self_(std::move(self)) {}
+  explicit OwnClaims(Claimant self, std::map<std::string, FenceToken> lost = {})
+      : self_(std::move(self)), lost_(std::move(lost)) {}
 
   // `number`: drawn at random. Errors: kRejected for a shape or a claim that is not held,
   // kOverloaded when too much waits.
