@@ -205,10 +205,10 @@ void AgentExecutor::on(const OfferSettled& settled) {
   emit(out);
 }
 
-// A remote client sends a key's calls one by one, so its handler's calls may wait behind held ones.
 void AgentExecutor::on(const StateRequested& request) {
   handlers_->begin(request);
-  if (hosted_ && runtime_) scheduler_.release_rounds_before(runtime_->next_request());
+  // The handler's calls may wait in the client, behind held ones.
+  if (client_orders_calls_ && runtime_) scheduler_.release_rounds_before(runtime_->next_request());
 }
 
 void AgentExecutor::on(const SyncDone& done) {

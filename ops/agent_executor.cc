@@ -81,6 +81,7 @@ AgentExecutor::AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_m
       timeout_millis_(timeout_millis),
       callbacks_(std::move(callbacks)),
       hosted_(hosting.loop != nullptr),
+      client_orders_calls_(hosting.client_orders_calls),
       queue_(kQueuedChangeBytesMax, std::move(hosting.wake)),
       worker_(std::move(hosting.calls)),
       scheduler_(scheduler_hooks()) {}
@@ -143,8 +144,12 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     touched.route = Footprint::Route::kCoreOrDirect;
     entry.as_call = std::make_shared<Request>(request);
   }
-  // A remote client sends a key's calls one by one, so a held write would keep back its offers.
-  if (hosted_ && touched.kind == Footprint::Kind::kWaitingRound)
+  if (request.rebuild) {
+    touched.needs_outcomes = true;
+    if (!direct) touched.route = Footprint::Route::kCoreOrDirect;
+  }
+  // A held write would keep back the offers that the round waits for.
+  if (client_orders_calls_ && touched.kind == Footprint::Kind::kWaitingRound)
     touched.hold = Footprint::Hold::kUntilStarted;
   const Millis patience = touched.patience;
   if (request.is_cancelled()) touched.hold = Footprint::Hold::kUntilStarted;
@@ -187,6 +192,12 @@ CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool d
 }
 
 Status AgentExecutor::start(RequestId id, Request request, bool direct) {
+  if (request.rebuild) {
+    Result<Request> rebuilt = request.rebuild();
+    if (!rebuilt) return std::unexpected(std::move(rebuilt.error()));
+    request = *std::move(rebuilt);
+    if (const auto& as_call = open_.at(id).as_call) *as_call = request;
+  }
   return direct ? start_call(id, std::move(request)) : start_command(id, std::move(request));
 }
 
@@ -450,7 +461,7 @@ AgentExit AgentExecutor::close() {
   }
   scheduler_.fail_held({Code::kUnavailable, "the agent left before it ran this"});
   release_reads();
-  if (!failure_ && runtime_->post(LeaveCommand{})) {
+  if (!failure_ && runtime_->post(LeaveCommand{.lost = lost_})) {
     const Clock::time_point deadline = Clock::now() + kLeaveWait;
     while (link_ != Link::kEnded && Clock::now() < deadline) poll(20);
   }

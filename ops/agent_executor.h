@@ -65,6 +65,8 @@ struct AgentHosting {
   std::shared_ptr<AgentLoop> loop;
   std::function<void()> wake;  // replaces fd(); called from any thread
   std::unique_ptr<CallRunner> calls;
+  // Its client sends a key's calls one by one, so a held call keeps back those after it.
+  bool client_orders_calls = false;
 };
 
 // What was left undone when the agent closed.
@@ -95,6 +97,8 @@ class AgentExecutor {
   void poll(int wait_millis = 0);
   // Leaves the swarm and sends the last reply to every open request. Not for use in a callback.
   AgentExit close();
+  // Makes close() report that the application has vanished.
+  void leave_as_lost() { lost_ = true; }
 
   void watch(bool on) { watching_ = on; }
   // Later writes to these keys are checked against these versions. Unless it hands over
@@ -210,6 +214,7 @@ class AgentExecutor {
   const std::int64_t timeout_millis_;
   const AgentCallbacks callbacks_;
   const bool hosted_;
+  const bool client_orders_calls_;
   DeliveryQueue queue_;  // outlives the two threads that use it
   std::unique_ptr<AgentRuntime> runtime_;
   std::unique_ptr<CallRunner> worker_;
@@ -238,6 +243,7 @@ class AgentExecutor {
   bool caught_up_ = false;
   bool ready_ = false;
   bool closing_ = false;
+  bool lost_ = false;
   bool kept_ = false;  // set by close(): the outbox is in the data directory
 };
 

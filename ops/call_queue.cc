@@ -58,16 +58,27 @@ CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment a
   return last_id_;
 }
 
+void CallQueue::start(Waiting waiting) {
+  auto& [id, call, bytes, received_after] = waiting;
+  waiting_bytes_ -= bytes;
+  const Status taken =
+      call ? submit(id, *std::move(call))
+           : failed(Code::kOverloaded, "too many bytes of calls are open; wait for their results");
+  if (!received_after.items.empty()) executor_.note_received(std::move(received_after));
+  if (!taken) finish(id, failure_json(taken.error()));
+}
+
+void CallQueue::start_last() {
+  Waiting last = std::move(waiting_.back());
+  waiting_.pop_back();
+  start(std::move(last));
+}
+
 void CallQueue::start() {
   while (!waiting_.empty() && executor_.has_capacity()) {
-    auto [id, call, bytes, received_after] = std::move(waiting_.front());
+    Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
-    waiting_bytes_ -= bytes;
-    const Status taken = call ? submit(id, *std::move(call))
-                              : failed(Code::kOverloaded,
-                                       "too many bytes of calls are open; wait for their results");
-    if (!received_after.items.empty()) executor_.note_received(std::move(received_after));
-    if (!taken) finish(id, failure_json(taken.error()));
+    start(std::move(first));
   }
   release_unwanted_claims();
   if (std::exchange(flush_wanted_, false)) executor_.flush();
@@ -75,16 +86,12 @@ void CallQueue::start() {
 
 void CallQueue::note_received(ReceivedCommand command) {
   if (waiting_.empty()) return executor_.note_received(std::move(command));
+  // Without it, a later write is checked against an older version.
+  if (waiting_bytes_ > bytes_max_ / 2) return;
   Waiting& last = waiting_.back();
-  for (ReceivedCommand::Item& item : command.items) {
-    // Without it, a later write is checked against an older version.
-    if (waiting_bytes_ > bytes_max_ / 2) return;
-    item.record = nullptr;
-    const std::size_t bytes = sizeof item + item.key.value().size();
-    last.bytes += bytes;
-    waiting_bytes_ += bytes;
-    last.received_after.items.push_back(std::move(item));
-  }
+  const std::size_t bytes = append_without_records(last.received_after, std::move(command));
+  last.bytes += bytes;
+  waiting_bytes_ += bytes;
 }
 
 void CallQueue::expedite(const std::vector<CallId>& ids) {
@@ -168,7 +175,8 @@ void CallQueue::release_unwanted_claims() {
   std::erase_if(unwanted_claims_, [this](const auto& claim) {
     if (std::ranges::any_of(claiming_, [&](const auto& one) { return one.second == claim.first; }))
       return false;
-    executor_.run(claim.second, [](const Reply&) {});
+    ++open_writes_;
+    executor_.run(claim.second, [this](const Reply&) { --open_writes_; });
     return true;
   });
 }
@@ -178,6 +186,8 @@ void CallQueue::abandon(CallId id) {
   if (found == calls_.end()) return;
   found->second.on_result = nullptr;
   found->second.observe = nullptr;
+  // Its grant may be on the way.
+  if (claiming_.contains(id) && !std::exchange(found->second.changes_keys, true)) ++open_writes_;
   if (!found->second.abandoned) return executor_.withdraw(found->second.request);
   *found->second.abandoned = true;
   executor_.release_round(found->second.request);
@@ -186,6 +196,14 @@ void CallQueue::abandon(CallId id) {
 void CallQueue::discard(const Json& result) {
   const Arguments grant(result);
   if (grant.flag("granted")) unwanted_claims_[{grant.text("pattern"), {}}] = release_call(grant);
+}
+
+void CallQueue::end_waits() {
+  for (const auto& [id, claimed] : std::map(claiming_)) {
+    const ResultHandler report = std::move(calls_.at(id).on_result);
+    abandon(id);
+    if (report) report(failure_json({Code::kUnavailable, "the agent is leaving"}));
+  }
 }
 
 AgentExit CallQueue::close() {

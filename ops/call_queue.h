@@ -42,6 +42,8 @@ class CallQueue {
   CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {});
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
+  // Starts the call that was just added, even if earlier ones wait for room.
+  void start_last();
   // AgentExecutor::note_received(), in order with the calls that have not started.
   void note_received(ReceivedCommand command);
   // In interval mode, the writes among these calls start a sync instead of waiting for one.
@@ -51,12 +53,16 @@ class CallQueue {
   void abandon(CallId id);
   // The same for a result that has arrived but was never passed on.
   void discard(const Json& result);
+  // Abandons the requests for claims and tasks, which fail with kUnavailable.
+  void end_waits();
   // Closes the executor and fails every call that has no result.
   AgentExit close();
 
   [[nodiscard]] std::size_t size() const { return calls_.size(); }
-  // True while a call that changes keys may be unanswered.
-  [[nodiscard]] bool writing() const { return open_writes_ > 0 || !waiting_.empty(); }
+  // True while a call that changes keys may be unanswered, or an unwanted claim may be held.
+  [[nodiscard]] bool writing() const {
+    return open_writes_ > 0 || !waiting_.empty() || !unwanted_claims_.empty();
+  }
 
  private:
   using Claimed = std::pair<std::string, std::string>;  // pattern and caller
@@ -80,6 +86,7 @@ class CallQueue {
     ReceivedCommand received_after{};
   };
 
+  void start(Waiting waiting);
   Status submit(CallId id, Json json);
   void on_reply(CallId id, const Reply& reply);
   void finish(CallId id, Json result);

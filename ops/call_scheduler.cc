@@ -33,9 +33,10 @@ bool CallScheduler::waits_for(const Call& later, const Call& earlier) const {
   const Footprint& first = earlier.touched;
   const Footprint& second = later.touched;
   if (earlier.yields || first.hold == Footprint::Hold::kNever) return false;
-  if (earlier.started && first.route == second.route && !first.needs_coordinator()) return false;
+  const bool pipelined = earlier.started && !second.needs_outcomes;
+  if (pipelined && first.route == second.route && !first.needs_coordinator()) return false;
   // The core sees such a call after the started one, whichever way it goes on.
-  if (earlier.started && first.route == kCore && second.route == kCoreOrDirect) return false;
+  if (pipelined && first.route == kCore && second.route == kCoreOrDirect) return false;
   if (first.needs_coordinator()) {
     if (second.kind == Footprint::Kind::kLocal) return false;
     const bool passes = first.kind == Footprint::Kind::kWaitingRound ||

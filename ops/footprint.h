@@ -52,6 +52,8 @@ class Footprint {
   bool skips_own_keys = false;
   // Its commit may also change keys that it does not name, as the deciding vote does.
   bool has_side_effects = false;
+  // It also waits for the answers of the calls that the agent core has. Not for Route::kCore.
+  bool needs_outcomes = false;
   // While offline, how long a round or direct call waits for the writes before it.
   Millis patience{0};
 

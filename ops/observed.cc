@@ -89,4 +89,14 @@ ReceivedCommand received_writes(const Observed& observed) {
   return command;
 }
 
+std::size_t append_without_records(ReceivedCommand& command, ReceivedCommand more) {
+  std::size_t bytes = 0;
+  for (ReceivedCommand::Item& item : more.items) {
+    item.record = nullptr;
+    bytes += sizeof item + item.key.value().size();
+    command.items.push_back(std::move(item));
+  }
+  return bytes;
+}
+
 }  // namespace waggle::cli

@@ -50,5 +50,7 @@ using ShownKeys = std::function<Shown(const Key&)>;
 [[nodiscard]] ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown);
 // The same for the writes of a direct call, which the core has not seen.
 [[nodiscard]] ReceivedCommand received_writes(const Observed& observed);
+// For keeping `more` for long. Returns how many bytes it adds.
+[[nodiscard]] std::size_t append_without_records(ReceivedCommand& command, ReceivedCommand more);
 
 }  // namespace waggle::cli

@@ -45,6 +45,9 @@ struct Request {
   std::optional<SessionControl> control{};
   std::string not_found{};  // a client reports this error if the write changes nothing
 
+  // For an agent's call that depends on the outcomes of earlier calls on its keys. Once those are
+  // answered, this returns the request that runs instead.
+  std::function<Result<Request>()> rebuild{};
   bool from_handler = false;  // see HandlerCalls::kMarked
   // Set by an agent for a direct call, which stops as soon as it can once this is true.
   std::shared_ptr<std::atomic<bool>> cancelled{};

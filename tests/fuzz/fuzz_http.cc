@@ -1,4 +1,5 @@
-// Any bytes as a token file, as a host name, and as an HTTP request that arrives in pieces.
+// Any bytes as a token file, as a host name, as a batch of calls, and as an HTTP request that
+// arrives in pieces.
 
 #include <cstdint>
 #include <string_view>
@@ -8,6 +9,8 @@
 #include "gateway/http/auth/origin.h"
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/auth/revocations.h"
+#include "gateway/http/members/call_batch.h"
+#include "gateway/http/members/read_versions.h"
 #include "gateway/http/transport/request_parser.h"
 #include "tests/fuzz/target.h"
 
@@ -24,6 +27,12 @@ Seeds seeds() {
           {"chunked",
            "POST /" + head + "Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"},
           {"address", "127.0.0.1:4680"},
+          {"batch", R"({"seq":3,"events_after":0,"wait":"1s"}
+{"op":"group","entries":[{"op":"put","key":"k","value":1,"if_unchanged":"true"}]}
+{"op":"task_done","task_id":"t"}
+{"abandon":3}
+{"received":2}
+{"answer":{"request_id":1,"offers":[{"key":"k","value":1}]}})"},
           {"origin", "HTTPS://App.Example:443/"},
           {"tokens", "# team\n" + gateway::http::token_hash("x") + " ada lab\r\n"}};
 }
@@ -60,6 +69,18 @@ void check_request(std::string_view bytes, std::size_t piece) {
   WAGGLE_CHECK(parser.take_body().size() <= kBodyLimit);
 }
 
+void check_batch(std::string_view bytes) {
+  Result<CallBatch> batch = parse_call_batch(bytes, AgentId("ada"), bytes.size() % 8 == 0);
+  if (!batch) return;
+  WAGGLE_CHECK(batch->first_seq > 0 && batch->lines.size() <= kBatchLinesMax);
+  const ReadVersions versions;
+  for (CallBatch::Line& line : batch->lines)
+    if (auto* call = std::get_if<CallBatch::Call>(&line)) {
+      const ReadVersions::Basis basis = versions.basis_of(call->call.json);
+      (void)versions.apply(call->call.json, basis);
+    }
+}
+
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   for (const auto& [hash, who] : parse_tokens(bytes, "tokens").value_or(TokenTable{}))
@@ -71,6 +92,7 @@ void try_input(const std::uint8_t* data, std::size_t size) {
   if (const auto authority = parse_authority(bytes))
     WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
   if (const auto origin = parse_origin(bytes)) WAGGLE_CHECK(parse_origin(*origin) == origin);
+  check_batch(bytes);
   for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);
 }
 

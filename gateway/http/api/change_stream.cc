@@ -79,7 +79,8 @@ class ChangeStream {
 
   void run(const BodyWriter& write) {
     const auto is_gone = [this] { return caller_.is_gone(Millis{0}); };
-    if (!write("retry: 1000\n" + event_at(reader_.cursor, "ready"))) return;
+    const Json ready = Json::object({{"swarm", caller_.options.swarm}});
+    if (!write("retry: 1000\n" + event_at(reader_.cursor, "ready", ready))) return;
     heartbeat_at_ = monotonic_now() + kHeartbeatInterval;
     while (!is_gone() && send_next(write))
       if (caught_up_)

@@ -42,8 +42,9 @@ constexpr std::string_view kSharedTopLevel = R"({
   "security": [{"token": []}, {}]})";
 
 constexpr std::string_view kAnswerRequest = R"({
-  "type": "object", "required": ["request_id", "offers"], "properties": {
+  "type": "object", "required": ["request_id"], "properties": {
     "request_id": {"type": "integer", "description": "From the state_request event"},
+    "failed": {"type": "boolean", "description": "Instead of offers: there is no answer"},
     "offers": {"type": "array", "items": {"$ref": "#/components/schemas/Offer"},
       "description": "The member's values for the requested keys"}}})";
 
@@ -166,10 +167,9 @@ Json describe_method(std::string_view id, std::string_view summary, Json::Array 
   return method;
 }
 
-Json with_body(Json method, Json body, bool required) {
-  method.set(
-      "requestBody",
-      object_with("content", object_with(kJsonMedia, std::move(body))).set("required", required));
+Json with_body(Json method, Json body, bool required, const char* media = kJsonMedia) {
+  method.set("requestBody",
+             object_with("content", object_with(media, std::move(body))).set("required", required));
   return method;
 }
 
@@ -208,20 +208,28 @@ Json describe_row(const Operation& row) {
 void add_member_paths(Json& paths) {
   const Json::Array member = shared_parameters({"requiredMember"});
   const Json done = named_schema("MemberAcknowledgement");
-  const Json open = describe_method("member_open", "Join a swarm as a member",
-                                    shared_parameters({"swarm"}), named_schema("Membership"));
+  const Json open =
+      describe_method("member_open", "Join a swarm as a member",
+                      shared_parameters({"swarm", "idempotencyKey"}), named_schema("Membership"));
   const Json close = describe_method("member_close", "Leave and release everything", member, done);
   const Json renew = describe_method("member_renew", "Keep a membership alive", member, done);
   const Json answer = describe_method("member_answer", "Answer a state request", member, done);
   const Json events = describe_method("member_events", "Stream a member's events",
                                       shared_parameters({"requiredMember", "lastEventId"}),
                                       named_schema("MemberStreamEvent"), kEventMedia);
+  const Json calls =
+      describe_method("member_calls", "Send the numbered calls of a sequenced member", member,
+                      named_schema("CallsAccepted"));
+  const Json lines = object_with("schema", object_with("type", "string"))
+                         .set("example", "{\"seq\":1}\n{\"op\":\"incr\",\"key\":\"visits\"}");
   const Json settings = object_with("schema", named_schema("MemberRequest"));
   const Json offers = object_with("schema", *parse_json(kAnswerRequest));
   paths.set("/v1/members",
             object_with("post", with_body(open, settings, false)).set("delete", close));
   paths.set("/v1/members/renew", object_with("post", renew));
   paths.set("/v1/members/answer", object_with("post", with_body(answer, offers, true)));
+  paths.set("/v1/members/calls",
+            object_with("post", with_body(calls, lines, true, "application/x-ndjson")));
   paths.set("/v1/members/events", object_with("get", events));
 }
 

@@ -44,9 +44,11 @@ OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& r
     return std::unexpected(
         error_response(422, "this Idempotency-Key was already used for a different request"));
   if (!entry.response)
-    return std::unexpected(
-        error_response(409, "a request with this Idempotency-Key is still running; retry later",
-                       Code::kUnavailable));
+    return std::unexpected(json_response(
+        Json::object({{"code", to_text(Code::kUnavailable)},
+                      {"text", "a request with this Idempotency-Key is still running; retry later"},
+                      {"in_progress", true}}),
+        409));
   if (entry.stamp != stamp && may_hold_value(*entry.response))
     return std::unexpected(withheld_response(entry.response->status));
   Response replay = *entry.response;

@@ -19,17 +19,51 @@ std::size_t logged_bytes(const EventLog::Entry& entry) {
   return sizeof entry + entry.data.size();
 }
 
+bool is_event_without_values(std::string_view name) {
+  return name == "caught_up" || name == "claim_lost" || name == "lagged" || name == "link" ||
+         name == "state_request" || name == "watch_ended";
+}
+
+EventLog::Entry gap_entry(std::uint64_t last_id) {
+  return {last_id, "lagged",
+          R"({"event":"lagged","text":"earlier events were discarded; read the current claims, )"
+          R"(proposals and keys again"})"};
+}
+
 }  // namespace
 
 void EventLog::append(const Json& event, const CopyStamp& stamp) {
   Entry entry{0, *event.find("event")->text(), event.dump(), stamp, monotonic_now()};
   const std::lock_guard lock(mutex_);
-  if (entry.name == "lagged" && last_id_ > last_read_ && entries_.back().name == "lagged") return;
+  if (entry.name == "lagged" && unread_bytes_ > 0 && entries_.back().name == "lagged") return;
   entry.id = ++last_id_;
   bytes_ += logged_bytes(entry);
   unread_bytes_ += logged_bytes(entry);
   entries_.push_back(std::move(entry));
   trim(entries_.back().at);
+}
+
+std::uint64_t EventLog::append_reply(std::string data) {
+  const std::lock_guard lock(mutex_);
+  replies_.emplace(++last_id_, std::move(data));
+  return last_id_;
+}
+
+void EventLog::replace_reply(std::uint64_t id, std::string data) {
+  const std::lock_guard lock(mutex_);
+  replies_.at(id) = std::move(data);
+}
+
+bool EventLog::replace_unread_reply(std::uint64_t id, std::string data) {
+  const std::lock_guard lock(mutex_);
+  if (id <= last_read_) return false;
+  replies_.at(id) = std::move(data);
+  return true;
+}
+
+void EventLog::confirm(std::uint64_t id) {
+  const std::lock_guard lock(mutex_);
+  replies_.erase(replies_.begin(), replies_.upper_bound(id));
 }
 
 // The newest event stays, whatever its size.
@@ -42,6 +76,7 @@ void EventLog::trim(Instant now) {
       break;
     bytes_ -= logged_bytes(oldest);
     if (unread) unread_bytes_ -= logged_bytes(oldest);
+    last_dropped_ = oldest.id;
     entries_.pop_front();
   }
 }
@@ -66,22 +101,36 @@ bool EventLog::is_reader(std::uint64_t reader) const {
   return reader == reader_;
 }
 
-EventLog::Page EventLog::read_after(std::uint64_t id) {
+std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopyStamp& current) {
   std::unique_lock lock(mutex_);
   const bool was_backlogged = unread_bytes_ > kBacklogBytes;
   auto next = entries_.end();
   while (next != entries_.begin() && std::prev(next)->id > id) --next;
-  Page page{next != entries_.end() && next->id > id + 1, {}};
-  for (std::size_t bytes = 0; next != entries_.end() && bytes < kEventPageBytes; ++next) {
-    page.entries.push_back(*next);
-    bytes += logged_bytes(*next);
+  std::vector<Entry> page;
+  for (std::size_t bytes = 0; bytes < kEventPageBytes; bytes += logged_bytes(page.back())) {
+    const auto reply = replies_.upper_bound(id);
+    const std::uint64_t reply_id = reply != replies_.end() ? reply->first : UINT64_MAX;
+    const auto event_is_next = [&] { return next != entries_.end() && next->id < reply_id; };
+    std::uint64_t gap_end = last_dropped_ < reply_id ? last_dropped_ : 0;
+    while (event_is_next() && next->stamp != current && !is_event_without_values(next->name))
+      gap_end = (next++)->id;
+    if (gap_end > id) {
+      page.push_back(gap_entry(gap_end));
+    } else if (event_is_next()) {
+      page.push_back(*next++);
+    } else if (reply != replies_.end()) {
+      page.push_back({reply_id, "reply", reply->second});
+    } else {
+      break;
+    }
+    id = page.back().id;
   }
   // Events that the reader chose to skip count as read.
   for (auto entry = next; entry != entries_.begin() && std::prev(entry)->id > last_read_; --entry)
     unread_bytes_ -= logged_bytes(*std::prev(entry));
-  last_read_ = std::max(last_read_, page.entries.empty() ? id : page.entries.back().id);
+  last_read_ = std::max(last_read_, id);
   const bool drained = was_backlogged && unread_bytes_ <= kBacklogBytes;
-  if (page.entries.empty()) trim(monotonic_now());
+  if (page.empty()) trim(monotonic_now());
   lock.unlock();
   if (drained) on_drained_();
   return page;

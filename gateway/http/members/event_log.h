@@ -1,11 +1,13 @@
 #pragma once
 
-// The latest events of a member, numbered from 1, so that its stream can resume. Thread-safe.
+// The latest events of a member, numbered from 1, so that its stream can resume. Replies are kept
+// until they are confirmed; other events are dropped if there are too many. Thread-safe.
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -23,18 +25,21 @@ class EventLog {
     std::uint64_t id = 0;
     std::string name;
     std::string data;  // one line of JSON
-    CopyStamp stamp;
+    CopyStamp stamp{};
     Instant at{};
-  };
-  struct Page {
-    bool skipped = false;  // events before these were discarded
-    std::vector<Entry> entries;
   };
 
   // `on_drained` is called when a read ends a backlog.
   explicit EventLog(std::function<void()> on_drained) : on_drained_(std::move(on_drained)) {}
 
   void append(const Json& event, const CopyStamp& stamp);
+  // Returns the id. The caller bounds the replies.
+  [[nodiscard]] std::uint64_t append_reply(std::string data);
+  void replace_reply(std::uint64_t id, std::string data);
+  // Does nothing and returns false if a reader has had it.
+  [[nodiscard]] bool replace_unread_reply(std::uint64_t id, std::string data);
+  // Forgets the replies up to this id.
+  void confirm(std::uint64_t id);
   [[nodiscard]] std::uint64_t last_id() const;
   // True while so much is unread that further changes should be held back.
   [[nodiscard]] bool is_backlogged() const;
@@ -42,7 +47,9 @@ class EventLog {
   // The log has one reader. This replaces it, and returns the new one's number.
   [[nodiscard]] std::uint64_t begin_reading();
   [[nodiscard]] bool is_reader(std::uint64_t reader) const;
-  [[nodiscard]] Page read_after(std::uint64_t id);
+  // The next events. "lagged" stands for those that were dropped, and for those that may hold
+  // values from before the `current` stamp.
+  [[nodiscard]] std::vector<Entry> read_after(std::uint64_t id, const CopyStamp& current);
 
  private:
   void trim(Instant now);  // REQUIRES: the mutex is held
@@ -50,7 +57,9 @@ class EventLog {
   const std::function<void()> on_drained_;
   mutable std::mutex mutex_;  // guards the rest
   std::list<Entry> entries_;
+  std::map<std::uint64_t, std::string> replies_;  // by id
   std::uint64_t last_id_ = 0;
+  std::uint64_t last_dropped_ = 0;
   std::uint64_t last_read_ = 0;
   std::uint64_t reader_ = 0;
   std::size_t bytes_ = 0;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "gateway/http/auth/tokens.h"
+#include "gateway/http/members/call_sequence.h"
 #include "gateway/http/members/member_agent.h"
 #include "ops/durations.h"
 #include "protocol/instance.h"
@@ -63,13 +64,23 @@ std::shared_ptr<void> Member::hold(WakeSignal* changed) {
   const auto release = [changed](Member* self) {
     const std::lock_guard lock(self->mutex_);
     self->holders_.erase(self->holders_.find(changed));
-    self->expires_ = monotonic_now() + self->ttl_.load();
+    if (!self->options_.sequenced) self->expires_ = monotonic_now() + self->ttl_.load();
   };
   {
     const std::lock_guard lock(mutex_);
     holders_.insert(changed);
+    expires_ = monotonic_now() + ttl_.load();
   }
   return {this, release};
+}
+
+void Member::notify() {
+  update_state([](State&) {});
+}
+
+void Member::postpone_expiry(Millis time) {
+  const std::lock_guard lock(mutex_);
+  expires_ = std::min(expires_ + time, monotonic_now() + ttl_.load());
 }
 
 void Member::set_ttl(Millis ttl) {
@@ -104,7 +115,7 @@ void Member::post(Task task, const ResultHandler& on_refusal) {
   }
 }
 
-Member::CallId Member::call(Json call, CallHandler on_result) {
+Member::CallId Member::call(MemberCall call, CallHandler on_result) {
   const CallId id = ++last_call_;
   post([id, call = std::move(call), on_result](
            MemberAgent& agent) mutable { agent.call(id, std::move(call), std::move(on_result)); },
@@ -116,11 +127,19 @@ void Member::abandon(CallId id) {
   post([id](MemberAgent& agent) { agent.abandon(id); });
 }
 
-void Member::answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
-                    const ResultHandler& on_result) {
+void Member::submit(CallBatch batch, const ResultHandler& on_result) {
   post(
-      [request_id, offers = std::move(offers), on_result](MemberAgent& agent) mutable {
-        const Status taken = agent.answer(request_id, std::move(offers));
+      [this, batch = std::move(batch), on_result](MemberAgent&) mutable {
+        const Result<std::uint64_t> accepted = sequence_->accept(std::move(batch));
+        on_result(accepted ? Json(*accepted) : failure_json(accepted.error()));
+      },
+      on_result);
+}
+
+void Member::answer(StateAnswer answer, const ResultHandler& on_result) {
+  post(
+      [answer = std::move(answer), on_result](MemberAgent& agent) mutable {
+        const Status taken = agent.answer(std::move(answer));
         on_result(taken ? Json::object({{"ok", true}}) : failure_json(taken.error()));
       },
       on_result);
@@ -133,30 +152,41 @@ void Member::note_received(ReceivedCommand command) {
   });
 }
 
+void Member::note_sent(std::uint64_t event, ReceivedCommand changes) {
+  if (!options_.sequenced) return note_received(std::move(changes));
+  post([this, event, changes = std::move(changes)](MemberAgent&) mutable {
+    sequence_->note_sent(event, std::move(changes));
+  });
+}
+
 void Member::on_event(const Json& event) {
   if (options_.on_event) {
     options_.on_event(event);
   } else {
     events_.append(event, copy_stamp());
   }
-  update_state([](State&) {});
+  notify();
 }
 
 bool Member::has_expired(Instant now) const {
   const std::lock_guard lock(mutex_);
-  return holders_.empty() && now >= expires_ && !state_.ending;
+  const bool in_use = !holders_.empty() && !(options_.sequenced && state_.joined);
+  return !in_use && now >= expires_ && !state_.ending;
 }
 
 bool Member::is_due(Instant now) const {
-  return finish_by_ || (running_ && running_->has_waiting_call()) || has_expired(now);
+  return finish_by_ || has_expired(now) ||
+         (running_ && (running_->has_waiting_call() || sequence_->is_sweep_due(now)));
 }
 
 void Member::start(MemberServices& services) {
-  auto opened = MemberAgent::open(*this, client_, services,
-                                  {wake_, [this](const Json& event) { on_event(event); },
-                                   [this] { return events_.is_backlogged(); }});
+  auto opened = MemberAgent::open(
+      *this, client_, services,
+      {wake_, [this](const Json& event) { on_event(event); },
+       [this] { return events_.is_backlogged(); }, [this] { return sequence_->is_backlogged(); }});
   if (opened) {
     running_ = *std::move(opened);
+    sequence_ = std::make_unique<CallSequence>(*this, *running_);
   } else {
     close(opened.error());
   }
@@ -171,26 +201,35 @@ void Member::run_tasks() {
   for (const Task& task : tasks) task(*running_);
 }
 
+void Member::begin_leaving(Instant now) {
+  finish_by_ = now + kLastWritesTime;
+  running_->end_waits();
+  sequence_->sweep(now);
+  if (expired_) running_->fail_tasks();
+}
+
 bool Member::step(MemberServices& services, Instant now) {
   if (!running_ && alive()) start(services);
   if (!running_) return false;
   if (has_expired(now)) {
     close({Code::kStale, fmt::format("the membership expired after {} without a request",
                                      duration_text(ttl_.load().count))});
-    running_->fail_tasks();
+    expired_ = true;
   }
   const State before = state();
   run_tasks();
+  if (sequence_->is_sweep_due(now)) sequence_->sweep(now);
   running_->poll();
   if (running_->failure()) close(*running_->failure());
   if (!running_->connected() || !before.connected)
     update_state([this](State& state) {
+      if (!state.joined) expires_ = monotonic_now() + ttl_.load();
       state.joined = running_->joined();
       state.connected = running_->connected();
       if (running_->offline_reason()) state.offline_reason = *running_->offline_reason();
     });
   if (!before.ending) return true;
-  if (!finish_by_) finish_by_ = now + kLastWritesTime;
+  if (!finish_by_) begin_leaving(now);
   return running_->writing() && !running_->failure() && now < *finish_by_;
 }
 
@@ -198,7 +237,8 @@ void Member::finish() {
   close({Code::kUnavailable, "the server is stopping"});
   if (running_) {
     run_tasks();
-    running_->close();
+    running_->close(expired_ && options_.expected_to_leave);
+    sequence_.reset();
     running_.reset();
   }
   update_state([](State& state) { state.ended = true; });

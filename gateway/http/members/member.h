@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -15,13 +16,14 @@
 #include <vector>
 
 #include "gateway/http/api/caller.h"
+#include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/event_log.h"
 #include "ops/observed.h"
-#include "protocol/calls/rounds.h"
 #include "runtime/io/polling/wake_signal.h"
 
 namespace waggle::gateway::http {
 
+class CallSequence;
 class MemberAgent;
 class MemberServices;
 
@@ -32,6 +34,11 @@ struct MemberOptions {
   bool answers_state_requests = false;
   bool exact_id = false;          // fail if the id is in use; implied if it names an instance
   bool follows_proposals = true;  // report the open proposals that await its vote
+  // It takes batches of numbered calls, and only new requests keep it alive.
+  bool sequenced = false;
+  bool expected_to_leave = false;  // if it expires, it is listed as lost
+  // Of an earlier membership, by pattern. Writes under them are refused.
+  std::map<std::string, FenceToken> lost_claims{};
   // If set, it gets the events instead of the member's log.
   std::function<void(const Json&)> on_event{};
 };
@@ -67,8 +74,9 @@ class Member {
   [[nodiscard]] State state() const;
   [[nodiscard]] bool alive() const { return !state().ending; }
 
-  // The member does not expire until the result is destroyed, which must happen before the member
-  // is. Meanwhile `changed` is notified of each event and each change of state().
+  // Renews the member. Unless it is sequenced, it does not expire until the result is destroyed,
+  // which must happen before the member is. Meanwhile `changed` is notified of each event and each
+  // change of state().
   [[nodiscard]] std::shared_ptr<void> hold(WakeSignal* changed = nullptr);
   void renew() { (void)hold(); }
   // Replaces the time to live, and renews the member.
@@ -80,20 +88,29 @@ class Member {
   // waits for the caller's timeout and then fails with kUnavailable without having run. A call
   // that is refused at once gets its result before this returns.
   // What it has read counts only once it is passed to note_received().
-  CallId call(Json call, CallHandler on_result);
+  CallId call(MemberCall call, CallHandler on_result);
+  CallId call(Json json, CallHandler on_result) {
+    return call(MemberCall{std::move(json)}, std::move(on_result));
+  }
+  // The result is a failure, or the number of the last line that was accepted.
+  void submit(CallBatch batch, const ResultHandler& on_result);
   // Discards the result. The call may still run, but a claim that it obtains is released.
   void abandon(CallId id);
   // Answers the event "state_request".
-  void answer(std::uint64_t request_id, std::vector<OfferCommand> offers,
-              const ResultHandler& on_result);
-  // Takes the received_reads() of a call, or the changes of an event, that the application got.
+  void answer(StateAnswer answer, const ResultHandler& on_result);
+  // Takes the received_reads() of a call whose result the application got.
   void note_received(ReceivedCommand command);
+  // Takes the changes of an event that is being sent.
+  void note_sent(std::uint64_t event, ReceivedCommand changes);
 
   [[nodiscard]] EventLog& events() { return events_; }
   // Calls EventLog::begin_reading(), and wakes the previous reader.
   [[nodiscard]] std::uint64_t replace_reader();
 
   // For the host's thread.
+  // Wakes the readers of events().
+  void notify();
+  void postpone_expiry(Millis time);
   [[nodiscard]] bool is_due(Instant now) const;
   // Returns false when it is time for finish().
   [[nodiscard]] bool step(MemberServices& services, Instant now);
@@ -105,6 +122,7 @@ class Member {
   void post(Task task, const ResultHandler& on_refusal = {});
   void start(MemberServices& services);
   void run_tasks();
+  void begin_leaving(Instant now);
   void on_event(const Json& event);
   void update_state(const std::function<void(State&)>& change);
   [[nodiscard]] bool has_expired(Instant now) const;
@@ -122,7 +140,9 @@ class Member {
 
   // Only the host's thread uses these.
   std::unique_ptr<MemberAgent> running_;
+  std::unique_ptr<CallSequence> sequence_;  // exists while running_ does
   std::optional<Instant> finish_by_;
+  bool expired_ = false;
 
   mutable std::mutex mutex_;  // guards the rest
   State state_;

@@ -15,13 +15,20 @@
 namespace waggle::gateway::http {
 namespace {
 
-constexpr std::size_t kMemberCallsMax = 1'024;
+constexpr std::size_t kMemberCallsMax = 16'384;
 constexpr std::size_t kMemberCallBytesMax = std::size_t{64} << 20;
 constexpr std::size_t kRecentGrantsMax = 16;
 
 std::string text_member(const Json& object, std::string_view name) {
   const Json* const found = object.find(name);
   return found != nullptr && found->text() != nullptr ? *found->text() : std::string();
+}
+
+// False if that is not known, or if the call never reached the coordinator.
+bool changed_nothing(const Json& result) {
+  const Json* const changed = result.find("changed");
+  return result.find("seq") != nullptr &&
+         (is_failure(result) || (changed != nullptr && *changed == Json(false)));
 }
 
 AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices& services) {
@@ -35,6 +42,7 @@ AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices&
   if (wanted.follows_proposals && !wanted.observer)
     options.partial->subscriptions.push_back(ProposalNotices::subscription());
   options.delivers_state_requests = wanted.answers_state_requests;
+  options.lost_claims = wanted.lost_claims;
   options.open_port = services.port_opener(member.swarm(), member.who());
   return options;
 }
@@ -59,7 +67,9 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
        .on_delivery = [self](const Delivery& delivery) { self->on_delivery(delivery); },
        .on_first_state = [self] { self->has_state_ = true; },
        .is_backlogged = self->hooks_.is_backlogged},
-      {services.loop(), wake, services.call_runner(direct, member.who(), wake)});
+      {services.loop(), wake,
+       services.call_runner(direct, member.who(), wake, self->hooks_.pauses_direct_calls),
+       !member.options().sequenced});
   if (!executor) return std::unexpected(executor.error());
   self->executor_ = *std::move(executor);
   self->executor_->watch(true);
@@ -67,36 +77,50 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
   return agent;
 }
 
-void MemberAgent::call(CallId id, Json call, ResultHandler on_result) {
+void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
   if (waiting_.size() + calls_->size() >= kMemberCallsMax || waiting_bytes_ >= kMemberCallBytesMax)
     return on_result(
         failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
         nullptr);
-  const std::size_t bytes = json_bytes(call);
+  const std::size_t bytes = json_bytes(call.json);
+  const Instant deadline = call.expires ? monotonic_now() + timeout_ : Instant::never();
+  ReadVersions::Basis basis = versions_.basis_of(call.json);
   waiting_bytes_ += bytes;
   waiting_.push_back(
-      {id, std::move(call), std::move(on_result), monotonic_now() + timeout_, bytes});
+      {id, std::move(call), std::move(basis), std::move(on_result), deadline, bytes});
+  if (connected()) start_waiting();
 }
 
-void MemberAgent::abandon(CallId id) {
+void MemberAgent::withdraw(CallId id) {
   if (const auto waiting = std::ranges::find(waiting_, id, &WaitingCall::id);
       waiting != waiting_.end()) {
     waiting_bytes_ -= waiting->bytes;
+    pass_received(waiting, std::move(waiting->received_after));
     waiting_.erase(waiting);
   }
   if (const auto started = started_.extract(id)) calls_->abandon(started.mapped());
-  if (const auto grant = recent_grants_.extract(id)) calls_->discard(grant.mapped());
+}
+
+void MemberAgent::abandon(CallId id) {
+  withdraw(id);
+  if (const auto grant = recent_grants_.extract(id)) give_back(grant.mapped());
 }
 
 void MemberAgent::poll() {
   executor_->poll();
   joined_ = has_state_;
+  versions_.forget_old(monotonic_now());
+  start_waiting();
+}
+
+void MemberAgent::start_waiting() {
+  calls_->start();
   const Instant now = monotonic_now();
-  versions_.forget_old(now);
   while (!waiting_.empty() && (connected() || waiting_.front().deadline <= now)) {
     WaitingCall next = std::move(waiting_.front());
     waiting_.pop_front();
     waiting_bytes_ -= next.bytes;
+    ReceivedCommand received = std::move(next.received_after);
     if (connected()) {
       start(std::move(next));
     } else {
@@ -105,57 +129,93 @@ void MemberAgent::poll() {
                                                offline_reason_.value_or(Error{}).text)}),
                      nullptr);
     }
+    calls_->start();
+    if (!received.items.empty()) calls_->note_received(std::move(received));
   }
-  calls_->start();
 }
 
 void MemberAgent::start(WaitingCall waiting) {
-  const Operation* const operation = find_operation(text_member(waiting.call, "op"));
+  Json& json = waiting.call.json;
+  const Operation* const operation = find_operation(text_member(json, "op"));
   if (operation != nullptr && operation->switches_events)
-    return executor_->run(std::move(waiting.call), [&](const Reply& reply) {
+    return executor_->run(std::move(json), [&](const Reply& reply) {
       waiting.on_result(result_json(reply), nullptr);
     });
-  if (const Status applied = versions_.apply(waiting.call); !applied)
-    return waiting.on_result(failure_json(applied.error()), nullptr);
   if (operation != nullptr && operation->subscribes)
-    if (const Result<Request> request = make_request(waiting.call, agent_))
+    if (const Result<Request> request = make_request(json, agent_))
       proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
+  CallQueue::Amendment amend;
+  if (!waiting.basis.empty())
+    amend = [this, json, basis = std::move(waiting.basis)](Request& request) {
+      request.rebuild = [this, call = json, basis]() mutable -> Result<Request> {
+        if (Status applied = versions_.apply(call, basis); !applied)
+          return std::unexpected(std::move(applied.error()));
+        return make_request(std::move(call), agent_);
+      };
+    };
   const auto observed = std::make_shared<ObservedPtr>();
   const auto observe = [this, observed](const ObservedPtr& seen) {
     versions_.note_writes(seen->written);
     *observed = seen;
   };
-  auto on_result = [this, id = waiting.id, observed,
+  auto on_result = [this, id = waiting.id, observed, lookup = std::move(waiting.call.lookup),
                     report = std::move(waiting.on_result)](Json result) {
     started_.erase(id);
+    if (!lookup.is_null() && changed_nothing(result))
+      return look_up(id, lookup, std::move(result), report);
     remember_grant(id, result);
     report(std::move(result), *observed);
   };
-  started_[waiting.id] = calls_->add(std::move(waiting.call), std::move(on_result), {}, observe);
+  started_[waiting.id] =
+      calls_->add(std::move(json), std::move(on_result), std::move(amend), observe);
+  if (waiting.call.urgent) calls_->start_last();
+}
+
+void MemberAgent::look_up(CallId id, Json lookup, Json result, ResultHandler report) {
+  started_[id] = calls_->add(std::move(lookup), [this, id, result = std::move(result),
+                                                 report = std::move(report)](const Json& found) {
+    started_.erase(id);
+    report(code_of_result(found) == Code::kNotFound ? found : result, nullptr);
+  });
 }
 
 void MemberAgent::remember_grant(CallId id, const Json& result) {
-  if (result.find("granted") == nullptr) return;
+  Json grant = grant_in(result);
+  if (grant.is_null()) return;
   if (recent_grants_.size() >= kRecentGrantsMax) recent_grants_.erase(recent_grants_.begin());
-  Json& grant = recent_grants_[id];
+  recent_grants_[id] = std::move(grant);
+}
+
+Json MemberAgent::grant_in(const Json& result) {
+  Json grant;
+  if (result.find("granted") == nullptr) return grant;
   for (const char* name : {"granted", "pattern", "token"})
     if (const Json* value = result.find(name)) grant.set(name, *value);
   // The release of a task keeps its checkpoint anyway.
   if (const Json* checkpoint = result.find("checkpoint"); checkpoint && !result.find("task_id"))
     grant.set("checkpoint", *checkpoint);
+  return grant;
 }
 
 void MemberAgent::note_received(ReceivedCommand command) {
   versions_.note_reads(command);
-  calls_->note_received(std::move(command));
+  pass_received(waiting_.end(), std::move(command));
 }
 
-Status MemberAgent::answer(std::uint64_t request_id, std::vector<OfferCommand> offers) {
-  const auto asked = rounds_.find(request_id);
+void MemberAgent::pass_received(std::list<WaitingCall>::iterator before, ReceivedCommand command) {
+  if (before == waiting_.begin()) return calls_->note_received(std::move(command));
+  WaitingCall& last = *std::prev(before);
+  const std::size_t bytes = append_without_records(last.received_after, std::move(command));
+  last.bytes += bytes;
+  waiting_bytes_ += bytes;
+}
+
+Status MemberAgent::answer(StateAnswer answer) {
+  const auto asked = rounds_.find(answer.request_id);
   if (asked == rounds_.end() || asked->second.deadline <= monotonic_now())
-    return failed(Code::kNotFound,
-                  fmt::format("state request {} is unknown, answered or expired", request_id));
-  if (!executor_->answer_round({asked->second.round, std::move(offers)}))
+    return failed(Code::kNotFound, fmt::format("state request {} is unknown, answered or expired",
+                                               answer.request_id));
+  if (!executor_->answer_round({asked->second.round, std::move(answer.offers)}))
     return failed(Code::kOverloaded, "too many operations are pending; retry later");
   rounds_.erase(asked);
   return {};
@@ -193,10 +253,11 @@ void MemberAgent::on_state_request(const StateRequested& request) {
 }
 
 void MemberAgent::fail_tasks() {
+  calls_->start();  // first releases the grants that were given back
   std::vector<std::string> tasks;
   executor_->runtime().inspect([&](const Agent& agent) {
     for (const auto& [pattern, claim] : agent.claims().held())
-      if (is_task_key(pattern)) tasks.push_back(pattern.substr(kTaskKeys.size()));
+      if (is_task_key(pattern) && !claim.leaving) tasks.push_back(pattern.substr(kTaskKeys.size()));
   });
   for (const std::string& task : tasks)
     calls_->add(
@@ -205,7 +266,8 @@ void MemberAgent::fail_tasks() {
   calls_->start();
 }
 
-void MemberAgent::close() {
+void MemberAgent::close(bool as_lost) {
+  if (as_lost) executor_->leave_as_lost();
   calls_->close();
   for (const WaitingCall& waiting : std::exchange(waiting_, {}))
     waiting.on_result(failure_json({Code::kUnavailable, "the agent left before it ran this"}),

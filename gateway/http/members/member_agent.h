@@ -26,6 +26,7 @@ class MemberAgent {
     std::function<void()> wake;  // called from any thread when poll() has work
     std::function<void(const Json&)> on_event;
     std::function<bool()> is_backlogged;
+    std::function<bool()> pauses_direct_calls;
   };
 
   [[nodiscard]] static Result<std::unique_ptr<MemberAgent>> open(const Member& member,
@@ -34,16 +35,25 @@ class MemberAgent {
                                                                  Hooks hooks);
 
   // See Member for these.
-  void call(CallId id, Json call, ResultHandler on_result);
+  void call(CallId id, MemberCall call, ResultHandler on_result);
   void abandon(CallId id);
-  [[nodiscard]] Status answer(std::uint64_t request_id, std::vector<OfferCommand> offers);
+  [[nodiscard]] Status answer(StateAnswer answer);
   void note_received(ReceivedCommand command);
 
+  // abandon() for a call that has no result yet. Ignores any other.
+  void withdraw(CallId id);
+  // What give_back() needs of a result. Null unless it grants a claim.
+  [[nodiscard]] static Json grant_in(const Json& result);
+  // Releases the claim at the next poll() or call().
+  void give_back(const Json& grant) { calls_->discard(grant); }
+
   void poll();
+  // Abandons the waits for claims and tasks, which then fail with kUnavailable.
+  void end_waits() { calls_->end_waits(); }
   // Reports a failed attempt for each task that it holds, as the coordinator does for a lost agent.
   void fail_tasks();
   // Leaves the swarm, and gives every open call its result.
-  void close();
+  void close(bool as_lost);
 
   [[nodiscard]] bool joined() const { return joined_; }
   [[nodiscard]] bool connected() const { return joined_ && attached_; }
@@ -56,10 +66,12 @@ class MemberAgent {
  private:
   struct WaitingCall {
     CallId id;
-    Json call;
+    MemberCall call;
+    ReadVersions::Basis basis;
     ResultHandler on_result;
     Instant deadline;
     std::size_t bytes;
+    ReceivedCommand received_after{};
   };
   struct AskedRound {
     RoundId round;
@@ -68,7 +80,12 @@ class MemberAgent {
 
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
 
+  // Tells the agent core, but after the waiting calls that were made without these versions.
+  void pass_received(std::list<WaitingCall>::iterator before, ReceivedCommand command);
+  void start_waiting();
   void start(WaitingCall waiting);
+  // Reports `result`, unless the lookup finds that its task or proposal does not exist.
+  void look_up(CallId id, Json lookup, Json result, ResultHandler report);
   void remember_grant(CallId id, const Json& result);
   void on_event(const Json& event);
   void on_delivery(const Delivery& delivery);

@@ -4,8 +4,11 @@
 #include <mutex>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/text.h"
 #include "gateway/http/api/operation_call.h"
+#include "gateway/http/members/member_stream.h"
 #include "ops/call_queue.h"
 #include "protocol/calls/claims.h"
 #include "runtime/io/system_clock.h"
@@ -14,46 +17,6 @@ namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kResultRecheck{10'000};
-
-Code code_of_result(const Json& result) {
-  if (const Json* name = result.find("code"))
-    for (int code = 0; code <= static_cast<int>(Code::kInternal); ++code)
-      if (*name == Json(to_text(static_cast<Code>(code)))) return static_cast<Code>(code);
-  return is_failure(result) ? Code::kInternal : Code::kCommitted;
-}
-
-// What a client adds to the outcome of a write, and an agent does not.
-struct WriteSubject {
-  explicit WriteSubject(const Request& request)
-      : is_write(request.command && (is_durable_write(*request.command) ||
-                                     holds_alternative<EphemeralCommand>(*request.command))),
-        key(request.arguments.text("key")),
-        not_found(request.not_found) {}
-
-  bool is_write;
-  std::string key;
-  std::string not_found;
-};
-
-Response result_response(Json result, const WriteSubject& subject) {
-  Reply reply{{}, code_of_result(result)};
-  const Json* const text = result.find("text");
-  if (!reply.ok() && text != nullptr && *text == Json("")) result.erase("text");
-  reply.message = to_text(reply.code);
-  if (subject.is_write) {
-    if (!subject.key.empty() && result.find("key") == nullptr) reply.body.set("key", subject.key);
-    for (const char* name : {"task_id", "proposal_id"})
-      if (const Json* id = result.find(name)) reply.body.set("id", *id);
-    const Json* const changed = result.find("changed");
-    if (reply.code == Code::kCommitted && changed != nullptr && *changed == Json(false) &&
-        !subject.not_found.empty()) {
-      reply.code = Code::kNotFound;
-      reply.message = subject.not_found;
-    }
-  }
-  reply.body.add_all(std::move(result));
-  return reply_response(std::move(reply));
-}
 
 // Passes a response from the host's thread to the request, which may have given up by then.
 class PendingResponse {
@@ -126,17 +89,24 @@ OrResponse<void> reserve_member_key(const Member& member, const Json& call, cons
   return reserved;
 }
 
-// A client looks up the task or proposal that it changes, which an agent does not.
-OrResponse<void> check_document_exists(const Caller& caller, const Request& request) {
-  if (request.operation->call == nullptr || !WriteSubject(request).is_write) return {};
-  for (const auto& [name, show] :
-       {std::pair("task_id", "task_show"), std::pair("proposal_id", "proposal_show")}) {
-    const Json* const id = request.arguments.find(name);
-    if (id == nullptr) continue;
-    Response found = call_operation(caller, *find_operation(show), Json::object({{name, *id}}));
-    if (found.status == status_of(Code::kNotFound)) return std::unexpected(std::move(found));
-  }
-  return {};
+// For work that the host's thread answers at once.
+Json await_host(const std::function<void(const Member::ResultHandler&)>& post) {
+  struct Shared {
+    Json result;
+    WakeSignal arrived;
+  };
+  const auto shared = std::make_shared<Shared>();
+  post([shared](Json result) {
+    shared->result = std::move(result);
+    shared->arrived.notify();
+  });
+  while (true)
+    if (shared->arrived.wait_for(std::chrono::milliseconds(kResultRecheck.count)))
+      return std::move(shared->result);
+}
+
+Response plain_response(const Json& result) {
+  return json_response(result, status_of(code_of_result(result)));
 }
 
 // Claims, waits and rounds end by their own timeouts. Anything else waits only while connected.
@@ -176,48 +146,58 @@ Response call_as_member(const Caller& caller, Member& member, const Operation& o
                         ResponseCache& cache) {
   const Result<Request> request = make_request(operation, arguments, member.agent());
   if (!request) return error_response(request.error());
-  if (member.options().observer && operation.effect != Effect::kRead)
-    return error_response(
-        {Code::kDenied, R"(an observer can only read and watch; join without "observer")"});
+  Result<MemberCall> call =
+      check_member_call(*request, std::move(arguments), member.options().observer);
+  if (!call) return error_response(call.error());
   if (request->arguments.has("at_least")) {
     // Waiting here occupies no thread.
     if (const Status room = caller.begin_wait(); !room) return error_response(room.error());
-    Response reached = call_operation(caller, operation, arguments);
+    Response reached = call_operation(caller, operation, request->arguments.json());
     if (reached.status != 200 && reached.status != status_of(Code::kNotFound)) return reached;
-    arguments.erase("at_least");
+    call->json.erase("at_least");
   } else if (request->arguments.millis("wait") > 0) {
     if (const Status room = caller.begin_wait(); !room) return error_response(room.error());
   }
-  if (auto exists = check_document_exists(caller, *request); !exists)
-    return std::move(exists.error());
-  arguments.set("op", operation.name);
   const auto pending = std::make_shared<PendingResponse>();
   if (idempotency_key && operation.effect != Effect::kRead)
-    if (auto reserved = reserve_member_key(member, arguments, *idempotency_key, cache, *pending);
+    if (auto reserved = reserve_member_key(member, call->json, *idempotency_key, cache, *pending);
         !reserved)
       return std::move(reserved.error());
   const Member::CallId id = member.call(
-      std::move(arguments),
+      *std::move(call),
       [pending, subject = WriteSubject(*request)](Json result, const ObservedPtr& observed) {
-        pending->set(result_response(std::move(result), subject), observed);
+        pending->set(reply_response(member_reply(std::move(result), subject)), observed);
       });
   Response response = await_response(caller, member, *request, id, *pending);
   const std::optional<Error> ending = member.state().ending;
   if (ending && (response.status == status_of(Code::kStale) ||
                  response.status == status_of(Code::kUnavailable)))
-    return json_response(member_gone_json(ending->text), status_of(Code::kStale));
+    return plain_response(member_gone_json(ending->text));
   if (!caller.is_gone(Millis{0})) member.note_received(pending->received());
   return response;
 }
 
-Response answer_as_member(Member& member, std::uint64_t request_id,
-                          std::vector<OfferCommand> offers) {
-  const auto pending = std::make_shared<PendingResponse>();
-  member.answer(request_id, std::move(offers), [pending](const Json& result) {
-    pending->set(json_response(result, status_of(code_of_result(result))));
-  });
-  while (true)
-    if (auto response = pending->wait(kResultRecheck)) return *std::move(response);
+Response answer_as_member(Member& member, StateAnswer answer) {
+  return plain_response(
+      await_host([&](const auto& on_result) { member.answer(std::move(answer), on_result); }));
+}
+
+Response submit_as_member(const Caller& caller, Member& member, CallBatch batch) {
+  const std::optional<std::uint64_t> last = batch.events_after;
+  if (last > member.events().last_id())
+    return error_response(400, R"("events_after" is not the id of an event of this membership)");
+  // Without room for a wait, the calls still run.
+  const Millis wait = batch.wait > Millis{0} && caller.begin_wait() ? batch.wait : Millis{0};
+  const Json accepted =
+      await_host([&](const auto& on_result) { member.submit(std::move(batch), on_result); });
+  if (is_failure(accepted)) {
+    const std::optional<Error> ending = member.state().ending;
+    return plain_response(ending ? member_gone_json(ending->text) : accepted);
+  }
+  const std::string events = last ? poll_member_events(caller, member, *last, wait) : "[]";
+  return {200, "application/json",
+          fmt::format("{{\"accepted\":{},\"last_event\":{},\"events\":{}}}\n", accepted.dump(),
+                      member.events().last_id(), events)};
 }
 
 }  // namespace waggle::gateway::http

@@ -1,10 +1,9 @@
 #pragma once
 
-// Runs an HTTP request's operation as a member, and answers as for any other request.
+// Passes the work of an HTTP request to a member, and waits for the response.
 
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/members/member.h"
@@ -17,8 +16,9 @@ namespace waggle::gateway::http {
                                       const Operation& operation, Json arguments,
                                       const std::optional<std::string>& idempotency_key,
                                       ResponseCache& cache);
-[[nodiscard]] Response answer_as_member(Member& member, std::uint64_t request_id,
-                                        std::vector<OfferCommand> offers);
+[[nodiscard]] Response answer_as_member(Member& member, StateAnswer answer);
+// Answers once the calls have been accepted. Their replies are events.
+[[nodiscard]] Response submit_as_member(const Caller& caller, Member& member, CallBatch batch);
 
 // The body that tells a client to open a new membership.
 [[nodiscard]] Json member_gone_json(const std::string& text);

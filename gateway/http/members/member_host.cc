@@ -16,6 +16,8 @@ namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kMemberSweepInterval{200};
+// After such a delay, the process may have been paused, so that requests could not be read.
+constexpr Millis kHostPause{300};
 
 Result<AgentId> member_name(const Caller& caller, const std::string& id) {
   if (!id.empty())
@@ -152,27 +154,31 @@ void MemberHost::run(const std::stop_token& stop) {
   Instant next_sweep = monotonic_now();
   while (!stop.stop_requested()) {
     const Millis wait = size() == 0 ? Millis{3'600'000} : next_sweep - monotonic_now();
-    for (const std::uint64_t number : wakeups_->take(std::max(wait, Millis{0}))) step(number);
-    if (monotonic_now() < next_sweep) continue;
-    wake_due();
-    next_sweep = monotonic_now() + kMemberSweepInterval;
+    const std::set<std::uint64_t> woken = wakeups_->take(std::max(wait, Millis{0}));
+    const Instant now = monotonic_now();
+    if (now >= next_sweep) {
+      wake_due(now, now - next_sweep);
+      next_sweep = now + kMemberSweepInterval;
+    }
+    for (const std::uint64_t number : woken) step(number, now);
   }
 }
 
-void MemberHost::wake_due() {
-  const Instant now = monotonic_now();
+void MemberHost::wake_due(Instant now, Millis delay) {
   const std::lock_guard lock(mutex_);
-  for (const auto& [number, member] : members_)
+  for (const auto& [number, member] : members_) {
+    if (delay > kHostPause) member->postpone_expiry(delay);
     if (member->is_due(now)) wakeups_->add(number);
+  }
 }
 
-void MemberHost::step(std::uint64_t number) {
+void MemberHost::step(std::uint64_t number, Instant now) {
   std::unique_lock lock(mutex_);
   const auto found = members_.find(number);
   if (found == members_.end()) return;
   const std::shared_ptr<Member> member = found->second;
   lock.unlock();
-  if (member->step(*services_, monotonic_now())) return;
+  if (member->step(*services_, now)) return;
   // The name must be free by the time that anyone learns of the end.
   lock.lock();
   names_.erase({member->swarm(), member->agent()});

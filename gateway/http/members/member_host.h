@@ -41,8 +41,9 @@ class MemberHost {
   Result<std::shared_ptr<Member>> add(const Caller& caller, const AgentId& name, unsigned& number,
                                       const MemberOptions& options);
   void run(const std::stop_token& stop);
-  void step(std::uint64_t number);
-  void wake_due();
+  void step(std::uint64_t number, Instant now);
+  // `delay` is how much too late this is called.
+  void wake_due(Instant now, Millis delay);
 
   const std::size_t members_max_;
   const std::uint64_t result_bytes_;

@@ -6,10 +6,15 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
+#include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
+#include "gateway/http/api/operation_call.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/members/member_call.h"
 #include "gateway/http/members/member_stream.h"
 #include "ops/durations.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -26,27 +31,46 @@ const Operation& open_member_operation() {
                      {"exact_id", kFlag, "", "Fail if the id is in use"},
                      Parameter{"ttl", kDuration, "", "Time to live"}.defaults_to("30s"),
                      {"observer", kFlag, "", "Only read and watch"},
-                     {"answers_state_requests", kFlag, "", "Get state_request events"}}};
+                     {"answers_state_requests", kFlag, "", "Get state_request events"},
+                     {"sequenced", kFlag, "", "Send numbered calls"},
+                     {"lost_claims", kNumberMap, "", "Fencing tokens by pattern"}}};
   return kOpen;
 }
 
-const Operation& answer_operation() {
-  using enum ParameterType;
-  static const Operation kAnswer{
-      .name = "answer",
-      .summary = "Answer a state request",
-      .parameters = {Parameter{"request_id", kPositive, "", "From the event"}.required(),
-                     Parameter{"offers", kValue, "", "Arguments of offer"}.required()}};
-  return kAnswer;
+Status add_lost_claims(const Json& claims, MemberOptions& options) {
+  if (claims.object()->size() > limits::kClaims)
+    return failed(Code::kRejected, fmt::format("expected at most {}", limits::kClaims));
+  for (const auto& [pattern, number] : *claims.object()) {
+    if (Status valid = check_claim_pattern(pattern); !valid) return valid;
+    std::uint64_t token = 0;
+    if (!number.natural(token) || token == 0)
+      return failed(Code::kRejected, "expected a fencing token for each pattern");
+    options.lost_claims.emplace(pattern, FenceToken(token));
+  }
+  return {};
 }
 
-OrResponse<Arguments> read_checked(Connection& connection, const Operation& operation,
-                                   const Target& target) {
-  OrResponse<Json> arguments = read_arguments(connection, operation, target.query);
-  if (!arguments) return std::unexpected(arguments.error());
-  Result<Request> request = make_request(operation, *std::move(arguments));
-  if (!request) return std::unexpected(error_response(request.error()));
-  return std::move(request->arguments);
+Result<MemberOptions> check_member_options(Json settings) {
+  const Result<Request> request = make_request(open_member_operation(), std::move(settings));
+  if (!request) return std::unexpected(request.error());
+  const Arguments& arguments = request->arguments;
+  MemberOptions options{.id = arguments.text("id"),
+                        .ttl = Millis{arguments.millis("ttl")},
+                        .observer = arguments.flag("observer"),
+                        .answers_state_requests = arguments.flag("answers_state_requests"),
+                        .exact_id = arguments.flag("exact_id"),
+                        .sequenced = arguments.flag("sequenced"),
+                        .expected_to_leave = true};
+  if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
+    return failed(Code::kRejected, fmt::format(R"("ttl" must be between {} and {})",
+                                               duration_text(kMemberTtlMin.count),
+                                               duration_text(kMemberTtlMax.count)));
+  if (options.observer && options.answers_state_requests)
+    return failed(Code::kRejected, "an observer cannot answer state requests");
+  if (const Json* claims = arguments.find("lost_claims"))
+    if (const Status valid = add_lost_claims(*claims, options); !valid)
+      return failed(Code::kRejected, R"("lost_claims": )" + valid.error().text);
+  return options;
 }
 
 Response member_ok() {
@@ -54,19 +78,18 @@ Response member_ok() {
 }
 
 Response serve_answer(Connection& connection, Member& member, const Target& target) {
-  const OrResponse<Arguments> arguments = read_checked(connection, answer_operation(), target);
+  OrResponse<Json> arguments = read_arguments(connection, answer_operation(), target.query);
   if (!arguments) return arguments.error();
-  const Json::Array* const list = arguments->find("offers")->array();
-  if (list == nullptr) return error_response(400, R"("offers": expected a list of objects)");
-  std::vector<OfferCommand> offers;
-  for (const Json& one : *list) {
-    Result<Request> offer = make_request(*find_operation("offer"), one, member.agent());
-    if (!offer)
-      return error_response(400,
-                            fmt::format("offer {}: {}", offers.size() + 1, offer.error().text));
-    offers.push_back(get_as<OfferCommand>(*std::move(offer->command)));
-  }
-  return answer_as_member(member, arguments->natural("request_id"), std::move(offers));
+  Result<StateAnswer> answer = check_answer(*std::move(arguments), member.agent());
+  return answer ? answer_as_member(member, *std::move(answer)) : error_response(answer.error());
+}
+
+Response serve_calls(const Caller& caller, Member& member, std::string_view body) {
+  if (!member.options().sequenced)
+    return error_response(400, R"(this path needs a membership with "sequenced":true)");
+  Result<CallBatch> batch = parse_call_batch(body, member.agent(), member.options().observer);
+  return batch ? submit_as_member(caller, member, *std::move(batch))
+               : error_response(batch.error());
 }
 
 Response serve_leave(Member& member) {
@@ -84,6 +107,7 @@ std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller
   static const std::map<std::string_view, const char*> kMethods = {{"/v1/members", "DELETE"},
                                                                    {"/v1/members/events", "GET"},
                                                                    {"/v1/members/answer", "POST"},
+                                                                   {"/v1/members/calls", "POST"},
                                                                    {"/v1/members/renew", "POST"}};
   const RequestHead& request = connection.request();
   const std::string& path = target.path;
@@ -104,30 +128,47 @@ std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller
   if (operation != nullptr) return serve_operation(connection, caller, member, *operation, target);
   if (path == "/v1/members/answer") return serve_answer(connection, member, target);
   // Reading the body keeps the connection open.
-  if (const auto body = connection.read_body(); !body) return body.error();
+  const OrResponse<std::string> body = connection.read_body();
+  if (!body) return body.error();
+  if (path == "/v1/members/calls") return serve_calls(caller, member, *body);
   if (path == "/v1/members/events")
     return open_member_stream(caller, *found, request.header("last-event-id"));
   return path == "/v1/members" ? serve_leave(member) : member_ok();
 }
 
 Response MemberRoutes::open(Connection& connection, const Caller& caller, const Target& target) {
-  const OrResponse<Arguments> arguments = read_checked(connection, open_member_operation(), target);
-  if (!arguments) return arguments.error();
-  const MemberOptions options{.id = arguments->text("id"),
-                              .ttl = Millis{arguments->millis("ttl")},
-                              .observer = arguments->flag("observer"),
-                              .answers_state_requests = arguments->flag("answers_state_requests"),
-                              .exact_id = arguments->flag("exact_id")};
-  if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
-    return error_response(
-        400, fmt::format(R"("ttl" must be between {} and {})", duration_text(kMemberTtlMin.count),
-                         duration_text(kMemberTtlMax.count)));
-  if (options.observer && options.answers_state_requests)
-    return error_response(400, "an observer cannot answer state requests");
+  const OrResponse<Json> settings =
+      read_arguments(connection, open_member_operation(), target.query);
+  if (!settings) return settings.error();
+  const Result<MemberOptions> options = check_member_options(*settings);
+  if (!options) return error_response(options.error());
+  if (!connection.request().headers.contains("idempotency-key")) return join(caller, *options);
+
+  const std::string key = connection.request().header("idempotency-key");
+  if (const Status valid = check_length("Idempotency-Key", key, kIdempotencyKeyBytes); !valid)
+    return error_response(valid.error());
+  const ChainHash scope = chain_hash(
+      Json(Json::Array{caller.who ? caller.who->key : "", caller.options.swarm, key}).dump());
+  if (auto reserved = responses_.reserve(scope, chain_hash(settings->canonical()), monotonic_now());
+      !reserved)
+    return std::move(reserved.error());
+  // A retry will fetch the response, so the member must outlast this connection.
+  Caller patient = caller;
+  patient.is_gone = [&caller](Millis /*wait*/) { return caller.is_revoked(); };
+  Response response = join(patient, *options);
+  if (response.status == 200) {
+    responses_.store(scope, response, monotonic_now());
+  } else {
+    responses_.release(scope);
+  }
+  return response;
+}
+
+Response MemberRoutes::join(const Caller& caller, const MemberOptions& options) {
   const Result<std::shared_ptr<Member>> member = host_.open(caller, options);
   if (!member) return error_response(member.error());
-  return json_response(
-      Json().set("member", (*member)->secret()).add_all(membership_json(**member)));
+  Json reply = Json::object({{"member", (*member)->secret()}});
+  return json_response(reply.add_all(membership_json(**member)).set("body_bytes", body_bytes_));
 }
 
 OrResponse<std::shared_ptr<Member>> MemberRoutes::find(const RequestHead& request,

@@ -17,7 +17,8 @@ namespace waggle::gateway::http {
 
 class MemberRoutes {
  public:
-  explicit MemberRoutes(const Settings& settings) : host_(settings) {}
+  explicit MemberRoutes(const Settings& settings)
+      : body_bytes_(settings.body_bytes), host_(settings) {}
 
   // Returns nothing if the request is not for a member.
   [[nodiscard]] std::optional<Response> serve(Connection& connection, const Caller& caller,
@@ -30,12 +31,14 @@ class MemberRoutes {
 
  private:
   [[nodiscard]] Response open(Connection& connection, const Caller& caller, const Target& target);
+  [[nodiscard]] Response join(const Caller& caller, const MemberOptions& options);
   [[nodiscard]] OrResponse<std::shared_ptr<Member>> find(const RequestHead& request,
                                                          const Caller& caller) const;
   [[nodiscard]] Response serve_operation(Connection& connection, const Caller& caller,
                                          Member& member, const Operation& operation,
                                          const Target& target);
 
+  const std::uint64_t body_bytes_;
   ResponseCache responses_;
   MemberHost host_;
 };

@@ -32,8 +32,9 @@ class MemberServices::PooledCalls final : public CallRunner {
     std::vector<Finished> finished;  // guarded by mutex
   };
 
-  PooledCalls(MemberServices& services, std::shared_ptr<Shared> shared)
-      : services_(services), shared_(std::move(shared)) {}
+  PooledCalls(MemberServices& services, std::shared_ptr<Shared> shared,
+              std::function<bool()> is_paused)
+      : services_(services), shared_(std::move(shared)), is_paused_(std::move(is_paused)) {}
   ~PooledCalls() override { shared_->abandoned = true; }
 
   void add(RequestId id, Request request, FenceSource fences) override {
@@ -59,7 +60,7 @@ class MemberServices::PooledCalls final : public CallRunner {
 
  private:
   void start_queued() {
-    for (; !queued_.empty() && running_ < kThreadsPerMember; queued_.pop_front()) {
+    for (; !queued_.empty() && running_ < kThreadsPerMember && !is_paused_(); queued_.pop_front()) {
       services_.calls_.add(std::move(queued_.front()));
       ++running_;
     }
@@ -101,6 +102,7 @@ class MemberServices::PooledCalls final : public CallRunner {
 
   MemberServices& services_;
   const std::shared_ptr<Shared> shared_;
+  const std::function<bool()> is_paused_;
   std::list<std::function<void()>> queued_;  // the member limits its open calls
   std::size_t running_ = 0;
 };
@@ -115,9 +117,11 @@ PortOpener MemberServices::port_opener(const SwarmId& swarm, const IdentityPtr& 
 
 std::unique_ptr<CallRunner> MemberServices::call_runner(const ClientOptions& options,
                                                         const IdentityPtr& who,
-                                                        std::function<void()> wake) {
+                                                        std::function<void()> wake,
+                                                        std::function<bool()> is_paused) {
   return std::make_unique<PooledCalls>(
-      *this, std::make_shared<PooledCalls::Shared>(options, who, std::move(wake)));
+      *this, std::make_shared<PooledCalls::Shared>(options, who, std::move(wake)),
+      std::move(is_paused));
 }
 
 }  // namespace waggle::gateway::http

@@ -24,10 +24,11 @@ class MemberServices {
   [[nodiscard]] const std::shared_ptr<AgentLoop>& loop() const { return loop_; }
   // The results borrow this object.
   [[nodiscard]] PortOpener port_opener(const SwarmId& swarm, const IdentityPtr& who);
-  // `wake` is called whenever a call has finished.
+  // `wake` is called whenever a call has finished. No call starts while `is_paused`.
   [[nodiscard]] std::unique_ptr<CallRunner> call_runner(const ClientOptions& options,
                                                         const IdentityPtr& who,
-                                                        std::function<void()> wake);
+                                                        std::function<void()> wake,
+                                                        std::function<bool()> is_paused);
 
  private:
   class PooledCalls;

@@ -20,11 +20,6 @@ std::string stream_notice(std::string_view name, Json data = Json::Object{}) {
                      Json().set("event", name).add_all(std::move(data)).dump());
 }
 
-bool is_event_without_values(std::string_view name) {
-  return name == "caught_up" || name == "claim_lost" || name == "lagged" || name == "link" ||
-         name == "state_request" || name == "watch_ended";
-}
-
 // The log keeps only the text of an event.
 ReceivedCommand changes_in_event(std::string_view data) {
   ReceivedCommand command;
@@ -43,27 +38,19 @@ ReceivedCommand changes_in_event(std::string_view data) {
   return command;
 }
 
+std::vector<EventLog::Entry> take_member_events(Member& member, std::uint64_t last) {
+  std::vector<EventLog::Entry> page = member.events().read_after(last, member.copy_stamp());
+  for (const EventLog::Entry& event : page)
+    if (event.name == "change") member.note_sent(event.id, changes_in_event(event.data));
+  return page;
+}
+
 // Formats the next events, and advances `last`.
 std::string next_member_events(Member& member, std::uint64_t& last) {
-  const EventLog::Page page = member.events().read_after(last);
   std::string text;
-  bool lagged = false;
-  const auto report_gap = [&] {
-    if (std::exchange(lagged, true)) return;
-    text += stream_notice("lagged", Json::object({{"text",
-                                                   "earlier events were discarded; read the "
-                                                   "current claims, proposals and keys again"}}));
-  };
-  if (page.skipped) report_gap();
-  const CopyStamp current = member.copy_stamp();
-  for (const auto& [id, name, data, stamp, at] : page.entries) {
-    last = id;
-    if (stamp != current && !is_event_without_values(name)) {
-      report_gap();
-      continue;
-    }
-    text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data);
-    if (name == "change") member.note_received(changes_in_event(data));
+  for (const EventLog::Entry& event : take_member_events(member, last)) {
+    last = event.id;
+    text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", event.name, event.id, event.data);
   }
   return text;
 }
@@ -96,6 +83,24 @@ void run_member_stream(const Caller& caller, Member& member, std::uint64_t last,
 }
 
 }  // namespace
+
+std::string poll_member_events(const Caller& caller, Member& member, std::uint64_t last,
+                               Millis wait) {
+  WakeSignal changed;
+  const auto held = member.hold(&changed);
+  const Instant deadline = monotonic_now() + wait;
+  std::string items;
+  while (!caller.is_gone(Millis{0})) {
+    const bool ended = member.state().ended;
+    for (const EventLog::Entry& event : take_member_events(member, last))
+      items +=
+          fmt::format(R"({}{{"id":{},"data":{}}})", items.empty() ? "" : ",", event.id, event.data);
+    const Millis left = deadline - monotonic_now();
+    if (!items.empty() || ended || left <= Millis{0}) break;
+    changed.wait_interruptibly(std::chrono::milliseconds(left.count));
+  }
+  return fmt::format("[{}]", items);
+}
 
 Json membership_json(const Member& member) {
   return Json::object({{"agent", member.agent().value()},

@@ -37,13 +37,28 @@ void normalize_call(Json& call) {
   }
 }
 
+// Collects the call, or the entries of a group, if they have `if_unchanged` or `if_mine`.
+void find_conditional_writes(Json& call, std::vector<Json*>& found) {
+  if (call.find("if_unchanged") == nullptr && call.find("if_mine") == nullptr &&
+      call.find("entries") == nullptr)
+    return;
+  normalize_call(call);
+  if (member_is(call, "op", "group") && call.find("entries") != nullptr)
+    if (Json::Array* entries = call.object()->at("entries").array())
+      for (Json& entry : *entries) find_conditional_writes(entry, found);
+  // Validation reports a missing key and a second condition.
+  if (const Json* key = call.find("key");
+      key != nullptr && key->text() != nullptr && call.find("if_version") == nullptr)
+    found.push_back(&call);
+}
+
 }  // namespace
 
 ReadVersions::Known& ReadVersions::remember(const std::string& key,
                                             std::optional<std::uint64_t> version) {
   const auto [known, is_new] = versions_.try_emplace(key);
   if (!is_new) by_order_.erase(known->second.order);
-  known->second.version = version;
+  known->second.received = version;
   known->second.received_at = monotonic_now();
   known->second.order = ++last_order_;
   by_order_.emplace(last_order_, known);
@@ -62,16 +77,19 @@ void ReadVersions::note_reads(const ReceivedCommand& command) {
   std::set<Key> present;
   for (const ReceivedCommand::Item& item : command.items) {
     if (item.key.empty()) continue;
-    remember(item.key.value(), item.absent ? 0 : item.at.revision.value());
     present.insert(item.key);
+    // A read can be confirmed after a later write has settled.
+    if (item.at.revision.value() < versions_of(item.key.value()).own_version) continue;
+    remember(item.key.value(), item.absent ? 0 : item.at.revision.value());
   }
   for (const ReceivedCommand::Item& item : command.items) {
     const auto* listed = std::get_if<Listed>(item.note.get());
     if (listed == nullptr) continue;
     for (auto& [name, known] : versions_)
-      if (const Key key(name); listed->covers(key) && !present.contains(key) &&
-                               known.version.value_or(0) <= listed->at.revision.value())
-        known.version = 0;
+      if (const Key key(name);
+          listed->covers(key) && !present.contains(key) &&
+          std::max(known.received.value_or(0), known.own_version) <= listed->at.revision.value())
+        known.received = 0;
   }
 }
 
@@ -82,42 +100,51 @@ void ReadVersions::note_writes(const std::vector<Observed::Write>& writes) {
     std::optional<std::uint64_t> version;
     if (write.whole) version = write.deleted ? 0 : write.revision.value();
     Known& known = remember(write.key.value(), version);
+    known.written = version;
     known.own_seq = write.deleted ? 0 : write.seq.value();
     known.own_version = write.revision.value();
   }
 }
 
-Status ReadVersions::apply(Json& call) const {
-  if (call.find("if_unchanged") == nullptr && call.find("if_mine") == nullptr &&
-      call.find("entries") == nullptr)
-    return {};
-  normalize_call(call);
-  if (const Json* entries = call.find("entries");
-      member_is(call, "op", "group") && entries != nullptr && entries->array() != nullptr) {
-    Json::Array rewritten = *entries->array();
-    for (Json& entry : rewritten)
-      if (Status applied = apply(entry); !applied) return applied;
-    call.erase("entries");
-    call.set("entries", std::move(rewritten));
+ReadVersions::Versions ReadVersions::versions_of(const std::string& key) const {
+  const auto found = versions_.find(key);
+  return found != versions_.end() ? static_cast<const Versions&>(found->second) : Versions();
+}
+
+ReadVersions::Basis ReadVersions::basis_of(Json& call) const {
+  std::vector<Json*> writes;
+  find_conditional_writes(call, writes);
+  Basis basis;
+  for (const Json* write : writes) {
+    const std::string& key = *write->find("key")->text();
+    basis.emplace(key, versions_of(key));
   }
-  const Json* const key = call.find("key");
-  // Validation reports a second condition.
-  if (key == nullptr || key->text() == nullptr || call.find("if_version") != nullptr) return {};
-  const auto found = versions_.find(*key->text());
-  const Known known = found != versions_.end() ? found->second : Known{};
-  if (!member_is(call, "if_unchanged", true)) {
-    if (known.own_seq == 0 || natural_member(call, "if_mine") != known.own_seq) return {};
-    call.erase("if_mine");
-    call.set("if_version", known.own_version);
-    return {};
+  return basis;
+}
+
+Status ReadVersions::apply(Json& call, const Basis& basis) const {
+  std::vector<Json*> writes;
+  find_conditional_writes(call, writes);
+  for (Json* write : writes) {
+    const std::string key = *write->find("key")->text();
+    Versions known = basis.at(key);
+    if (const Versions now = versions_of(key); now.own_version > known.own_version) {
+      known = now;
+      known.received = now.written;
+    }
+    if (member_is(*write, "if_unchanged", true)) {
+      if (!known.received)
+        return failed(Code::kRejected,
+                      fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, )"
+                                  R"(or use "if_version")",
+                                  printable(key, 128)));
+      write->erase("if_unchanged");
+      write->set("if_version", *known.received);
+    } else if (known.own_seq != 0 && natural_member(*write, "if_mine") == known.own_seq) {
+      write->erase("if_mine");
+      write->set("if_version", known.own_version);
+    }
   }
-  if (!known.version)
-    return failed(Code::kRejected,
-                  fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, or )"
-                              R"(use "if_version")",
-                              printable(*key->text(), 128)));
-  call.erase("if_unchanged");
-  call.set("if_version", *known.version);
   return {};
 }
 

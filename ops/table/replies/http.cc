@@ -33,6 +33,7 @@ Probe: The result of a liveness or readiness probe
 StreamPosition: The stream is open (`ready`), has caught up (`synced`) or is idle (`heartbeat`)
   @event changes ready synced heartbeat
   cursor string: Cursor to resume from
+  swarm? string: The swarm that the cursors belong to; only in `ready`
 
 StreamChange: A key changed
   @event changes change
@@ -56,12 +57,30 @@ MemberRequest: The settings of a new membership
   ttl? string: The membership expires after this time without contact; 30s by default
   observer? boolean: Only read
   answers_state_requests? boolean: Receive a `state_request` event in each sync round
+  sequenced? boolean: Send numbered calls; an open stream then does not keep the membership alive
+  lost_claims? {integer}: Tokens of an earlier membership by pattern; writes under them are refused
 
 Membership: An open membership
   member string: The secret to send in the header Waggle-Member
   agent string: Agent id
   swarm string: Swarm name
   ttl_millis integer: The membership expires after this time without contact
+  body_bytes? integer: The largest request body that the server accepts
+
+PolledEvent: An event of a member's stream
+  id integer: Event id
+  data any: The event, with its name in `event`
+
+CallsAccepted: Confirms a batch of numbered calls
+  accepted integer: Number of the last line that the server has
+  last_event integer: Id of the member's newest event
+  events PolledEvent[]: The next events, if the batch asked for them
+
+MemberReplyEvent: The reply to a numbered call
+  @event member reply
+  seq integer: Number of the call
+  status integer: The HTTP status that a request of its own would have had
+  body any: The body of that response
 
 MemberAcknowledgement: Confirms a request about a membership
   ok boolean: Always true

@@ -138,6 +138,8 @@ Failure: A failed request. It may also have fields of the operation's reply
   text string: Explanation for people
   conflict? string|RealtimeConflict: Kind of conflict, or a real-time conflict
   member_gone? boolean: True if the HTTP membership is unknown or has expired
+  in_progress? boolean: True if an HTTP request with the same idempotency key is still running
+  erased? boolean: True if a numbered call has run, but its reply is no longer available
 
 LogEntry: A past operation on one key
   revision integer: Revision of its commit

@@ -1,0 +1,91 @@
+#include "gateway/http/members/call_batch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "ops/durations.h"
+
+namespace waggle::gateway::http {
+namespace {
+
+// Skips blank lines. Empty at the end.
+std::string_view take_batch_line(std::string_view& body) {
+  body.remove_prefix(std::min(body.find_first_not_of(" \t\r\n"), body.size()));
+  const std::string_view line = body.substr(0, body.find('\n'));
+  body.remove_prefix(line.size());
+  return line;
+}
+
+Result<CallBatch> parse_batch_header(std::string_view line) {
+  using enum ParameterType;
+  static const Operation kHeader{
+      .name = "calls",
+      .summary = "The first line of a batch",
+      .parameters = {Parameter{"seq", kPositive, "", "Number of the next line"}.required(),
+                     {"events_after", kNatural, "", "Return the events after this id"},
+                     {"wait", kDuration, "", "How long to wait for an event"}}};
+  Result<Json> json = parse_json(line);
+  if (!json) return std::unexpected(json.error());
+  const Result<Request> header = make_request(kHeader, *std::move(json));
+  if (!header) return std::unexpected(header.error());
+  const Arguments& fields = header->arguments;
+  CallBatch batch{.first_seq = fields.natural("seq"), .wait = Millis{fields.millis("wait")}};
+  if (fields.has("events_after")) batch.events_after = fields.natural("events_after");
+  if (batch.wait > kBatchWaitMax || (fields.has("wait") && !batch.events_after))
+    return failed(Code::kRejected, fmt::format(R"("wait" needs "events_after", and is at most {})",
+                                               duration_text(kBatchWaitMax.count)));
+  return batch;
+}
+
+// Such a line has one field, and no "op".
+CallBatch::Line parse_control_line(const std::string& name, const Json& value,
+                                   const AgentId& agent) {
+  if (name == "answer") {
+    Result<StateAnswer> answer = check_answer(value, agent);
+    if (!answer) return answer.error();
+    return *std::move(answer);
+  }
+  if (std::uint64_t number = 0; value.natural(number)) {
+    if (name == "received") return CallBatch::Received{number};
+    if (name == "abandon") return CallBatch::Abandon{number};
+  }
+  return Error{Code::kRejected,
+               R"(expected "op", "answer", or a whole number in "received" or "abandon")"};
+}
+
+CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bool is_observer) {
+  Result<Json> json = parse_json(line);
+  if (!json) return Error{Code::kRejected, "the call is not valid JSON: " + json.error().text};
+  if (const Json::Object* fields = json->object();
+      fields != nullptr && fields->size() == 1 && !fields->contains("op"))
+    return parse_control_line(fields->begin()->first, fields->begin()->second, agent);
+  const Result<Request> request = make_request(*json, agent);
+  if (!request) return request.error();
+  if (request->operation->ends_session)
+    return Error{Code::kRejected, "to leave, send DELETE /v1/members"};
+  Result<MemberCall> call = check_member_call(*request, *std::move(json), is_observer);
+  if (!call) return call.error();
+  // A repeat would lose its place, so the call waits until its client abandons it.
+  call->expires = false;
+  return CallBatch::Call{*std::move(call), WriteSubject(*request)};
+}
+
+}  // namespace
+
+Result<CallBatch> parse_call_batch(std::string_view body, const AgentId& agent, bool is_observer) {
+  Result<CallBatch> batch = parse_batch_header(take_batch_line(body));
+  if (!batch)
+    return failed(Code::kRejected,
+                  R"(the first line must be a header such as {"seq":1}: )" + batch.error().text);
+  for (auto line = take_batch_line(body); !line.empty(); line = take_batch_line(body)) {
+    if (batch->lines.size() == kBatchLinesMax)
+      return failed(Code::kRejected,
+                    fmt::format("a batch has at most {} lines after its header", kBatchLinesMax));
+    batch->lines.push_back(parse_batch_line(line, agent, is_observer));
+  }
+  return batch;
+}
+
+}  // namespace waggle::gateway::http

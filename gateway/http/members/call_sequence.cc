@@ -1,0 +1,157 @@
+#include "gateway/http/members/call_sequence.h"
+
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "gateway/http/members/member_agent.h"
+#include "runtime/io/system_clock.h"
+
+namespace waggle::gateway::http {
+namespace {
+
+// Reads pause at the first limit, large replies are erased at the second, and the membership ends
+// at the others.
+constexpr std::size_t kUnconfirmedBacklogBytes = std::size_t{16} << 20;
+constexpr std::size_t kUnconfirmedReplyBytesMax = std::size_t{128} << 20;
+constexpr std::size_t kUnconfirmedBytesMax = std::size_t{512} << 20;
+constexpr std::size_t kUnconfirmedEventsMax = 65'536;
+constexpr std::size_t kSmallReplyBytes = 1'024;
+// For this long, a reply counts as being on its way.
+constexpr Millis kReplyDeliveryTime{4'000};
+constexpr Millis kReplySweepInterval{500};
+
+// Apart from the ids that Member gives to other calls.
+Member::CallId sequenced_call_id(std::uint64_t seq) {
+  return seq | (std::uint64_t{1} << 63);
+}
+
+std::string reply_event(std::uint64_t seq, const Response& response) {
+  const std::string_view body = response.body;
+  return fmt::format(R"({{"event":"reply","seq":{},"status":{},"body":{}}})", seq, response.status,
+                     body.substr(0, body.rfind('\n')));
+}
+
+Response erased_reply(std::string_view reason) {
+  return reply_response({Json::object({{"erased", true}}), Code::kUnknown,
+                         fmt::format("the call has run, but its reply was erased: {}", reason)});
+}
+
+}  // namespace
+
+Result<std::uint64_t> CallSequence::accept(CallBatch batch) {
+  if (batch.first_seq > accepted_ + 1)
+    return failed(Code::kConflict,
+                  fmt::format("line {} has not arrived; send it first", accepted_ + 1));
+  for (std::size_t next = accepted_ + 1 - batch.first_seq; next < batch.lines.size(); ++next)
+    std::visit([this](auto& line) { this->run(++accepted_, std::move(line)); }, batch.lines[next]);
+  return accepted_;
+}
+
+void CallSequence::run(std::uint64_t seq, const Error& error) {
+  reply(error_response(error), {.seq = seq});
+}
+
+void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
+  agent_.call(sequenced_call_id(seq), std::move(line.call),
+              std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject)));
+}
+
+void CallSequence::run(std::uint64_t seq, StateAnswer answer) {
+  const Status taken = agent_.answer(std::move(answer));
+  if (!taken) return run(seq, taken.error());
+  reply(json_response(Json::object({{"ok", true}})), {.seq = seq});
+}
+
+void CallSequence::run(std::uint64_t seq, CallBatch::Received received) {
+  if (received.event > member_.events().last_id())
+    return run(seq, Error{Code::kRejected, fmt::format("there is no event {}", received.event)});
+  confirmed_ = std::max(confirmed_, received.event);
+  member_.events().confirm(confirmed_);
+  while (!unconfirmed_.empty() && unconfirmed_.begin()->first <= confirmed_) {
+    Unconfirmed kept = std::move(unconfirmed_.extract(unconfirmed_.begin()).mapped());
+    unconfirmed_bytes_ -= kept.bytes;
+    reply_events_.erase(kept.seq);
+    if (!kept.reads.items.empty()) agent_.note_received(std::move(kept.reads));
+  }
+}
+
+void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Abandon abandon) {
+  if (const auto event = reply_events_.find(abandon.seq); event != reply_events_.end())
+    discard(unconfirmed_.at(event->second));
+  agent_.withdraw(sequenced_call_id(abandon.seq));
+}
+
+void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, Json result,
+                             const ObservedPtr& observed) {
+  Unconfirmed kept{.seq = seq, .grant = MemberAgent::grant_in(result)};
+  kept.may_hold_value = !subject.is_write || is_failure(result) || result.find("conflict");
+  if (observed) kept.reads = received_reads(*observed, shown_whole);
+  reply(reply_response(member_reply(std::move(result), subject)), std::move(kept));
+}
+
+void CallSequence::reply(const Response& response, Unconfirmed kept) {
+  if (response.body.size() > kSmallReplyBytes && unconfirmed_bytes_ > kUnconfirmedReplyBytesMax) {
+    discard(kept);
+    return reply(erased_reply("too many earlier replies are unconfirmed"), {.seq = kept.seq});
+  }
+  kept.bytes = response.body.size();
+  kept.stamp = member_.copy_stamp();
+  const std::uint64_t event = member_.events().append_reply(reply_event(kept.seq, response));
+  reply_events_.emplace(kept.seq, event);
+  keep(event, std::move(kept));
+  member_.notify();
+}
+
+void CallSequence::note_sent(std::uint64_t event, ReceivedCommand changes) {
+  if (event <= confirmed_ || unconfirmed_.contains(event)) return;
+  std::size_t bytes = 0;
+  for (const ReceivedCommand::Item& item : changes.items)
+    bytes += sizeof item + item.key.value().size();
+  keep(event, {.reads = std::move(changes), .bytes = bytes});
+}
+
+void CallSequence::keep(std::uint64_t event, Unconfirmed kept) {
+  if (unconfirmed_.size() >= kUnconfirmedEventsMax || unconfirmed_bytes_ > kUnconfirmedBytesMax)
+    member_.close({Code::kOverloaded, R"(too many events were not confirmed with "received")"});
+  kept.at = monotonic_now();
+  unconfirmed_bytes_ += kept.bytes;
+  unconfirmed_.emplace(event, std::move(kept));
+}
+
+void CallSequence::discard(Unconfirmed& kept) {
+  kept.reads = {};
+  if (!kept.grant.is_null()) agent_.give_back(std::exchange(kept.grant, {}));
+}
+
+bool CallSequence::is_backlogged() const {
+  return unconfirmed_bytes_ > kUnconfirmedBacklogBytes;
+}
+
+bool CallSequence::is_sweep_due(Instant now) const {
+  return !unconfirmed_.empty() && now >= next_sweep_ &&
+         now - unconfirmed_.begin()->second.at >= kReplyDeliveryTime;
+}
+
+void CallSequence::sweep(Instant now) {
+  next_sweep_ = now + kReplySweepInterval;
+  const CopyStamp stamp = member_.copy_stamp();
+  const bool is_ending = !member_.alive();
+  EventLog& events = member_.events();
+  for (auto& [event, kept] : unconfirmed_) {
+    if (!is_ending && now - kept.at < kReplyDeliveryTime) break;
+    // The wait of a program that has died must not cost a task an attempt.
+    if (!kept.grant.is_null() &&
+        events.replace_unread_reply(
+            event, reply_event(kept.seq, erased_reply("its grant was not fetched in time"))))
+      discard(kept);
+    if (kept.stamp != stamp && std::exchange(kept.may_hold_value, false)) {
+      const char* const reason = "a key was purged, or the access rules changed";
+      events.replace_reply(event, reply_event(kept.seq, erased_reply(reason)));
+      for (ReceivedCommand::Item& item : kept.reads.items) item.record = nullptr;
+    }
+  }
+}
+
+}  // namespace waggle::gateway::http

@@ -1,0 +1,65 @@
+#pragma once
+
+// Runs the numbered calls of a sequenced member in order and once. Each reply becomes an event,
+// which is kept until the client confirms it. Only the thread of the MemberHost uses this.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+
+#include "gateway/http/members/call_batch.h"
+#include "gateway/http/members/member.h"
+#include "gateway/http/transport/message.h"
+
+namespace waggle::gateway::http {
+
+class CallSequence {
+ public:
+  CallSequence(Member& member, MemberAgent& agent) : member_(member), agent_(agent) {}
+
+  // Skips the lines that it has had, and returns the number of the last line so far. Fails without
+  // running any if an earlier line is missing.
+  [[nodiscard]] Result<std::uint64_t> accept(CallBatch batch);
+  // The changes count as received once the client confirms that event.
+  void note_sent(std::uint64_t event, ReceivedCommand changes);
+
+  // True while so much is unconfirmed that further reads should wait.
+  [[nodiscard]] bool is_backlogged() const;
+  [[nodiscard]] bool is_sweep_due(Instant now) const;
+  // Erases the replies that may no longer be sent.
+  void sweep(Instant now);
+
+ private:
+  struct Unconfirmed {
+    std::uint64_t seq = 0;  // 0: the event is not a reply
+    ReceivedCommand reads{};
+    Json grant{};
+    bool may_hold_value = false;
+    std::size_t bytes = 0;
+    CopyStamp stamp{};
+    Instant at{};
+  };
+
+  void run(std::uint64_t seq, const Error& error);
+  void run(std::uint64_t seq, CallBatch::Call line);
+  void run(std::uint64_t seq, StateAnswer answer);
+  void run(std::uint64_t seq, CallBatch::Received received);
+  void run(std::uint64_t seq, CallBatch::Abandon abandon);
+  void on_result(std::uint64_t seq, const WriteSubject& subject, Json result,
+                 const ObservedPtr& observed);
+  void reply(const Response& response, Unconfirmed kept);
+  void keep(std::uint64_t event, Unconfirmed kept);
+  // Releases its grant, and forgets what it read.
+  void discard(Unconfirmed& kept);
+
+  Member& member_;
+  MemberAgent& agent_;
+  std::uint64_t accepted_ = 0;
+  std::uint64_t confirmed_ = 0;
+  std::map<std::uint64_t, Unconfirmed> unconfirmed_;     // by event id
+  std::map<std::uint64_t, std::uint64_t> reply_events_;  // their ids, by seq
+  std::size_t unconfirmed_bytes_ = 0;
+  Instant next_sweep_{};
+};
+
+}  // namespace waggle::gateway::http

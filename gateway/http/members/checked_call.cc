@@ -1,0 +1,105 @@
+#include "gateway/http/members/checked_call.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "ops/call_queue.h"
+#include "protocol/calls/claims.h"
+
+namespace waggle::gateway::http {
+namespace {
+
+// A client looks up the task or proposal that it changes, which an agent does not.
+Json lookup_call(const Request& request) {
+  if (request.operation->call == nullptr || !WriteSubject(request).is_write) return {};
+  for (const auto& [name, show] :
+       {std::pair("task_id", "task_show"), std::pair("proposal_id", "proposal_show")})
+    if (const Json* id = request.arguments.find(name))
+      return Json::object({{"op", show}, {name, *id}});
+  return {};
+}
+
+// It depends on no earlier call, and a delay could cost the claim.
+bool is_plain_renewal(const Request& request) {
+  const auto* claim = request.command ? get_if<ClaimCommand>(&*request.command) : nullptr;
+  return claim != nullptr && claim->verb == ClaimVerb::kRenew && claim->token &&
+         !claim->checkpoint && claim->ttl_millis == 0;
+}
+
+}  // namespace
+
+WriteSubject::WriteSubject(const Request& request)
+    : is_write(request.command && (is_durable_write(*request.command) ||
+                                   holds_alternative<EphemeralCommand>(*request.command))),
+      key(request.arguments.text("key")),
+      not_found(request.not_found) {}
+
+Result<MemberCall> check_member_call(const Request& request, Json arguments, bool is_observer) {
+  if (is_observer && request.operation->effect != Effect::kRead)
+    return failed(Code::kDenied, R"(an observer can only read and watch; join without "observer")");
+  arguments.set("op", request.operation->name);
+  return MemberCall{std::move(arguments), lookup_call(request), is_plain_renewal(request)};
+}
+
+const Operation& answer_operation() {
+  using enum ParameterType;
+  static const Operation kAnswer{
+      .name = "answer",
+      .summary = "Answer a state request",
+      .parameters = {Parameter{"request_id", kPositive, "", "From the event"}.required(),
+                     {"offers", kValue, "", "Arguments of offer"},
+                     {"failed", kFlag, "", "There is no answer"}}};
+  return kAnswer;
+}
+
+Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
+  const Result<Request> request = make_request(answer_operation(), std::move(arguments));
+  if (!request) return std::unexpected(request.error());
+  const std::uint64_t request_id = request->arguments.natural("request_id");
+  const Json* const offers = request->arguments.find("offers");
+  if (request->arguments.flag("failed") == (offers != nullptr))
+    return failed(Code::kRejected, R"(give either "offers" or "failed":true)");
+  if (offers == nullptr)
+    return StateAnswer{request_id, failed(Code::kInternal, "the client could not answer")};
+  const Json::Array* const list = offers->array();
+  if (list == nullptr) return failed(Code::kRejected, R"("offers": expected a list of objects)");
+  StateAnswer answer{request_id, {}};
+  for (const Json& one : *list) {
+    Result<Request> offer = make_request(*find_operation("offer"), one, agent);
+    if (!offer)
+      return failed(Code::kRejected,
+                    fmt::format("offer {}: {}", answer.offers->size() + 1, offer.error().text));
+    answer.offers->push_back(get_as<OfferCommand>(*std::move(offer->command)));
+  }
+  return answer;
+}
+
+Code code_of_result(const Json& result) {
+  if (const Json* name = result.find("code"))
+    for (int code = 0; code <= static_cast<int>(Code::kInternal); ++code)
+      if (*name == Json(to_text(static_cast<Code>(code)))) return static_cast<Code>(code);
+  return is_failure(result) ? Code::kInternal : Code::kCommitted;
+}
+
+Reply member_reply(Json result, const WriteSubject& subject) {
+  Reply reply{{}, code_of_result(result)};
+  const Json* const text = result.find("text");
+  if (!reply.ok() && text != nullptr && *text == Json("")) result.erase("text");
+  reply.message = to_text(reply.code);
+  if (subject.is_write) {
+    if (!subject.key.empty() && result.find("key") == nullptr) reply.body.set("key", subject.key);
+    for (const char* name : {"task_id", "proposal_id"})
+      if (const Json* id = result.find(name)) reply.body.set("id", *id);
+    const Json* const changed = result.find("changed");
+    if (reply.code == Code::kCommitted && changed != nullptr && *changed == Json(false) &&
+        !subject.not_found.empty()) {
+      reply.code = Code::kNotFound;
+      reply.message = subject.not_found;
+    }
+  }
+  reply.body.add_all(std::move(result));
+  return reply;
+}
+
+}  // namespace waggle::gateway::http

@@ -1,0 +1,48 @@
+#pragma once
+
+// Validates what an HTTP client asks of its member, and turns an agent's result into the reply that
+// a request without a membership would get.
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "gateway/namespace.h"
+#include "ops/operation.h"
+#include "protocol/calls/rounds.h"
+
+namespace waggle::gateway::http {
+
+struct MemberCall {
+  Json json;  // {"op":NAME, ...arguments}
+  // A call that shows the task or proposal which this one changes; may be null. If nothing changed
+  // because there is none, its result is reported instead.
+  Json lookup{};
+  bool urgent = false;  // passes the calls that wait for room
+  bool expires = true;  // fails if the member stays disconnected for the server's timeout
+};
+
+// What a client adds to the outcome of a write, and an agent does not.
+struct WriteSubject {
+  explicit WriteSubject(const Request& request);
+
+  bool is_write;
+  std::string key;
+  std::string not_found;
+};
+
+struct StateAnswer {
+  std::uint64_t request_id = 0;
+  Result<std::vector<OfferCommand>> offers;  // an error if the handler has failed
+};
+
+// `request` must have been made from `arguments`.
+[[nodiscard]] Result<MemberCall> check_member_call(const Request& request, Json arguments,
+                                                   bool is_observer);
+[[nodiscard]] const Operation& answer_operation();
+[[nodiscard]] Result<StateAnswer> check_answer(Json arguments, const AgentId& agent);
+
+[[nodiscard]] Code code_of_result(const Json& result);
+[[nodiscard]] Reply member_reply(Json result, const WriteSubject& subject);
+
+}  // namespace waggle::gateway::http
