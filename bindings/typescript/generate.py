@@ -163,7 +163,6 @@ class Operation:
         properties = self.arguments["properties"]
         durations = [name for name, schema in properties.items() if is_duration(schema)]
         return (f"  {self.name}: {{ reads: {json.dumps(self.reads)}, "
-                f"fenced: {json.dumps('token' in properties)}, "
                 f"durations: {json.dumps(durations)} }},\n")
 
 
@@ -179,7 +178,7 @@ def operations_in(document: Schema) -> Iterator[Operation]:
 def types_file(operations: list[Operation], schemas: Schema) -> str:
     arguments, replies = TypeWriter(arguments=True), TypeWriter(arguments=False)
     arguments.type_of({"$ref": "Offer"})
-    for name in ("Membership", "MemberStreamEvent"):
+    for name in ("CallsAccepted", "Membership", "MemberStreamEvent"):
         replies.type_of({"$ref": name})
     return "".join([
         NOTICE,
@@ -200,8 +199,7 @@ def operations_file(operations: list[Operation]) -> str:
         NOTICE,
         '\nimport type { Input } from "../values.js";\n'
         'import type { Arguments, OperationName, Replies } from "./types.js";\n',
-        "\n/** A `fenced` operation takes a fencing token. */\n"
-        "type Traits = { reads: boolean; fenced: boolean; durations: string[] };\n",
+        "\ntype Traits = { reads: boolean; durations: string[] };\n",
         "\nexport const OPERATIONS: Record<OperationName, Traits> = {\n",
         *(one.traits() for one in operations), "};\n\n",
         OPERATIONS_CLASS, *(one.method() for one in operations), "}\n"])

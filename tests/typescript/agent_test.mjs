@@ -125,11 +125,10 @@ await scenario("a lost claim aborts its signal and fences its writes", async (sw
 
 await scenario("a claim whose wait was aborted stays available", async (swarm) => {
   const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
-  const count = (name) => swarm.requests.filter(({ url }) => url === `/v1/${name}`).length;
   await ada.hold("plan", async () => {
     const controller = new AbortController();
     const waiting = bob.hold("plan", assert.fail, { wait, ttl: "1h", signal: controller.signal });
-    await until(() => count("claim") === 3);
+    await until(async () => (await ada.claimList()).waiters?.length === 1);
     controller.abort(new Error("enough"));
     await assert.rejects(waiting, /enough/);
   });

@@ -97,6 +97,39 @@ await scenario(
 );
 
 await scenario(
+  "eight tabs write while they wait, and keep their places in a queue",
+  async (swarm) => {
+    const node = await swarm.agent("node");
+    const start = async (options) => {
+      const agent = await window.waggle.Agent.connect(options);
+      await agent.localCopy();
+      const client = new window.waggle.Client(options);
+      window.waits = Promise.all([
+        agent.messageReceive({ wait: "10m" }),
+        client.taskWait("job"),
+        agent.hold("order", () => agent.append("order", { elements: [agent.id] }), { wait: "10m" }),
+      ]);
+      await agent.incr("tabs");
+    };
+    await node.taskAdd("job", { task_id: "job" });
+    await node.claim("order");
+    const tabs = new Map();
+    for (const id of "abcdefgh") {
+      tabs.set(id, await openTab(swarm));
+      await tabs.get(id).evaluate(start, { url: swarm.directUrl, id, timeout: PATIENCE });
+      await until(async () => (await node.claimList()).waiters?.length === tabs.size);
+    }
+    await node.claimRelease("order");
+    await node.nextTask(() => {});
+    for (const id of tabs.keys()) await node.messageSend(id, "go");
+    for (const tab of tabs.values()) await tab.evaluate(() => window.waits);
+    assert.deepEqual(await node.getAll(), { order: [...tabs.keys()], tabs: 8 });
+    for (const tab of tabs.values()) await tab.close();
+  },
+  flags,
+);
+
+await scenario(
   "a page of another origin changes nothing, and is told why",
   async (swarm) => {
     const page = await openTab(swarm, foreign);

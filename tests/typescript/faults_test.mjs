@@ -61,6 +61,7 @@ await scenario("after a restart, an agent rejoins without its claims", async (sw
   const events = ada.events("membership_lost", "rejoined");
   const area = ada.watchArea("yard", { box: [0, 0, 1, 1] });
   await area.next();
+  await ada.put("plan/a", "early");
   const work = async ({ signal }) => {
     await swarm.restart();
     await aborted(signal);
@@ -91,7 +92,7 @@ await scenario("a claim is renewed, and its holder is told when that fails", asy
   const ada = await swarm.agent("ada");
   const bob = await swarm.agent("bob", { url: swarm.directUrl });
   const work = async ({ signal }) => {
-    await until(() => swarm.requests.some(({ url }) => url === "/v1/claim_renew"));
+    await until(() => swarm.count("claim_renew") > 0);
     swarm.disconnect();
     await aborted(signal);
     await bob.hold("plan", () => bob.put("plan", "bob"), { wait: PATIENCE });

@@ -8,6 +8,7 @@ import { createServer, request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -48,6 +49,9 @@ export class Swarm {
   refusals = 0;
   #clients = [];
   #traps = new Map();
+  #lateRequests = new Map();
+  #streams = new Set();
+  #trapped = false; // a member's stream must not bring the answer either
   #proxy = createServer((incoming, outgoing) => this.#forward(incoming, outgoing));
 
   async start(...flags) {
@@ -91,7 +95,22 @@ export class Swarm {
 
   /** Runs `action` when the next such operation has been answered, and then drops the answer. */
   loseAnswerTo(operation, action = () => {}) {
-    this.#traps.set(`/v1/${operation}`, action);
+    this.#traps.set(operation, action);
+  }
+
+  /** Holds the next request with that operation. Resolves to a function that delivers it. */
+  delay(operation) {
+    return new Promise((resolve) => this.#lateRequests.set(operation, resolve));
+  }
+
+  /** The streams that are open now stay open, but bring nothing more. */
+  stallStreams() {
+    for (const stream of this.#streams) stream.unpipe();
+  }
+
+  /** How often that operation has passed the proxy. */
+  count(operation) {
+    return this.requests.flatMap((one) => one.operations).filter((one) => one === operation).length;
   }
 
   /** Cuts and refuses all connections through the proxy. */
@@ -124,23 +143,57 @@ export class Swarm {
     return { url: this.url, timeout: PATIENCE, onError, ...options };
   }
 
-  #forward(incoming, outgoing) {
+  async #forward(incoming, outgoing) {
+    let body = await text(incoming).catch(() => undefined);
     if (!this.directUrl) this.refusals++;
-    if (this.offline || !this.directUrl) return outgoing.destroy();
-    const { method, headers, url } = incoming;
-    this.requests.push({ method, headers, url });
-    const upstream = request(this.directUrl + url, { method, headers }, async (answer) => {
-      answer.on("error", () => outgoing.destroy());
-      const trap = this.#traps.get(url);
-      if (!trap) return answer.pipe(outgoing.writeHead(answer.statusCode, answer.headers));
-      this.#traps.delete(url);
-      await trap();
-      outgoing.destroy();
-    });
-    upstream.on("error", () => outgoing.destroy());
-    outgoing.on("close", () => outgoing.writableFinished || upstream.destroy());
-    incoming.pipe(upstream);
+    if (this.offline || this.#trapped || !this.directUrl || body === undefined)
+      return outgoing.destroy();
+    const { method, url } = incoming;
+    const headers = { ...incoming.headers };
+    delete headers["content-length"];
+    const lines = url === "/v1/members/calls" && body ? body.split("\n") : [];
+    const operations = [url.slice("/v1/".length), ...lines.map((line) => JSON.parse(line).op)];
+    this.requests.push({ method, headers, url, operations });
+    const send = (onAnswer) =>
+      request(this.directUrl + url, { method, headers }, onAnswer).end(body);
+    const late = takeFor(operations, this.#lateRequests);
+    if (late) return late(() => new Promise(send).then(text));
+    const trap = takeFor(operations, this.#traps);
+    if (trap && lines.length > 0) {
+      this.#trapped = true;
+      this.stallStreams();
+      // Asks until the call's reply exists.
+      const { seq } = JSON.parse(lines[0]);
+      const reply = `"event":"reply","seq":${seq + operations.findLastIndex(Boolean) - 2},`;
+      body = [JSON.stringify({ seq, events_after: 0 }), ...lines.slice(1)].join("\n");
+      await until(async () => (await new Promise(send).then(text)).includes(reply));
+    } else if (trap) {
+      await new Promise(send).then(text);
+    } else {
+      const upstream = send((answer) => this.#relay(answer, outgoing));
+      upstream.on("error", () => outgoing.destroy());
+      return outgoing.on("close", () => outgoing.writableFinished || upstream.destroy());
+    }
+    await trap();
+    this.#trapped = false;
+    outgoing.destroy();
   }
+
+  #relay(answer, outgoing) {
+    answer.on("error", () => outgoing.destroy());
+    if (answer.headers["content-type"] === "text/event-stream") {
+      if (this.#trapped) return outgoing.destroy();
+      this.#streams.add(answer.on("close", () => this.#streams.delete(answer)));
+    }
+    answer.pipe(outgoing.writeHead(answer.statusCode, answer.headers));
+  }
+}
+
+function takeFor(operations, actions) {
+  const name = operations.find((one) => actions.has(one));
+  const action = actions.get(name);
+  actions.delete(name);
+  return action;
 }
 
 /** `flags` returns further options for `waggle serve`. */

@@ -1,20 +1,26 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
-import { Calls } from "./calls.js";
+import { returnOf, Wait } from "./calls.js";
 import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { Closed, isTemporary, NotFound, Rejected, Timeout, Unavailable } from "./errors.js";
+import { Closed, isTemporary, NotFound, Rejected } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
-import { Fences } from "./fences.js";
 import type { CallOptions } from "./generated/operations.js";
-import type { Arguments, OperationName, Replies, StateRequestEvent } from "./generated/types.js";
+import type {
+  Arguments,
+  GrantReply,
+  OperationName,
+  Replies,
+  StateRequestEvent,
+} from "./generated/types.js";
+import { HeldClaims } from "./held_claims.js";
 import { stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
-import { LEAVE_TIMEOUT, Membership, type Session } from "./membership.js";
+import { MemberCalls } from "./member_calls.js";
+import { Membership, type Session } from "./membership.js";
 import { encodeOffers, type Offers, type StateRequest } from "./offers.js";
-import { retry } from "./retry.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
@@ -26,7 +32,7 @@ export interface AgentOptions extends ClientOptions {
   id?: string;
   /** Only read. */
   observer?: boolean;
-  /** The membership ends after this time without contact. The default is 30 s. */
+  /** The membership ends if the program stops running or has no contact for this long. The default is 30 s. */
   ttl?: Duration;
   /** Answers sync rounds. */
   onStateRequest?: (request: StateRequest, agent: Agent) => Offers | Promise<Offers>;
@@ -49,6 +55,8 @@ export interface WorkOptions extends Pick<TaskOptions, "can" | "of" | "ttl"> {
   signal?: AbortSignal;
 }
 
+type TaskLease = Lease<Replies["task_claim"]>;
+
 const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
   task_done: "done",
   task_fail: "failed",
@@ -62,25 +70,26 @@ export type WatchEvent = AgentEvent & {
 
 /** A member of a swarm. It can also vote, answer rounds, and keep claims and tasks. */
 export class Agent extends Client {
+  protected override calls: MemberCalls;
   private readonly membership: Membership;
   private readonly hub = new EventHub();
-  private readonly fences = new Fences();
+  private readonly claims = new HeldClaims();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
-  private tasksOutliveMembership = true; // false with a server that is too old for that
+  private hasRequestedTask = false;
   private closing: Promise<void> | undefined;
 
   private constructor(private readonly options: AgentOptions) {
     super(options);
     const { id, ttl, observer, onStateRequest } = options;
     const settings = { id, ttl, observer, answers_state_requests: onStateRequest !== undefined };
+    const encoded = encodeArguments(settings, ["ttl"]);
     this.membership = new Membership(
       this.connection,
-      encodeArguments(settings, ["ttl"]),
+      (isFirst) => (isFirst ? encoded : { ...encoded, lost_claims: this.claims.tokens() }),
       (event, session) => this.onEvent(event as AgentEvent, session),
     );
-    const hasHandler = options.onStateRequest !== undefined;
-    this.calls = new Calls(this.connection, this.membership, this.fences, hasHandler);
+    this.calls = new MemberCalls(this.connection, this.membership, this.claims);
   }
 
   /** Joins a swarm. Throws Unavailable if no server answers within the timeout. */
@@ -123,10 +132,10 @@ export class Agent extends Client {
     work: (claim: Claim) => T | Promise<T>,
     options: HoldOptions = {},
   ): Promise<T> {
-    const grant = await this.claim(pattern, { ...options, renew: false });
+    const lease = await this.acquire(pattern, options);
+    const { grant } = lease;
     const { token } = grant;
     const release = () => this.claimRelease(grant.pattern, { token });
-    const lease = new Lease(grant, this.membership, this.hub, this.connection.closed);
     const scope = new Scope(lease.signal, options.signal);
     try {
       const checkpoint = valueOf(grant.checkpoint ?? {});
@@ -157,8 +166,8 @@ export class Agent extends Client {
     work: (task: Task<Body>) => T | Promise<T>,
     options: TaskOptions = {},
   ): Promise<T> {
-    const grant = await this.claimTask(options);
-    const ending = await this.attempt(grant, work, { cancelled: options.signal });
+    const lease = await this.claimTask(options);
+    const ending = await this.attempt(lease, work, { cancelled: options.signal });
     if ("error" in ending) throw ending.error;
     return ending.result;
   }
@@ -177,8 +186,8 @@ export class Agent extends Client {
     const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
     const stop = new Scope(signal, this.claiming.signal);
     const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
-    const attempt = async (grant: Replies["task_claim"]) => {
-      const ending = await this.attempt(grant, work, { interrupted: stop.signal });
+    const attempt = async (lease: TaskLease) => {
+      const ending = await this.attempt(lease, work, { interrupted: stop.signal });
       if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
       return ending.outcome;
     };
@@ -232,10 +241,9 @@ export class Agent extends Client {
 
   private async leave(): Promise<void> {
     this.claiming.abort(new Closed("the client is closed"));
-    await pause(0); // lets the aborted requests, and those just granted, register
-    const limit = new Scope().abortAfter(LEAVE_TIMEOUT);
-    await abortable(Promise.all(this.calls.abandoned), limit.signal).catch(ignore);
-    limit.detach();
+    await pause(0); // lets the tasks that were just granted register
+    // Its reply shows that the server has learned of the aborted requests.
+    if (this.hasRequestedTask && !this.membership.trouble) this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
     await this.returnTasks(tasks, this.membership.latest!.headers);
@@ -244,26 +252,15 @@ export class Agent extends Client {
 
   /** Leaving does not return them, because their claims outlive the membership. */
   private async returnTasks(leases: Lease[], headers: Record<string, string>): Promise<void> {
-    const { transport, timeout } = this.connection;
-    const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, timeout));
-    const release = ({ grant: { pattern, token } }: Lease) => {
-      const request: Request = { method: "POST", path: "claim_release", body: { pattern, token } };
-      return transport.exchange({ ...request, headers, keepalive: true }, limit.signal);
-    };
-    await Promise.allSettled(leases.map(release));
-    limit.detach();
+    const request: Request = { method: "POST", path: "claim_release", headers };
+    const release = ({ grant: { pattern, token } }: Lease) =>
+      this.membership.sendLast({ ...request, body: { pattern, token } });
+    await Promise.all(leases.map(release));
   }
 
   private async start(): Promise<void> {
-    const { closed, report, timeout } = this.connection;
-    try {
-      const join = (limit: AbortSignal) => abortable(this.membership.join(), limit);
-      await retry(join, { timeout, repeat: "harmless" }, closed);
-    } catch (error) {
-      this.connection.close(error);
-      throw error instanceof Timeout ? new Unavailable(`cannot join: ${error.message}`) : error;
-    }
-    void this.membership.listen();
+    const { closed, report } = this.connection;
+    await this.membership.start();
     const { onProposal } = this.options;
     if (onProposal) new Voter(this, onProposal, this.connection).run().catch(report);
     // A page that is closed or reloaded frees its name and claims at once.
@@ -275,30 +272,52 @@ export class Agent extends Client {
     onAbort(closed, () => globalThis.removeEventListener?.("pagehide", leave));
   }
 
-  private async claimTask(options: TaskOptions): Promise<Replies["task_claim"]> {
-    const scope = new Scope(options.signal, this.claiming.signal);
-    const wanted = { ...options, renew: false, signal: scope.signal };
+  private lease<Grant extends GrantReply>(
+    grant: Grant,
+    requestedAt: number,
+    outlivesMembership: boolean,
+  ): Lease<Grant> {
+    const [session, { closed }] = [this.membership.latest!, this.connection];
+    const context = { calls: this.calls, events: this.hub, session, closed };
+    return new Lease(grant, { ...context, requestedAt, outlivesMembership });
+  }
+
+  /** If a grant has ended before it arrives, this goes on waiting. */
+  private async acquire(pattern: string, options: HoldOptions): Promise<Lease> {
+    const wait = new Wait("claim", millis(options.wait ?? 0));
+    for (;;) {
+      const requestedAt = performance.now();
+      const grant = await this.claim(pattern, { ...options, wait: wait.left, renew: false });
+      const lease = this.lease(grant, requestedAt, false);
+      await abortable(lease.confirmed, options.signal).catch(ignore);
+      if (!lease.signal.aborted && !options.signal?.aborted) return lease;
+      lease.end();
+      this.calls.run("claim_release", returnOf(grant)).catch(ignore);
+      options.signal?.throwIfAborted();
+      if (wait.left === 0) throw lease.signal.reason;
+    }
+  }
+
+  private async claimTask(options: TaskOptions): Promise<TaskLease> {
+    const [scope, requestedAt] = [
+      new Scope(options.signal, this.claiming.signal),
+      performance.now(),
+    ];
+    const wanted = { ...options, renew: false, survive_rejoin: true, signal: scope.signal };
+    this.hasRequestedTask = true;
     try {
-      if (this.tasksOutliveMembership)
-        try {
-          return await this.taskClaim({ ...wanted, survive_rejoin: true });
-        } catch (error) {
-          if (!(error instanceof Rejected && error.message.includes("survive_rejoin"))) throw error;
-          this.tasksOutliveMembership = false;
-        }
-      return await this.taskClaim(wanted);
+      return this.lease(await this.taskClaim(wanted), requestedAt, true);
     } finally {
       scope.detach();
     }
   }
 
   private async attempt<Body, T extends Input | void>(
-    grant: Replies["task_claim"],
+    lease: TaskLease,
     work: (task: Task<Body>) => T | Promise<T>,
     options: Omit<AttemptOptions, "closed">,
   ): Promise<Ending<T>> {
-    const { closed } = this.connection;
-    const lease = new Lease(grant, this.membership, this.hub, closed, this.tasksOutliveMembership);
+    const [{ grant }, { closed }] = [lease, this.connection];
     if (grant.task.deadline_ms) void lease.enforceDeadline(grant.task.deadline_ms);
     this.openTasks.set(grant.pattern, lease);
     const ending = await new Attempt(this, grant, lease, { ...options, closed }).run(work);
@@ -307,8 +326,7 @@ export class Agent extends Client {
   }
 
   private onEvent(event: AgentEvent, session: Session): void {
-    if (event.event === "membership_lost") this.fences.loseAll();
-    if (event.event === "claim_gained") this.fences.add(event);
+    if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
     this.hub.emit(event);
   }
@@ -317,18 +335,20 @@ export class Agent extends Client {
     const { keys, deadline_millis: remaining } = event;
     const round = new Scope(session.ended.signal).abortAfter(remaining);
     const { signal } = round;
-    let sent = false;
+    const send = (fields: JsonObject) =>
+      this.calls
+        .send({ answer: { request_id: event.request_id, ...fields } }, signal)
+        .catch((error) => {
+          if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
+        });
     try {
       const answer = this.options.onStateRequest?.({ keys, remaining, signal }, this);
-      const offers = await abortable(Promise.resolve(answer), signal);
-      const body = { request_id: event.request_id, offers: encodeOffers(offers) };
-      const request: Request = { method: "POST", path: "members/answer", body };
-      const send = (limit: AbortSignal) => this.membership.exchangeIn(session, request, limit);
-      sent = true;
-      await retry(send, { timeout: remaining, repeat: "harmless" }, signal);
+      await send({ offers: encodeOffers(await abortable(Promise.resolve(answer), signal)) });
     } catch (error) {
-      // NotFound: the round has stopped waiting.
-      if (!signal.aborted && !(sent && error instanceof NotFound)) this.connection.report(error);
+      if (signal.aborted) return;
+      const answered = send({ failed: true }).catch(ignore);
+      this.connection.report(error);
+      await answered;
     } finally {
       round.detach();
     }

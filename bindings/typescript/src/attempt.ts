@@ -1,6 +1,6 @@
 // One attempt at a task, following the life cycle in docs/features/tasks.md.
 
-import { backOff, ignore, Scope } from "./cancellation.js";
+import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import type { Lease, Task } from "./claims.js";
 import { isTemporary, PermanentFailure, Rejected, Timeout, WaggleError } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
@@ -45,7 +45,10 @@ export class Attempt {
     const scope = new Scope(this.lease.signal, cancelled, interrupted);
     let task: Task<Body> | undefined;
     try {
-      task = await this.taskFor<Body>(scope.signal);
+      const prepared = await this.taskFor<Body>(scope.signal);
+      await abortable(this.lease.confirmed, scope.signal);
+      scope.signal.throwIfAborted();
+      task = prepared;
       return await this.complete(await work(task), task);
     } catch (error) {
       const counts = task && !this.lease.signal.aborted && !interrupted?.aborted;

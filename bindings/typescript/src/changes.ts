@@ -36,6 +36,8 @@ export interface Batch<T> {
   cursor: string;
   /** The changes so far add up to a state that the swarm has had. */
   consistent: boolean;
+  /** The swarm that a stream follows. Only its first batch has it. */
+  swarm?: string;
 }
 
 export const FROM_START = "0";
@@ -48,14 +50,8 @@ export async function* followBatches<T>(
 ): AsyncGenerator<Batch<T>> {
   if (!/^[\w@.]+$/.test(since)) throw new Rejected(`'${since}' is not a cursor`);
   const prefix = prefixOf(pattern);
-  const events = streams.follow(
-    {
-      request: { method: "GET", path: "events", query: { ...(prefix && { prefix }) } },
-      lastEventId: since,
-      caughtUp: "synced",
-    },
-    signal,
-  );
+  const query = { ...(prefix && { prefix }) };
+  const events = streams.follow({ method: "GET", path: "events", query }, since, signal);
   let cursor = since;
   let commit: JsonObject[] = []; // only a commit's last change has an id
   for await (const { name, id, data } of events) {
@@ -71,6 +67,7 @@ export async function* followBatches<T>(
     );
     if (name === "reset") changes.push(new Change({}, after, true));
     [cursor, commit] = [after, []];
-    yield { changes, cursor, consistent: name === "synced" || consistent === true };
+    const swarm = name === "ready" ? String(data.swarm ?? "") : undefined;
+    yield { changes, cursor, swarm, consistent: name === "synced" || consistent === true };
   }
 }

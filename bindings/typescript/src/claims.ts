@@ -2,12 +2,12 @@
 
 import type { Outcome } from "./attempt.js";
 import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
-import { Denied, isTemporary, Timeout, WaggleError } from "./errors.js";
+import { Denied, isTemporary, WaggleError } from "./errors.js";
 import type { EventHub } from "./events.js";
 import type { GrantReply } from "./generated/types.js";
 import type { Json } from "./json.js";
-import type { Membership, Session } from "./membership.js";
-import type { Request } from "./transport.js";
+import type { MemberCalls } from "./member_calls.js";
+import type { Session } from "./membership.js";
 import type { Input, Value } from "./values.js";
 
 export interface Claim {
@@ -36,37 +36,50 @@ type Cause = "cancelled" | "deadline" | "lost";
 
 // A new membership is not told about earlier claims, so only a renewal reveals their end.
 const TASK_RENEWAL_INTERVAL = 2_000;
+// Any older grant is confirmed by a renewal before the work starts.
+const PROMPT_GRANT = 1_000;
+
+export interface LeaseContext {
+  calls: MemberCalls;
+  events: EventHub;
+  session: Session;
+  closed: AbortSignal;
+  /** When the claim was requested, by performance.now(). */
+  requestedAt: number;
+  outlivesMembership: boolean;
+}
 
 /**
  * Renews a claim from here and not on the server. Each answer then proves how long the claim lasts,
  * and a claim whose grant or release was lost on the network expires by itself.
  */
-export class Lease {
+export class Lease<Grant extends GrantReply = GrantReply> {
   private readonly lost = new Scope();
   readonly signal: AbortSignal = this.lost.signal;
   /** Why the claim ended before the work did. */
   cause: Cause | undefined;
   /** The outcome, if the work has ended the claim itself. */
   ownReport: Promise<Outcome | void> = Promise.resolve();
-  private readonly session: Session;
+  /** Resolves when the work may start, or the claim is lost. */
+  readonly confirmed: Promise<void>;
   private readonly held = new Scope();
 
   constructor(
-    readonly grant: GrantReply,
-    private readonly membership: Membership,
-    events: EventHub,
-    closed: AbortSignal,
-    private readonly outlivesMembership = false,
+    readonly grant: Grant,
+    private readonly context: LeaseContext,
   ) {
-    this.session = membership.latest!;
+    const { events, session, closed, outlivesMembership } = context;
     events.listen((event) => {
       if (event.event === "claim_lost" && event.token === grant.token)
         this.lose(event.text, event.cause);
     }, this.held.signal);
-    const ended = outlivesMembership ? closed : this.session.ended.signal;
+    const ended = outlivesMembership ? closed : session.ended.signal;
     const unsubscribe = onAbort(ended, () => this.lose("the membership ended"));
     onAbort(this.held.signal, unsubscribe);
-    void this.renewRegularly();
+    this.confirmed = new Promise((resolve) => {
+      onAbort(this.signal, resolve);
+      void this.renewRegularly(resolve);
+    });
   }
 
   /** Ends the lease at a task's deadline, even if the server cannot say so. */
@@ -87,45 +100,45 @@ export class Lease {
     this.lost.stopTimer();
   }
 
-  private async renewRegularly(): Promise<void> {
-    const duration = Math.min(
-      this.grant.ttl_ms,
-      this.outlivesMembership ? Infinity : this.session.ttl_millis,
-    );
-    const interval = Math.min(
-      duration / 3,
-      this.outlivesMembership ? TASK_RENEWAL_INTERVAL : Infinity,
-    );
+  /** Each term counts from its request, because the answer may have been delayed. */
+  private async renewRegularly(confirm: () => void): Promise<void> {
+    const { session, outlivesMembership } = this.context;
+    const guaranteed = Math.min(this.grant.ttl_ms, session.ttl_millis);
+    const duration = outlivesMembership ? this.grant.ttl_ms : guaranteed;
+    const interval = Math.min(duration / 3, outlivesMembership ? TASK_RENEWAL_INTERVAL : Infinity);
     const expired = () => this.lose("it could not be renewed before it expired");
     const { signal } = this.held;
-    let confirmedAt = performance.now();
-    while (!signal.aborted) {
-      this.lost.abortAfter(confirmedAt + duration - performance.now(), expired);
-      await pause(confirmedAt + interval - performance.now(), signal);
+    let { requestedAt } = this.context;
+    let oldest = Math.min(guaranteed / 2, PROMPT_GRANT);
+    let started = false;
+    this.lost.abortAfter(duration, expired);
+    for (; !signal.aborted; oldest = guaranteed / 2) {
+      const age = performance.now() - requestedAt;
+      // After a late grant, the next holder may be at work already.
+      started ||= age < oldest;
+      if (started) {
+        confirm();
+        this.lost.abortAfter(duration - age, expired);
+        await pause(interval - age, signal);
+      }
       for (let failures = 1; !signal.aborted; failures++) {
-        confirmedAt = performance.now();
-        if (await this.renew(Math.min(duration, this.session.ttl_millis) / 3)) break;
+        requestedAt = performance.now();
+        if (await this.renew()) break;
         await backOff(failures, signal);
       }
     }
   }
 
   /** Returns false if it got no answer. */
-  private async renew(timeout: number): Promise<boolean> {
+  private async renew(): Promise<boolean> {
     const { pattern, token } = this.grant;
-    const body = { pattern, token };
-    const request: Request = { method: "POST", path: "claim_renew", body, renewable: true };
-    const limit = new Scope(this.held.signal).abortAfter(timeout, () => new Timeout("no answer"));
     try {
-      if (this.outlivesMembership) await this.membership.exchange(request, limit.signal);
-      else await this.membership.exchangeIn(this.session, request, limit.signal);
+      await this.context.calls.send({ op: "claim_renew", pattern, token }, this.held.signal, true);
     } catch (error) {
       if (isTemporary(error)) return false;
       await this.ownReport;
       const cause = error instanceof WaggleError ? error.reply.cause : undefined;
       if (!this.held.signal.aborted) this.lose((error as Error).message, cause);
-    } finally {
-      limit.detach();
     }
     return true;
   }

@@ -1,14 +1,15 @@
-import { Calls } from "./calls.js";
+import type { Calls } from "./calls.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
+import { ClientCalls } from "./client_calls.js";
 import { type ClientOptions, Connection } from "./connection.js";
 import { Closed, Conflict, NotFound, Rejected, Timeout } from "./errors.js";
 import { Feed } from "./feed.js";
-import { type CallOptions, Operations } from "./generated/operations.js";
+import { type CallOptions, OPERATIONS, Operations } from "./generated/operations.js";
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
-import { type Input, type Value, valueOf } from "./values.js";
+import { encodeArguments, type Input, type Value, valueOf } from "./values.js";
 
 const CLOSE_GRACE = 5_000;
 
@@ -28,6 +29,16 @@ function ignoreMissingSwarm(error: unknown): undefined {
   if (!(error instanceof NotFound)) throw error;
 }
 
+/** An update keeps the key's metadata and time to live, unless its options replace them. */
+function metadataAfter(
+  old: Record<string, string>,
+  options: UpdateOptions,
+): Record<string, string> {
+  const isKept = ([name]: string[]) =>
+    name === "~ttl_ms" ? options.ttl === undefined : !options.metadata && !name!.startsWith("~");
+  return { ...Object.fromEntries(Object.entries(old).filter(isKept)), ...options.metadata };
+}
+
 /** Reads, writes and follows a swarm without joining it. */
 export class Client extends Operations {
   protected readonly connection: Connection;
@@ -37,7 +48,7 @@ export class Client extends Operations {
   constructor(options: ClientOptions) {
     super();
     this.connection = new Connection(options);
-    this.calls = new Calls(this.connection, this.connection.transport);
+    this.calls = new ClientCalls(this.connection);
   }
 
   override async call<Name extends OperationName>(
@@ -45,7 +56,11 @@ export class Client extends Operations {
     args: Arguments[Name] & CallOptions,
   ): Promise<Replies[Name]> {
     const { signal, ...others } = args ?? {};
-    return (await this.calls.run(name, others, signal)) as Replies[Name];
+    if (!Object.hasOwn(OPERATIONS, name)) throw new Rejected(`unknown operation '${name}'`);
+    this.connection.closed.throwIfAborted();
+    signal?.throwIfAborted();
+    const encoded = encodeArguments(others, OPERATIONS[name].durations);
+    return (await this.calls.run(name, encoded, { signal })) as Replies[Name];
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
@@ -102,7 +117,8 @@ export class Client extends Operations {
     pattern = "*",
     options: LocalCopyOptions<T> = {},
   ): Promise<LocalCopy<T>> {
-    const copy = new LocalCopy(this.connection, this.calls.order, pattern, options);
+    const afterWrites = () => this.currentCursor(pattern);
+    const copy = new LocalCopy(this.connection, afterWrites, pattern, options);
     try {
       await copy.catchUp();
       return copy;
@@ -130,7 +146,7 @@ export class Client extends Operations {
     const grace = new Scope().abortAfter(CLOSE_GRACE);
     const updated = Promise.all(this.lastUpdateByKey.values());
     await abortable(
-      updated.then(() => this.calls.order.after()),
+      updated.then(() => this.calls.settled()),
       grace.signal,
     ).catch(ignore);
     grace.detach();
@@ -138,8 +154,8 @@ export class Client extends Operations {
   }
 
   private async currentCursor(pattern: string): Promise<string> {
-    const listing = await this.listRecords(pattern, { limit: 1 }).catch(ignoreMissingSwarm);
-    return listing?.cursor ?? FROM_START;
+    const listing = this.calls.run("list", { glob: pattern, limit: 1 }, { internal: true });
+    return String((await listing.catch(ignoreMissingSwarm))?.cursor ?? FROM_START);
   }
 
   private async updateUntilCommitted<T extends Input>(
@@ -157,6 +173,7 @@ export class Client extends Operations {
       try {
         const { code } = await this.put(key, value, {
           ...options,
+          metadata: metadataAfter(record?.metadata ?? {}, options),
           type,
           if_version: record?.version ?? 0,
         });

@@ -4,6 +4,7 @@ import { Scope } from "./cancellation.js";
 import { Rejected } from "./errors.js";
 import { EventStreams } from "./event_stream.js";
 import { LongRequests } from "./long_requests.js";
+import { Servers } from "./servers.js";
 import { Transport } from "./transport.js";
 import { type Duration, millis } from "./values.js";
 
@@ -28,7 +29,7 @@ export class Connection {
   private readonly lifetime = new Scope();
   readonly closed: AbortSignal = this.lifetime.signal;
   readonly timeout: number;
-  readonly transport: Transport;
+  readonly servers: Servers;
   readonly longRequests: LongRequests;
   readonly streams: EventStreams;
   readonly report: (error: unknown) => void;
@@ -37,11 +38,12 @@ export class Connection {
     this.timeout = millis(options.timeout ?? "10s");
     if (this.timeout === 0) throw new Rejected("timeout must be above 0");
     if (!options.url) throw new Rejected("url is required, as in http://127.0.0.1:4680");
-    this.transport = new Transport([options.url].flat(), options.token, options.swarm);
+    const all = [options.url].flat().map((url) => new Transport(url, options.token, options.swarm));
+    this.servers = new Servers(all, this.timeout, this.closed);
     const inBrowser = "document" in globalThis || "importScripts" in globalThis;
     const limit = options.longRequests ?? (inBrowser ? LONG_REQUESTS_IN_BROWSERS : Infinity);
-    this.longRequests = new LongRequests(this.transport, limit);
-    this.streams = new EventStreams(this.transport, this.longRequests);
+    this.longRequests = new LongRequests(this.servers, limit);
+    this.streams = new EventStreams(this.servers, this.longRequests);
     this.report = options.onError ?? ((error) => console.error("waggle:", error));
   }
 

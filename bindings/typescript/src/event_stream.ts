@@ -1,15 +1,15 @@
 // Server-sent events over fetch(), which unlike EventSource can send a token.
 
-import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
-import { isTemporary, Timeout, WaggleError } from "./errors.js";
+import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
+import { isTemporary, WaggleError } from "./errors.js";
 import { type JsonObject, parseObject } from "./json.js";
 import type { LongRequests } from "./long_requests.js";
-import type { Request, Transport } from "./transport.js";
+import type { Servers } from "./servers.js";
+import { noAnswer, type Request, textOf, type Transport } from "./transport.js";
 
 // The server sends a heartbeat after 15 s without events.
 const SILENCE_MAX = 45_000;
-const POLL_LINGER = 100;
-const POLL_INTERVAL = 400;
+const POLL_INTERVAL = 500;
 
 export interface ServerEvent {
   name: string;
@@ -50,63 +50,79 @@ export class EventParser {
   }
 }
 
-export interface StreamOptions {
-  request: Request;
-  lastEventId: string | undefined;
-  /** The event after which the backlog has arrived, so that a poll may end. */
-  caughtUp: string;
+/** The events of one request. The caller aborts `signal` when it is done. */
+export async function* readEvents(
+  server: Transport,
+  request: Request,
+  signal: AbortSignal,
+  onData?: () => void,
+): AsyncGenerator<ServerEvent> {
+  const watchdog = new Scope(signal).abortAfter(SILENCE_MAX, () => noAnswer(server));
+  const pieces = textOf(await server.openStream(request, watchdog.signal), watchdog.signal);
+  const parser = new EventParser();
+  while (true) {
+    watchdog.abortAfter(SILENCE_MAX, () => noAnswer(server));
+    const piece = await pieces.next().catch(() => watchdog.signal.throwIfAborted());
+    watchdog.stopTimer();
+    if (!piece || piece.done) return;
+    onData?.();
+    yield* parser.push(piece.value);
+  }
+}
+
+/** One poll. Its connection is freed at once, however long the consumer takes. */
+async function backlogOf(
+  events: AsyncIterable<ServerEvent>,
+  connection: Scope,
+): Promise<ServerEvent[]> {
+  const backlog = [];
+  for await (const event of events) {
+    backlog.push(event);
+    if (event.name === "synced") break;
+  }
+  connection.abort();
+  return backlog;
 }
 
 export class EventStreams {
   constructor(
-    private readonly transport: Transport,
+    private readonly servers: Servers,
     private readonly longRequests: LongRequests,
   ) {}
 
   /**
-   * Yields events, and reconnects after the last one that had an id. Throws the signal's reason, or
-   * an error that is not temporary. Nothing is read while the consumer is busy.
+   * Yields the events of a change stream, and reconnects after the last one that had an id. Throws
+   * the signal's reason, or an error that is not temporary. Nothing is read while the consumer is
+   * busy.
    */
-  async *follow(options: StreamOptions, signal: AbortSignal): AsyncGenerator<ServerEvent, never> {
-    let { lastEventId } = options;
+  async *follow(
+    request: Request,
+    lastEventId: string,
+    signal: AbortSignal,
+  ): AsyncGenerator<ServerEvent, never> {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
       const release = await this.longRequests.tryAcquire();
-      const connection = new Scope(signal);
+      const [server, connection] = [this.servers.current, new Scope(signal)];
       onAbort(connection.signal, release ?? ignore); // also if the consumer never returns
-      const poll = new Scope(connection.signal);
-      const headers = { ...options.request.headers };
-      if (lastEventId !== undefined) headers["Last-Event-ID"] = lastEventId;
+      this.servers.watch(server, connection);
+      const resumed = { ...request, headers: { "Last-Event-ID": lastEventId } };
+      const events = readEvents(server, resumed, connection.signal);
       try {
-        for await (const event of this.read({ ...options.request, headers }, poll.signal)) {
+        for await (const event of release ? events : await backlogOf(events, connection)) {
           signal.throwIfAborted();
           if (event.name === "error") break; // a lasting cause also refuses the next request
           lastEventId = event.id ?? lastEventId;
-          if (event.name === options.caughtUp) failures = 1;
-          if (event.name === options.caughtUp && !release) poll.abortAfter(POLL_LINGER);
+          if (event.name === "synced") failures = 1;
           yield event;
         }
       } catch (error) {
-        if (!poll.signal.aborted && !isTemporary(error)) throw error;
+        if (signal.aborted || !isTemporary(error)) throw error;
+        this.servers.noteFailure(server, error);
       } finally {
         connection.abort();
       }
       await (release ? backOff(failures, signal) : pause(POLL_INTERVAL, signal));
-    }
-  }
-
-  private async *read(request: Request, signal: AbortSignal): AsyncGenerator<ServerEvent> {
-    const watchdog = new Scope(signal);
-    const broken = () => new Timeout("the event stream broke");
-    watchdog.abortAfter(SILENCE_MAX, broken);
-    const reader = (await this.transport.openStream(request, watchdog.signal)).getReader();
-    const [decoder, parser] = [new TextDecoder(), new EventParser()];
-    while (true) {
-      watchdog.abortAfter(SILENCE_MAX, broken);
-      const piece = await abortable(reader.read(), watchdog.signal).catch(ignore);
-      watchdog.stopTimer();
-      if (!piece || piece.done) return;
-      yield* parser.push(decoder.decode(piece.value, { stream: true }));
     }
   }
 }

@@ -11,7 +11,7 @@ type Flattened<Event> = Event extends { event: infer Name; data: infer Data }
 
 /** An event of docs/reference/replies.md, or one about the membership. */
 export type AgentEvent =
-  | Flattened<MemberStreamEvent>
+  | Flattened<Exclude<MemberStreamEvent, { event: "reply" }>>
   | { event: "membership_lost"; text: string }
   | { event: "rejoined"; agent: string };
 

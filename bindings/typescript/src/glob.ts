@@ -12,13 +12,6 @@ export function isPlainKey(pattern: string): boolean {
   return prefixOf(pattern) === pattern;
 }
 
-/** Whether a key could match both. Two globs are compared only by their prefixes. */
-export function mayOverlap(one: string, other: string): boolean {
-  if (isPlainKey(one)) return matchesKey(other, one);
-  if (isPlainKey(other)) return matchesKey(one, other);
-  return one.startsWith(prefixOf(other)) || other.startsWith(prefixOf(one));
-}
-
 /** A leading wildcard does not match the ~ keys of claims, tasks and proposals. */
 export function matchesKey(pattern: string, key: string): boolean {
   if (key.startsWith("~") && !pattern.startsWith("~")) return false;

@@ -1,8 +1,7 @@
 // A copy of some keys that follows the server.
 
-import type { CallOrder } from "./call_order.js";
 import { abortable, ignore, Scope } from "./cancellation.js";
-import { type Change, followBatches, FROM_START } from "./changes.js";
+import { Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
 import { Rejected, Unavailable } from "./errors.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
@@ -21,6 +20,7 @@ export interface LocalCopyOptions<T = Value> {
 export class LocalCopy<T = Value> {
   private readonly records = new Map<string, JsonObject>();
   private position = FROM_START;
+  private swarm = ""; // that the position belongs to; empty if unknown
   private readonly lifetime: Scope;
   private stream: Scope | undefined;
   private lastReconnect: Promise<void> = Promise.resolve();
@@ -30,7 +30,8 @@ export class LocalCopy<T = Value> {
   /** Use Client.localCopy(). */
   constructor(
     private readonly connection: Connection,
-    private readonly order: CallOrder,
+    /** Resolves when the earlier calls on these keys have taken effect. */
+    private readonly afterWrites: () => Promise<unknown>,
     readonly pattern: string,
     private readonly options: LocalCopyOptions<T>,
   ) {
@@ -66,7 +67,7 @@ export class LocalCopy<T = Value> {
 
   /** Waits until the copy has everything that was committed, or written by this client, before. */
   async catchUp(): Promise<void> {
-    await Promise.all([this.order.after(), this.order.afterRounds([this.pattern])]);
+    await this.afterWrites();
     // Calls that arrive during a reconnect share the next one.
     return (this.nextReconnect ??= this.lastReconnect.then(() => {
       this.nextReconnect = undefined;
@@ -87,19 +88,16 @@ export class LocalCopy<T = Value> {
     this.lifetime.abort(new Unavailable("the local copy is closed"));
   }
 
-  private get swarm(): string {
-    return this.connection.transport.swarm ?? "";
-  }
-
   private restore(saved: string): void {
     const { pattern, swarm, cursor, records } = parseObject(saved) ?? {};
     const valid =
       Array.isArray(records) && records.every((one) => typeof Object(one).key === "string");
     if (!valid || typeof cursor !== "string")
       throw new Rejected("`saved` is not the result of save()");
-    if (pattern !== this.pattern || swarm !== this.swarm)
+    const wanted = this.connection.servers.current.swarm;
+    if (pattern !== this.pattern || (swarm && wanted && swarm !== wanted))
       throw new Rejected("`saved` was made for another pattern or swarm");
-    this.position = cursor;
+    [this.position, this.swarm] = [cursor, String(swarm ?? "")];
     for (const record of records as JsonObject[]) this.records.set(String(record.key), record);
   }
 
@@ -119,18 +117,25 @@ export class LocalCopy<T = Value> {
     }
   }
 
-  private async follow(signal: AbortSignal): Promise<void> {
+  private async follow(signal: AbortSignal, since = this.position): Promise<void> {
     const { streams } = this.connection;
     const pending = new Map<string, Change<T>>();
+    if (since !== this.position) pending.set("", new Change({}, since, true));
+    let swarm = this.swarm;
     try {
-      for await (const batch of followBatches<T>(streams, this.pattern, this.position, signal)) {
+      for await (const batch of followBatches<T>(streams, this.pattern, since, signal)) {
         if (signal.aborted) return;
+        swarm = batch.swarm ?? swarm;
+        // The token may have selected another swarm, in which the saved cursor means nothing.
+        if (swarm !== this.swarm && since !== FROM_START)
+          return void this.follow(signal, FROM_START);
         for (const change of batch.changes) {
           if (change.reset) pending.clear();
           pending.set(change.key, change);
         }
         if (batch.changes.length > 0) this.extendWait();
         if (!batch.consistent) continue;
+        this.swarm = swarm;
         this.apply([...pending.values()], batch.cursor);
         pending.clear();
         this.waiter?.resolve();

@@ -1,9 +1,11 @@
 // A browser opens at most six HTTP/1.1 connections to a server, for all its tabs together. If
 // streams and waits took them all, the write or release that they wait for could never be sent.
 
-import { ignore } from "./cancellation.js";
+import { ignore, pause } from "./cancellation.js";
 
 export type Release = () => void;
+
+export const POLL_INTERVAL = 250;
 
 const usedInThisPage = new Set<string>();
 
@@ -40,11 +42,18 @@ export class LongRequests {
     return undefined;
   }
 
-  /** For requests that cannot poll. Without a slot, they run one at a time. */
-  async run<T>(request: () => Promise<T>): Promise<T> {
+  /** For requests that cannot poll. Without a slot, they take turns on one spare connection. */
+  async run<T>(request: () => Promise<T>, closed: AbortSignal): Promise<T> {
     const release = await this.tryAcquire();
     if (release) return request().finally(release);
-    const result = this.overflow.then(request);
+    const result = this.overflow.then(async () => {
+      let spare: Release | undefined;
+      while (!(spare = await tryLock(`waggle ${this.server.origin} spare`))) {
+        closed.throwIfAborted();
+        await pause(POLL_INTERVAL, closed);
+      }
+      return request().finally(spare);
+    });
     this.overflow = result.catch(ignore);
     return result;
   }

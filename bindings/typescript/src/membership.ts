@@ -1,16 +1,34 @@
-// An agent's membership on the server. When it is gone, as after a restart, a new one is opened.
+// An agent's membership on a server. One loop sends its calls, which also shows that the program
+// runs. When the membership is gone, as after a restart, that loop opens a new one.
 
-import { abortable, backOff, ignore, Scope } from "./cancellation.js";
+import { abortable, backOff, ignore, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, Timeout, Unavailable, WaggleError } from "./errors.js";
-import type { Membership as Welcome } from "./generated/types.js";
-import type { JsonObject } from "./json.js";
-import type { Channel, Request } from "./transport.js";
+import {
+  Denied,
+  isTemporary,
+  Rejected,
+  Timeout,
+  Unavailable,
+  Unsupported,
+  WaggleError,
+} from "./errors.js";
+import type { CallsAccepted, MemberReplyEvent, Membership as Welcome } from "./generated/types.js";
+import { type JsonObject, sizeOf } from "./json.js";
+import { POLL_INTERVAL } from "./long_requests.js";
+import { MemberStream } from "./member_stream.js";
+import { type Call, Outbox } from "./outbox.js";
+import { outcomeOf, type Request, type Transport } from "./transport.js";
+import { uniqueId } from "./unique_id.js";
 
-export const LEAVE_TIMEOUT = 5_000;
+const LEAVE_TIMEOUT = 5_000;
+const LONGEST_IDLE = 5_000;
+const POLL_WAIT = "100ms";
+const UNCONFIRMED_BYTES_MAX = 2 ** 20;
 
 /** One membership, from joining until it is gone. */
 export interface Session extends Welcome {
+  /** The last address that knew it. */
+  server: Transport;
   readonly headers: Record<string, string>;
   readonly ended: Scope;
 }
@@ -24,131 +42,223 @@ function isGone(error: unknown): error is WaggleError {
   return error instanceof WaggleError && error.reply.member_gone === true;
 }
 
-export class Membership implements Channel {
+export class Membership {
   /** The current session, or else the last one. */
   latest: Session | undefined;
-  // An idempotency key is recognized only by the session that it was first sent in.
-  private readonly unanswered = new WeakMap<Request, Session>();
-  private joining: Promise<Session> | undefined;
+  /** Why the last request failed. Undefined if it succeeded. */
+  trouble: WaggleError | undefined;
+  private readonly outbox = new Outbox();
+  private server: Transport;
+  private stream: MemberStream | undefined;
+  private joinRequest: Request | undefined; // repeated unchanged until it is answered
+  private slowness = 1; // grows while requests go unanswered, so that a slow link still works
+  private expectsEvents = false;
+  private unconfirmedBytes = 0;
+  private wake: () => void = ignore;
 
-  /** `settings` is the body of the request to join. */
+  /** `settings` returns the body of a request to join. */
   constructor(
     private readonly connection: Connection,
-    private readonly settings: JsonObject,
+    private readonly settings: (isFirst: boolean) => JsonObject,
     private readonly onEvent: (event: JsonObject, session: Session) => void,
-  ) {}
+  ) {
+    this.server = connection.servers.current;
+  }
 
-  async exchange(request: Request, signal: AbortSignal): Promise<JsonObject> {
-    const session = await this.prepare(signal).catch((error) => {
-      // The request itself has not been sent.
-      throw error instanceof Timeout ? new Unavailable(error.message) : error;
+  /** Joins, and then keeps a membership until the connection is closed. */
+  async start(): Promise<void> {
+    const { connection } = this;
+    const limit = new Scope().abortAfter(connection.timeout, () => {
+      const why = this.trouble ?? new Timeout("no answer");
+      return why instanceof Timeout ? new Unavailable(`cannot join: ${why.message}`) : why;
     });
-    if ((this.unanswered.get(request) ?? session) !== session) {
-      const text = "the membership ended before the answer came; the call may have taken effect";
-      throw new Timeout(text, { code: "unknown", member_gone: true });
-    }
     try {
-      return await this.exchangeIn(session, request, signal);
+      await abortable(this.persist(), limit.signal);
     } catch (error) {
-      if (error instanceof Timeout && !request.renewable) this.unanswered.set(request, session);
+      connection.close(error);
       throw error;
+    } finally {
+      limit.detach();
     }
+    void this.run();
   }
 
-  async exchangeIn(session: Session, request: Request, signal: AbortSignal): Promise<JsonObject> {
+  send(call: Call): void {
+    this.outbox.add(call);
+    this.wake();
+  }
+
+  /** Returns whether the call may take effect all the same. */
+  withdraw(call: Call): boolean {
+    this.wake();
+    return this.outbox.withdraw(call);
+  }
+
+  /** Sends a request outside the sequence, which may outlive the page. Failures are ignored. */
+  async sendLast(request: Request): Promise<void> {
+    const { server, headers } = this.latest!;
+    const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, this.connection.timeout));
+    for (let failures = 1; failures <= 3 && !limit.signal.aborted; failures++) {
+      const last = { headers, ...request, keepalive: true, patience: this.patience * failures };
+      const outcome: unknown = await server.exchange(last, limit.signal).catch((error) => error);
+      if (!(outcome instanceof Timeout)) break;
+    }
+    limit.detach();
+  }
+
+  /** If this fails, the server ends the membership after its time to live. */
+  leave(): Promise<void> {
+    return this.sendLast({ method: "DELETE", path: "members" });
+  }
+
+  private get patience(): number {
+    const ttl = this.latest?.ttl_millis ?? Infinity;
+    return Math.min(this.connection.servers.patience, ttl / 4) * this.slowness;
+  }
+
+  private async run(): Promise<void> {
+    const { connection } = this;
     try {
-      const { headers } = session;
-      return await this.connection.transport.exchange({ ...request, headers }, signal);
+      for (;;) {
+        await this.idle();
+        await this.persist();
+      }
     } catch (error) {
-      if (!isGone(error)) throw error;
-      this.end(session, error);
-      throw new Unavailable(error.message);
+      if (connection.closed.aborted) return;
+      connection.close(error);
+      connection.report(error);
     }
   }
 
-  /** Returns the current session, or makes one attempt to open a new one. */
-  async join(): Promise<Session> {
-    this.connection.closed.throwIfAborted();
-    if (this.latest && !this.latest.ended.signal.aborted) return this.latest;
-    return (this.joining ??= this.open().finally(() => (this.joining = undefined)));
+  private async idle(): Promise<void> {
+    const polls = !this.stream!.isOpen;
+    if (this.outbox.hasUnsent || (polls && this.expectsEvents)) return;
+    if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) return;
+    const heartbeat = Math.min(this.latest!.ttl_millis / 4, LONGEST_IDLE);
+    const check = this.outbox.hasUnanswered ? this.patience : Infinity;
+    const sleep = new Scope(this.connection.closed);
+    this.wake = () => sleep.abort(null);
+    await pause(Math.min(heartbeat, polls ? POLL_INTERVAL : check), sleep.signal);
+    sleep.detach();
   }
 
-  /** Receives events until the connection is closed. The open stream keeps the session alive. */
-  async listen(): Promise<void> {
-    const { closed } = this.connection;
-    for (let failures = 1; !closed.aborted; failures++) {
+  /** Returns after one request has succeeded. */
+  private async persist(): Promise<void> {
+    const { closed, servers } = this.connection;
+    for (let failures = 1, triedSince = performance.now(); ; failures++) {
+      closed.throwIfAborted();
       try {
-        const session = await this.join();
-        failures = 1;
-        await this.receive(session);
+        await this.step();
+        this.trouble = this.joinRequest = undefined;
+        return;
       } catch (error) {
-        if (!closed.aborted && !isTemporary(error)) {
-          this.connection.close(error);
-          this.connection.report(error);
-        }
+        if (closed.aborted || !isTemporary(error)) throw error;
+        this.trouble = error;
       }
+      // Only the server that may have got a request recognizes its repeat.
+      const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
+      if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)
+        [this.server, triedSince] = [servers.skip(this.server), performance.now()];
       await backOff(failures, closed);
     }
   }
 
-  /** If this fails, the server ends the membership after its time to live. */
-  async leave(): Promise<void> {
-    await this.joining?.catch(ignore);
-    if (!this.latest) return;
-    const { headers } = this.latest;
-    const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, this.connection.timeout));
-    const request: Request = { method: "DELETE", path: "members", headers, keepalive: true };
-    await this.connection.transport.exchange(request, limit.signal).catch(ignore);
-    limit.detach();
-  }
-
-  /** During an outage, a harmless request goes first, so that no write is left in doubt. */
-  private async prepare(signal: AbortSignal): Promise<Session> {
-    const session = await abortable(this.join(), signal);
-    if (!this.connection.transport.reachable)
-      await this.exchangeIn(session, { method: "POST", path: "members/renew" }, signal);
-    return session;
-  }
-
-  private async open(): Promise<Session> {
-    const { closed, timeout, transport } = this.connection;
-    const limit = new Scope(closed).abortAfter(timeout, () => new Timeout("no answer to joining"));
-    // The agent keeps its exact name, because counter shares and reserves belong to it.
-    const body = {
-      ...this.settings,
-      ...(this.latest && { id: this.latest.agent, exact_id: true }),
-    };
-    const request: Request = { method: "POST", path: "members", body };
+  private async step(): Promise<void> {
+    const session = this.latest;
+    if (!session || session.ended.signal.aborted) return this.join();
     try {
-      const reply = await transport.exchange(request, limit.signal);
-      const headers = { "Waggle-Member": String(reply.member) };
-      const session = { ...(reply as Welcome), headers, ended: new Scope(closed) };
-      const rejoined = this.latest !== undefined;
-      this.latest = session;
-      if (rejoined) this.onEvent({ event: "rejoined", agent: session.agent }, session);
-      return session;
-    } finally {
-      limit.detach();
-    }
-  }
-
-  private async receive(session: Session): Promise<void> {
-    const request: Request = { method: "GET", path: "members/events", headers: session.headers };
-    const options = { request, lastEventId: "0", caughtUp: "ready" };
-    const events = this.connection.streams.follow(options, session.ended.signal);
-    try {
-      for await (const { name, data } of events)
-        if (name !== "ready" && name !== "heartbeat")
-          this.onEvent({ ...data, event: name }, session);
+      await this.exchange(session);
     } catch (error) {
       if (!isGone(error)) throw error;
-      this.end(session, error);
+      // Another node cannot tell whether the membership lives, except by granting its name.
+      if (this.server === session.server) {
+        const limit = new Scope(this.connection.closed).abortAfter(this.patience);
+        if (this.stream!.isOpen) await abortable(this.stream!.drained, limit.signal).catch(ignore);
+        limit.detach();
+        this.end(session, error.message);
+      }
+      await this.join();
     }
   }
 
-  private end(session: Session, error: WaggleError): void {
+  private async exchange(session: Session): Promise<void> {
+    const { outbox } = this;
+    const wait =
+      outbox.hasUnsent || (this.expectsEvents && outbox.hasUnanswered) ? POLL_WAIT : "0s";
+    // During an outage, no further call is sent, so that none is left in doubt.
+    if (!this.trouble) outbox.fill();
+    this.unconfirmedBytes = 0;
+    const body = outbox.send(this.stream!.isOpen ? {} : { events_after: outbox.received, wait });
+    const { headers } = session;
+    let reply: CallsAccepted;
+    try {
+      const request: Request = { method: "POST", path: "members/calls", headers, body };
+      reply = (await this.request(request)) as CallsAccepted;
+    } catch (error) {
+      // Only a proxy rejects a whole batch, for example for its size.
+      if (!(error instanceof Timeout)) outbox.refuse(error instanceof Rejected ? error : undefined);
+      if (isTemporary(error) || isGone(error) || error instanceof Denied) throw error;
+      throw new Unavailable((error as Error).message);
+    }
+    outbox.accept();
+    session.server = this.server;
+    for (const { id, data } of reply.events) this.receive(session, id, data as JsonObject);
+    const moreMayFollow = reply.events.length > 0 && outbox.hasUnanswered;
+    this.expectsEvents = reply.last_event > outbox.received || moreMayFollow;
+    this.stream!.expect(reply.last_event, this.patience / 2);
+  }
+
+  private async request(request: Request): Promise<JsonObject> {
+    const { closed, timeout } = this.connection;
+    const [patience, start] = [this.patience, performance.now()];
+    try {
+      return await this.server.exchange({ ...request, patience }, closed);
+    } finally {
+      const share = (performance.now() - start) / patience;
+      if (share > 0.9 && patience < timeout / 2) this.slowness *= 2;
+      if (share < 0.25) this.slowness = Math.max(this.slowness / 2, 1);
+    }
+  }
+
+  private async join(): Promise<void> {
+    const earlier = this.latest;
+    // The agent keeps its exact name, because counter shares and reserves belong to it.
+    const name = earlier && { id: earlier.agent, exact_id: true };
+    const body = { ...this.settings(!earlier), sequenced: true, ...name };
+    this.joinRequest ??= { method: "POST", path: "members", body, idempotencyKey: uniqueId() };
+    const welcome = (await this.request(this.joinRequest).catch((error) => {
+      const tooOld = error instanceof Rejected && error.message.includes('"sequenced"');
+      throw tooOld ? new Unsupported("an Agent needs Waggle 0.3 or later on the server") : error;
+    })) as Welcome;
+    if (earlier) this.end(earlier, "its server stopped answering");
+    const headers = { "Waggle-Member": welcome.member };
+    const ended = new Scope(this.connection.closed);
+    const session = (this.latest = { ...welcome, server: this.server, headers, ended });
+    this.outbox.limitBodies(welcome.body_bytes!);
+    this.stream = new MemberStream(this.connection, session, {
+      position: () => this.outbox.received,
+      receive: (id, event) => this.receive(session, id, event),
+      onBreak: () => this.wake(),
+    });
+    void this.stream.run(ended.signal);
+    if (earlier) this.onEvent({ event: "rejoined", agent: session.agent }, session);
+  }
+
+  /** The stream and a poll may both bring an event. */
+  private receive(session: Session, id: number, event: JsonObject): void {
+    if (session.ended.signal.aborted || id <= this.outbox.received) return;
+    this.outbox.received = id;
+    this.unconfirmedBytes += sizeOf(event);
+    if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) this.wake();
+    if (event.event !== "reply") return this.onEvent(event, session);
+    const { seq, status, body } = event as MemberReplyEvent;
+    this.outbox.reply(seq, outcomeOf(status, body as JsonObject));
+  }
+
+  private end(session: Session, text: string): void {
     if (session.ended.signal.aborted) return;
-    session.ended.abort(new Unavailable(error.message));
-    this.onEvent({ event: "membership_lost", text: error.message }, session);
+    session.ended.abort(new Unavailable(text));
+    this.outbox.reset();
+    this.onEvent({ event: "membership_lost", text }, session);
   }
 }

@@ -2,6 +2,7 @@
 
 import { backOff, Scope } from "./cancellation.js";
 import { Denied, isTemporary, Timeout, Unavailable, type WaggleError } from "./errors.js";
+import type { JsonObject } from "./json.js";
 
 export interface RetryPolicy {
   /** Milliseconds for all attempts together. */
@@ -9,11 +10,11 @@ export interface RetryPolicy {
   /** What may happen after an attempt whose outcome is unknown. */
   repeat: "harmless" | "deduplicated" | "never";
   /** Whether a temporary error is the operation's result, as when a wait runs out. */
-  isResult?: (error: WaggleError) => boolean;
+  isResult: (error: WaggleError) => boolean;
 }
 
-function unknownOutcome(cause: string): Timeout {
-  return new Timeout(`${cause}; the call may have taken effect`, { code: "unknown" });
+export function unknownOutcome(cause: string, details: JsonObject = {}): Timeout {
+  return new Timeout(`${cause}; the call may have taken effect`, { code: "unknown", ...details });
 }
 
 /** Throws Timeout if an attempt may have taken effect, and Unavailable if none has. */
@@ -28,23 +29,20 @@ export async function retry<T>(
   try {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
-      const request = new Scope(limit.signal); // fetch() never removes its listener
       try {
-        return await attempt(request.signal);
+        return await attempt(limit.signal);
       } catch (error) {
         if (signal.aborted) throw signal.reason;
         // A refusal without an outcome, such as that of a revoked token, precedes deduplication.
         if (inDoubt && error instanceof Denied && !("ok" in error.reply))
           throw unknownOutcome(error.message);
-        if (!isTemporary(error) || policy.isResult?.(error)) throw error;
+        if (!isTemporary(error) || policy.isResult(error)) throw error;
         inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
         if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
         await backOff(failures, limit.signal);
         if (signal.aborted || !limit.signal.aborted) continue;
         if (inDoubt) throw unknownOutcome(error.message);
         throw error.code === "unknown" ? new Unavailable(error.message) : error;
-      } finally {
-        request.detach();
       }
     }
   } finally {

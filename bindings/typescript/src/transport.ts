@@ -1,6 +1,7 @@
-// Single HTTP requests, and the errors that their failures stand for.
+// Single HTTP requests to one server, and the errors that their failures stand for.
 
-import { errorFrom, Rejected, Timeout, Unavailable, type WaggleError } from "./errors.js";
+import { abortable, Scope } from "./cancellation.js";
+import { errorFrom, Rejected, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
 
 export interface Request {
@@ -9,17 +10,13 @@ export interface Request {
   path: string;
   query?: Record<string, string>;
   headers?: Record<string, string>;
-  body?: JsonObject;
+  /** An object, or JSON lines. */
+  body?: JsonObject | string;
   idempotencyKey?: string;
-  /** A new membership may repeat it, even if it has taken effect in an earlier one. */
-  renewable?: boolean;
+  /** The request fails if the server is silent for this many milliseconds. */
+  patience?: number;
   /** Lets the request outlive a browser page. */
   keepalive?: boolean;
-}
-
-/** Sends a request once. Throws Unavailable if it had no effect, and Timeout if it may have had. */
-export interface Channel {
-  exchange(request: Request, signal: AbortSignal): Promise<JsonObject>;
 }
 
 // Node's errors that occur before anything is sent. Browsers do not reveal the cause.
@@ -42,107 +39,117 @@ function foreignResponse({ status, url }: Response): WaggleError {
   return status >= 500 ? new Timeout(text, { code: "unknown" }) : new Rejected(text);
 }
 
-export class Transport implements Channel {
-  private readonly servers: URL[];
-  private current = 0;
-  /** False from a network error until the next response. */
-  reachable = true;
+export function noAnswer({ origin }: Transport): Timeout {
+  return new Timeout(`${origin} does not answer`, { code: "unknown" });
+}
+
+/** The result of an operation, or its error. */
+export function outcomeOf(status: number, reply: JsonObject): JsonObject | WaggleError {
+  // Reading or deleting an absent key has status 404, but is not a failure.
+  const isAbsent = status === 404 && (reply.exists === false || reply.ok === true);
+  return status === 200 || isAbsent ? reply : errorFrom(reply);
+}
+
+/** The pieces of a response's body. */
+export async function* textOf(response: Response, signal: AbortSignal): AsyncGenerator<string> {
+  const [reader, decoder] = [response.body?.getReader(), new TextDecoder()];
+  while (reader) {
+    const piece = await abortable(reader.read(), signal);
+    if (piece.done) return;
+    yield decoder.decode(piece.value, { stream: true });
+  }
+}
+
+export class Transport {
+  private readonly address: URL;
 
   constructor(
-    addresses: readonly string[],
+    address: string,
     private readonly token: string | undefined,
     readonly swarm: string | undefined,
   ) {
-    if (addresses.length === 0) throw new Rejected("url must name at least one server");
     if (token !== undefined && !/^[!-~]+$/.test(token))
       throw new Rejected("the token is empty, or contains spaces or characters outside ASCII");
-    this.servers = addresses.map(parseAddress);
+    this.address = parseAddress(address);
   }
 
   get origin(): string {
-    return this.servers[this.current]!.origin;
+    return this.address.origin;
   }
 
+  /** Sends a request once. Throws Unavailable if it had no effect, and Timeout if it may have had. */
   async exchange(request: Request, signal: AbortSignal): Promise<JsonObject> {
-    const server = this.current;
-    return this.readReply(await this.send(request, signal), server, signal);
+    const scope = new Scope(signal); // fetch() never removes its listener
+    const extend = () =>
+      request.patience && scope.abortAfter(request.patience, () => noAnswer(this));
+    try {
+      extend();
+      return await this.readReply(await this.send(request, scope.signal), scope.signal, extend);
+    } finally {
+      scope.detach();
+    }
   }
 
-  /** Returns the body of an event stream. */
-  async openStream(request: Request, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
-    const server = this.current;
+  /** Returns a response whose body is an event stream. */
+  async openStream(request: Request, signal: AbortSignal): Promise<Response> {
     const response = await this.send(request, signal);
-    if (response.headers.get("Content-Type")?.startsWith("text/event-stream") && response.body)
-      return response.body;
-    await this.readReply(response, server, signal);
+    if (response.headers.get("Content-Type")?.startsWith("text/event-stream")) return response;
+    await this.readReply(response, signal);
     throw foreignResponse(response);
   }
 
   private async send(request: Request, signal: AbortSignal): Promise<Response> {
-    const server = this.current;
-    const url = new URL(request.path, this.servers[server]);
+    const url = new URL(request.path, this.address);
     const query = { ...request.query, ...(this.swarm !== undefined && { swarm: this.swarm }) };
     url.search = Object.entries(query)
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join("&");
+    const { method, keepalive, body: data } = request;
+    const [type, body] = typeof data === "object" ? ["json", toJson(data)] : ["x-ndjson", data];
     const headers = {
       ...request.headers,
       ...(this.token && { Authorization: `Bearer ${this.token}` }),
-      ...(request.body && { "Content-Type": "application/json" }),
+      ...(body && { "Content-Type": `application/${type}` }),
       ...(request.idempotencyKey && { "Idempotency-Key": request.idempotencyKey }),
     };
-    const { method, keepalive } = request;
-    const body = request.body && toJson(request.body);
     // Chromium's cache makes a GET wait for an unfinished one with the same URL.
     const cache = method === "GET" ? "no-store" : "default";
+    const options: RequestInit = { method, headers, body, signal, cache, keepalive };
     try {
-      const response = await fetch(url, {
-        method,
-        headers,
-        body,
-        signal,
-        cache,
-        keepalive,
-        redirect: "manual",
-      });
-      this.reachable = true;
-      return response;
+      return await fetch(url, { ...options, redirect: "manual" });
     } catch (error) {
-      throw this.networkError(error, server, signal);
+      throw this.networkError(error, signal);
     }
   }
 
   private async readReply(
     response: Response,
-    server: number,
     signal: AbortSignal,
+    onData?: () => void,
   ): Promise<JsonObject> {
-    const text = await response.text().catch((error) => {
-      throw this.networkError(error, server, signal);
-    });
+    let text = "";
+    try {
+      for await (const piece of textOf(response, signal)) {
+        text += piece;
+        onData?.();
+      }
+    } catch (error) {
+      throw this.networkError(error, signal);
+    }
     const reply = parseObject(text);
-    if (reply && response.ok && response.status !== 202) return reply;
-    // Reading or deleting an absent key has status 404, but is not a failure.
-    if (response.status === 404 && (reply?.exists === false || reply?.ok === true)) return reply;
-    if (response.status >= 502 && response.status <= 503 && !reply?.outcome) this.skip(server);
-    throw typeof reply?.code === "string" ? errorFrom(reply) : foreignResponse(response);
+    const outcome = reply && outcomeOf(response.status, reply);
+    if (outcome && !(outcome instanceof WaggleError)) return outcome;
+    throw typeof reply?.code === "string" ? outcome : foreignResponse(response);
   }
 
-  private networkError(error: unknown, server: number, signal: AbortSignal): unknown {
+  private networkError(error: unknown, signal: AbortSignal): unknown {
     if (signal.aborted) return signal.reason;
-    this.reachable = false;
-    this.skip(server);
     const { cause, message } = error as Error & { cause?: { code?: string; message?: string } };
     const why = cause?.message || cause?.code || message;
     const hint = globalThis.location ? "; is this page's origin in --http-allowed-origins?" : "";
-    const text = `no connection to ${this.servers[server]!.origin}: ${why}${hint}`;
+    const text = `no connection to ${this.origin}: ${why}${hint}`;
     return NOT_SENT.test(cause?.code ?? "")
       ? new Unavailable(text)
       : new Timeout(text, { code: "unknown" });
-  }
-
-  /** Moves on to the next address, unless another request has done so already. */
-  private skip(server: number): void {
-    if (this.current === server) this.current = (server + 1) % this.servers.length;
   }
 }

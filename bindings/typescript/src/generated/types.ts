@@ -2244,6 +2244,16 @@ export type KeyWriteInput = {
   if_version?: number | bigint;
 };
 
+/** Confirms a batch of numbered calls */
+export type CallsAccepted = {
+  /** Number of the last line that the server has */
+  accepted: number;
+  /** Id of the member's newest event */
+  last_event: number;
+  /** The next events, if the batch asked for them */
+  events: PolledEvent[];
+};
+
 /** An open membership */
 export type Membership = {
   /** The secret to send in the header Waggle-Member */
@@ -2254,6 +2264,8 @@ export type Membership = {
   swarm: string;
   /** The membership expires after this time without contact */
   ttl_millis: number;
+  /** The largest request body that the server accepts */
+  body_bytes?: number;
 };
 
 /** A server-sent event, with its data parsed as JSON */
@@ -2337,6 +2349,10 @@ export type MemberStreamEvent = {
   event: "left";
   id?: string;
   data: LeftEvent;
+} | {
+  event: "reply";
+  id?: string;
+  data: MemberReplyEvent;
 } | {
   event: "ready";
   id?: string;
@@ -3659,6 +3675,14 @@ export type SwarmDeleteReply = {
   deleted_keys: number;
 };
 
+/** An event of a member's stream */
+export type PolledEvent = {
+  /** Event id */
+  id: number;
+  /** The event, with its name in `event` */
+  data: Json;
+};
+
 /** An entity entered, moved in or left a watched area */
 export type AreaEvent = {
   /** Name of the event */
@@ -4031,6 +4055,18 @@ export type LeftEvent = {
   outbox: number;
   /** False if those writes are lost */
   kept: boolean;
+};
+
+/** The reply to a numbered call */
+export type MemberReplyEvent = {
+  /** Name of the event */
+  event: "reply";
+  /** Number of the call */
+  seq: number;
+  /** The HTTP status that a request of its own would have had */
+  status: number;
+  /** The body of that response */
+  body: Json;
 };
 
 /** The stream is open */

@@ -1,0 +1,141 @@
+// The calls of a client without a membership. Each is a request of its own.
+
+import {
+  ACQUIRING,
+  allowance,
+  type Calls,
+  isResult,
+  returnOf,
+  type RunOptions,
+  Wait,
+  WAITING,
+} from "./calls.js";
+import { abortable, ignore, pause, Scope } from "./cancellation.js";
+import { ClientQueue } from "./client_queue.js";
+import type { Connection } from "./connection.js";
+import { isTemporary, Rejected, Unavailable } from "./errors.js";
+import { OPERATIONS } from "./generated/operations.js";
+import type { OperationName } from "./generated/types.js";
+import type { JsonObject } from "./json.js";
+import { POLL_INTERVAL } from "./long_requests.js";
+import { retry, type RetryPolicy, unknownOutcome } from "./retry.js";
+import type { Request } from "./transport.js";
+import { uniqueId } from "./unique_id.js";
+
+// Node's fetch() gives up on a response after five minutes.
+const LONGEST_WAIT = 240_000;
+
+// A restart can make the server run them again despite their idempotency keys, which could do harm.
+const NOT_REPEATABLE = new Set<OperationName>([
+  "claim_handover",
+  "clear",
+  "conflict_resolve",
+  "delete_prefix",
+  "import",
+  "purge",
+  "realtime_input",
+  "realtime_resolve",
+  "realtime_set",
+  "revert",
+  "swarm_delete",
+]);
+
+function asksIfUnchanged(args: JsonObject): boolean {
+  return [args, args.entries].flat().some((write) => Object(write).if_unchanged);
+}
+
+export class ClientCalls implements Calls {
+  private readonly queue = new ClientQueue();
+  private unreachable = false; // the last call gave up
+
+  constructor(private readonly connection: Connection) {}
+
+  async run(
+    name: OperationName,
+    args: JsonObject,
+    { signal }: RunOptions = {},
+  ): Promise<JsonObject> {
+    if (asksIfUnchanged(args))
+      throw new Rejected("a client remembers no versions; use update() or if_version");
+    if (WAITING.has(name)) {
+      const result = this.wait(name, args, signal);
+      return abortable(result, signal).catch((error) => {
+        if (ACQUIRING.has(name))
+          result.then((grant) => this.run("claim_release", returnOf(grant))).catch(ignore);
+        throw error;
+      });
+    }
+    if (allowance(name, args) === 0 && args.at_least === undefined)
+      return abortable(this.sendInOrder(name, args, signal), signal);
+    // Later calls must not wait for this one, because it may wait for them.
+    const { closed, longRequests } = this.connection;
+    const send = () => longRequests.run(() => this.send(name, args, signal), closed);
+    return abortable(this.queue.after().then(send), signal);
+  }
+
+  settled(): Promise<unknown> {
+    return this.queue.after();
+  }
+
+  /** The first attempt does not wait, and only it holds up later calls. */
+  private wait(name: OperationName, args: JsonObject, signal?: AbortSignal): Promise<JsonObject> {
+    const { closed, longRequests } = this.connection;
+    const wait = new Wait(name, allowance(name, args));
+    let attempts = 0;
+    const attempt = async () => {
+      if (++attempts === 1) return this.sendInOrder(name, { ...args, wait: "0ms" });
+      if (attempts > 2) await pause(Math.min(wait.left, POLL_INTERVAL), closed);
+      const release = await longRequests.tryAcquire();
+      const sent = { ...args, wait: wait.slice(release ? LONGEST_WAIT : 0) };
+      return this.send(name, sent, signal).finally(release);
+    };
+    return wait.repeat(attempt, () => wait.left < 1);
+  }
+
+  private sendInOrder(
+    name: OperationName,
+    args: JsonObject,
+    signal?: AbortSignal,
+  ): Promise<JsonObject> {
+    const deadline = performance.now() + this.connection.timeout;
+    return this.queue.run(args, async () => {
+      // Otherwise each call in a long queue would wait out the same outage.
+      if (this.unreachable && performance.now() > deadline)
+        throw new Unavailable("the call was not sent, because earlier calls were not answered");
+      return this.send(name, args, signal);
+    });
+  }
+
+  private async send(
+    name: OperationName,
+    body: JsonObject,
+    signal?: AbortSignal,
+  ): Promise<JsonObject> {
+    const { reads } = OPERATIONS[name];
+    const { closed, servers, timeout } = this.connection;
+    closed.throwIfAborted();
+    signal?.throwIfAborted();
+    const idempotencyKey = reads ? undefined : uniqueId();
+    const request: Request = { method: "POST", path: name, body, idempotencyKey };
+    const allowed = allowance(name, body);
+    const policy: RetryPolicy = {
+      timeout: timeout + allowed,
+      repeat: reads ? "harmless" : NOT_REPEATABLE.has(name) ? "never" : "deduplicated",
+      isResult: (error) => isResult(error, allowed),
+    };
+    const scope = new Scope(closed, signal);
+    const attempt = (limit: AbortSignal) =>
+      servers.use((server, stop) => server.exchange(request, stop), limit);
+    try {
+      const reply = await retry(attempt, policy, scope.signal);
+      this.unreachable = false;
+      return reply;
+    } catch (error) {
+      this.unreachable = isTemporary(error) && !policy.isResult(error);
+      if (reads || !closed.aborted || error !== closed.reason) throw error;
+      throw unknownOutcome("closed before the answer came");
+    } finally {
+      scope.detach();
+    }
+  }
+}

@@ -1,0 +1,52 @@
+// A server forgets an agent's claims when its membership ends. The next membership is told which of
+// them the application has not released, so that it refuses the writes under them.
+
+import { isTemporary, WaggleError } from "./errors.js";
+import type { OperationName } from "./generated/types.js";
+import type { JsonObject } from "./json.js";
+
+const CLAIMS_MAX = 10_000;
+
+interface Held {
+  token: number;
+  releasing?: boolean;
+}
+
+export class HeldClaims {
+  private readonly claims = new Map<string, Held>(); // by pattern
+
+  /** By pattern. */
+  tokens(): JsonObject {
+    return Object.fromEntries([...this.claims].map(([pattern, { token }]) => [pattern, token]));
+  }
+
+  /** `grant` is the reply to a claim, or a claim_gained event. */
+  add(grant: JsonObject): void {
+    const pattern = String(grant.pattern);
+    if (/^~(path|task)\//.test(pattern)) return; // it covers no ordinary keys
+    this.claims.delete(pattern);
+    this.claims.set(pattern, { token: Number(grant.token) });
+    if (this.claims.size > CLAIMS_MAX) this.claims.delete(this.claims.keys().next().value!);
+  }
+
+  /** Takes the outcome of any call. */
+  note(name: OperationName, args: () => JsonObject, outcome: JsonObject | WaggleError): void {
+    const failed = outcome instanceof WaggleError;
+    if (name === "claim" && !failed) this.add(outcome);
+    const ends =
+      name === "claim_release" ? !isTemporary(outcome) : name === "claim_handover" && !failed;
+    if (ends && this.find(args())) this.claims.delete(String(args().pattern));
+  }
+
+  /** Returns true the first time that the arguments name a claim of this agent. */
+  beginRelease(args: JsonObject): boolean {
+    const claim = this.find(args);
+    if (!claim || claim.releasing) return false;
+    return (claim.releasing = true);
+  }
+
+  private find({ pattern, token }: JsonObject): Held | undefined {
+    const claim = this.claims.get(String(pattern));
+    return !token || claim?.token === Number(token) ? claim : undefined;
+  }
+}

@@ -1,0 +1,212 @@
+// The calls of an agent. The server orders them and adds fencing tokens; this limits their time.
+
+import {
+  ACQUIRING,
+  allowance,
+  type Calls,
+  checkRoom,
+  isResult,
+  type RunOptions,
+  Wait,
+  WAITING,
+} from "./calls.js";
+import { backOff, ignore, onAbort, Scope } from "./cancellation.js";
+import type { Connection } from "./connection.js";
+import { isTemporary, Timeout, Unavailable, WaggleError } from "./errors.js";
+import { OPERATIONS } from "./generated/operations.js";
+import type { OperationName } from "./generated/types.js";
+import type { HeldClaims } from "./held_claims.js";
+import { type JsonObject, sizeOf } from "./json.js";
+import type { Membership } from "./membership.js";
+import type { Call } from "./outbox.js";
+import { unknownOutcome } from "./retry.js";
+import { uniqueId } from "./unique_id.js";
+import { millis } from "./values.js";
+
+const LONGEST_WAIT = millis("7d"); // that a server accepts
+const LONGEST_TIMER = millis("20d");
+const TIMED_OUT = Symbol();
+
+// Running them again does no harm.
+const REPEATABLE = new Set<OperationName>([
+  ...ACQUIRING,
+  "agent_describe",
+  "claim_release",
+  "claim_renew",
+  "message_ack",
+  "offer",
+  "presence_release",
+  "presence_set",
+  "sync",
+  "vote",
+  "withdraw",
+]);
+
+interface Pending {
+  readonly name: OperationName;
+  readonly number: number;
+  /** Aborted by the caller, by close() or with TIMED_OUT. */
+  readonly limit: Scope;
+  /** See allowance(). */
+  readonly allowed: number;
+  timer?: ReturnType<typeof setTimeout>;
+  /** An attempt without a definite result may have taken effect. */
+  inDoubt?: boolean;
+  lastError?: WaggleError;
+}
+
+export class MemberCalls implements Calls {
+  /** The calls that can hold up later ones, in the order made, and their results. */
+  private readonly blocking = new Map<Pending, Promise<unknown>>();
+  private advancedAt = -Infinity; // when the first of them last stopped holding up others
+  private count = 0;
+  private bytes = 0;
+  private lastNumber = 0;
+  private lastWrite = 0;
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly membership: Membership,
+    private readonly claims: HeldClaims,
+  ) {}
+
+  async run(name: OperationName, args: JsonObject, options: RunOptions = {}): Promise<JsonObject> {
+    checkRoom(this.count, this.bytes);
+    // Nothing identifies an async function, so each call counts as a caller of its own.
+    if (ACQUIRING.has(name)) args.caller ??= `~caller-${uniqueId()}`;
+    const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
+    const limit = new Scope(this.connection.closed, options.signal);
+    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed };
+    if (!OPERATIONS[name].reads) this.lastWrite = pending.number;
+    const waits = WAITING.has(name) && allowed > 0;
+    const result = waits ? this.wait(pending, args) : this.retry(pending, () => args, options);
+    if (!waits) this.blocking.set(pending, result);
+    this.expireAfter(pending, this.connection.timeout + allowed);
+    this.count++;
+    this.bytes += bytes;
+    try {
+      return await result;
+    } catch (error) {
+      throw limit.signal.aborted && !options.signal?.aborted ? this.gaveUp(pending) : error;
+    } finally {
+      if (this.first === pending && limit.signal.reason !== TIMED_OUT)
+        this.advancedAt = performance.now();
+      this.blocking.delete(pending);
+      this.count--;
+      this.bytes -= bytes;
+      clearTimeout(pending.timer);
+      limit.detach();
+    }
+  }
+
+  settled(): Promise<unknown> {
+    const short = [...this.blocking].filter(([{ allowed }]) => allowed === 0);
+    return Promise.allSettled(short.map(([, result]) => result));
+  }
+
+  /** Sends a line that is harmless to repeat, and waits for its reply until `signal` is aborted. */
+  send(line: JsonObject, signal: AbortSignal, urgent = false): Promise<JsonObject> {
+    const call = { line: () => line, settle: ignore, repeatable: true, urgent };
+    return this.attempt(call, signal, (sent) => this.membership.withdraw(sent));
+  }
+
+  private get first(): Pending | undefined {
+    return this.blocking.keys().next().value;
+  }
+
+  /** While the server answers, the time behind earlier calls does not count. */
+  private expireAfter(pending: Pending, time: number): void {
+    const check = () => {
+      const { timeout } = this.connection;
+      const isBehind = (this.first?.number ?? Infinity) < pending.number;
+      const since = isBehind ? performance.now() : this.advancedAt + pending.allowed;
+      const extension = this.membership.trouble ? 0 : since + timeout - performance.now();
+      const left = Math.max(time - LONGEST_TIMER, extension);
+      if (left >= 1) this.expireAfter(pending, left);
+      else pending.limit.abort(TIMED_OUT);
+    };
+    pending.timer = setTimeout(check, Math.min(time, LONGEST_TIMER));
+  }
+
+  private wait(pending: Pending, args: JsonObject): Promise<JsonObject> {
+    const wait = new Wait(pending.name, pending.allowed);
+    let isLast = false;
+    const remaining = () => {
+      isLast = wait.left <= LONGEST_WAIT;
+      return { ...args, wait: wait.slice(LONGEST_WAIT) };
+    };
+    const send = () =>
+      this.retry(pending, remaining).catch((error) => {
+        isLast ||= !(error instanceof Timeout);
+        throw error;
+      });
+    return wait.repeat(send, () => isLast);
+  }
+
+  /** Repeats a call that the server could not run, unless that would change the order of writes. */
+  private async retry(
+    pending: Pending,
+    args: () => JsonObject,
+    { internal }: RunOptions = {},
+  ): Promise<JsonObject> {
+    const { name, limit } = pending;
+    const { reads } = OPERATIONS[name];
+    const call: Call = {
+      line: () => ({ ...args(), op: name }),
+      settle: (outcome) => this.claims.note(name, args, outcome),
+      repeatable: reads || REPEATABLE.has(name),
+      internal,
+    };
+    const giveUp = (sent: Call) => {
+      // A release is still delivered, because until then writes are refused or others wait.
+      const stays = name === "claim_release" && this.claims.beginRelease(args());
+      if (stays || this.membership.withdraw(sent)) pending.inDoubt = true;
+    };
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.attempt(call, limit.signal, giveUp);
+      } catch (error) {
+        if (limit.signal.aborted || !isTemporary(error) || isResult(error, pending.allowed))
+          throw error;
+        if (error instanceof Timeout && !call.repeatable) throw error;
+        pending.inDoubt ||= error instanceof Timeout;
+        pending.lastError = error;
+        await backOff(failures, limit.signal);
+        limit.signal.throwIfAborted();
+        if (!reads && !ACQUIRING.has(name) && this.lastWrite !== pending.number)
+          throw pending.inDoubt ? unknownOutcome(error.message) : error;
+      }
+    }
+  }
+
+  private attempt(
+    call: Call,
+    signal: AbortSignal,
+    giveUp: (sent: Call) => void,
+  ): Promise<JsonObject> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const settle = (outcome: JsonObject | WaggleError) => {
+        unsubscribe();
+        call.settle(outcome);
+        if (outcome instanceof WaggleError) reject(outcome);
+        else resolve(outcome);
+      };
+      const sent = { ...call, settle };
+      const unsubscribe = onAbort(signal, () => (giveUp(sent), reject(signal.reason)));
+      this.membership.send(sent);
+    });
+  }
+
+  /** The error for a call that has timed out, or whose agent was closed. */
+  private gaveUp({ name, limit, allowed, inDoubt, lastError }: Pending): unknown {
+    const { reason } = limit.signal;
+    const mayApply = inDoubt && !OPERATIONS[name].reads && !ACQUIRING.has(name);
+    if (reason !== TIMED_OUT) return mayApply ? unknownOutcome((reason as Error).message) : reason;
+    const cause = this.membership.trouble ?? lastError;
+    const text = cause?.message ?? `no answer within ${this.connection.timeout + allowed} ms`;
+    if (mayApply) return unknownOutcome(text);
+    if (cause instanceof Unavailable) return cause;
+    return inDoubt && !cause ? new Timeout(text) : new Unavailable(text);
+  }
+}

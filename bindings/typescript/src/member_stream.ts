@@ -1,0 +1,67 @@
+// The one long request of a membership, which brings its replies and events. While it is not open,
+// the membership polls for them.
+
+import { backOff, ignore, Scope } from "./cancellation.js";
+import type { Connection } from "./connection.js";
+import { readEvents } from "./event_stream.js";
+import type { JsonObject } from "./json.js";
+import type { Request, Transport } from "./transport.js";
+
+export interface StreamReceiver {
+  /** The id of the last event that has arrived, in any way. */
+  position(): number;
+  receive(id: number, event: JsonObject): void;
+  onBreak(): void;
+}
+
+export class MemberStream {
+  isOpen = false;
+  /** Resolves when the current request has ended. */
+  drained: Promise<void> = Promise.resolve();
+  private request = new Scope();
+  private missing: { id: number; since: number } | undefined;
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly session: { server: Transport; readonly headers: Record<string, string> },
+    private readonly receiver: StreamReceiver,
+  ) {}
+
+  async run(until: AbortSignal): Promise<void> {
+    for (let failures = 1; !until.aborted; failures++) {
+      const release = await this.connection.longRequests.tryAcquire();
+      // The membership's next request reveals the cause of a failure.
+      if (release) await (this.drained = this.read(until).catch(ignore).finally(release));
+      if (this.isOpen) {
+        [this.isOpen, failures] = [false, 1];
+        this.receiver.onBreak();
+      }
+      await backOff(failures, until);
+    }
+  }
+
+  /** Takes the server's newest event. A stream that brings nothing for `patience` is replaced. */
+  expect(id: number, patience: number): void {
+    const [position, now] = [this.receiver.position(), performance.now()];
+    if (!this.isOpen || position >= id) this.missing = undefined;
+    else if (!this.missing || position >= this.missing.id) this.missing = { id, since: now };
+    else if (now - this.missing.since >= patience) this.request.abort();
+  }
+
+  private async read(until: AbortSignal): Promise<void> {
+    this.request = new Scope(until);
+    const headers = { ...this.session.headers, "Last-Event-ID": `${this.receiver.position()}` };
+    const request: Request = { method: "GET", path: "members/events", headers };
+    const onData = () => (this.missing = undefined);
+    const events = readEvents(this.session.server, request, this.request.signal, onData);
+    try {
+      for await (const { name, id, data } of events) {
+        if (name === "error") return;
+        this.isOpen = true;
+        if (id !== undefined) this.receiver.receive(Number(id), data);
+      }
+    } finally {
+      this.request.abort();
+    }
+  }
+}

@@ -1,0 +1,164 @@
+// The package on a network that delays and stalls, and beside programs and servers that freeze.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { PATIENCE, scenario, until } from "./fixture.mjs";
+
+const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
+const wait = PATIENCE;
+
+/** Runs statements as the agent "ada" in another process, which lives while `body` runs. */
+async function withProgram(swarm, ttl, statements, body) {
+  const script = `import { Agent } from "${PACKAGE}";
+    const ada = await Agent.connect({ url: "${swarm.directUrl}", id: "ada", ttl: "${ttl}" });
+    ${statements}; console.log();`;
+  const child = spawn("node", ["--input-type=module", "--eval", script]);
+  try {
+    await once(child.stdout, "data");
+    await body(child);
+  } finally {
+    child.kill("SIGKILL");
+  }
+}
+
+await scenario("a request that arrives late changes nothing", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const delayed = swarm.delay("put");
+  const controller = new AbortController();
+  const first = ada.put("plan", "first", { signal: controller.signal });
+  const counted = ada.incr("visits");
+  const deliver = await delayed;
+  controller.abort();
+  await assert.rejects(first, { name: "AbortError" });
+  await Promise.all([counted, ada.put("plan", "second")]);
+  await deliver();
+  assert.deepEqual(await ada.getAll(), { plan: "second", visits: 1 });
+});
+
+await scenario("a lost or late request to join leaves one member", async (swarm) => {
+  swarm.loseAnswerTo("members");
+  const ada = await swarm.agent("ada");
+  const delayed = swarm.delay("members");
+  await (await swarm.agent("bob")).close();
+  await delayed.then((deliver) => deliver());
+  assert.deepEqual(
+    (await ada.agentList()).agents.map(({ agent }) => agent),
+    ["ada"],
+  );
+});
+
+await scenario("a grant that has ended on its way starts no work", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const bob = await swarm.agent("bob", { url: swarm.directUrl });
+  swarm.loseAnswerTo("claim", () => bob.claim("plan", { wait }));
+  await assert.rejects(ada.hold("plan", assert.fail, { ttl: "1s" }), waggle.Denied);
+  await bob.claimRelease("plan");
+  await ada.put("plan", "free");
+
+  await bob.taskAdd("job", { backoff: 1 });
+  swarm.loseAnswerTo("task_claim", () => bob.taskClaim({ wait }));
+  await assert.rejects(ada.nextTask(assert.fail, { ttl: "1s" }), waggle.Denied);
+});
+
+await scenario("a read whose reply never arrived does not count as received", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.put("plan", "north");
+  await swarm.client().put("plan", "south");
+  const controller = new AbortController();
+  swarm.loseAnswerTo("get", () => controller.abort());
+  await assert.rejects(ada.get("plan", { signal: controller.signal }), { name: "AbortError" });
+  await ada.localCopy("plan");
+  await assert.rejects(ada.put("plan", "east", { if_unchanged: true }), waggle.Conflict);
+  await ada.get("plan");
+  await Promise.all([1, 2, 3].map((step) => ada.put("plan", step, { if_unchanged: true })));
+});
+
+await scenario("a call that the server cannot read costs only itself", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const deep = JSON.parse("[".repeat(100) + "]".repeat(100));
+  const values = [1, deep, "x".repeat(5 * 2 ** 20), 2];
+  const outcomes = await Promise.allSettled(values.map((value) => ada.put("plan", value)));
+  assert.deepEqual(
+    outcomes.map(({ reason }) => reason?.name),
+    [undefined, "Rejected", "Rejected", undefined],
+  );
+  assert.equal(await ada.get("plan"), 2);
+});
+
+await scenario("a release that was given up in an outage is still made", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.claim("plan");
+  await swarm.kill();
+  const signal = AbortSignal.timeout(100);
+  await assert.rejects(ada.claimRelease("plan", { signal }), { name: "TimeoutError" });
+  await swarm.serve();
+  await ada.put("plan", "free");
+});
+
+await scenario("a frozen program loses its claims, and is listed as lost", (swarm) =>
+  withProgram(swarm, "3s", 'await ada.claim("plan", { ttl: "1h" })', async (child) => {
+    const client = swarm.client();
+    const health = async () => (await client.agentPage()).items[0].health;
+    child.kill("SIGSTOP");
+    await client.claim("plan", { wait });
+    assert.notEqual(await health(), "healthy");
+    child.kill("SIGCONT");
+    await until(async () => (await health()) === "healthy");
+  }),
+);
+
+await scenario("the wait of a killed program costs a task no attempt", (swarm) =>
+  withProgram(swarm, "1h", 'ada.taskClaim({ wait: "1h" }); await ada.taskList()', async (child) => {
+    child.kill("SIGKILL");
+    await once(child, "exit");
+    const bob = await swarm.agent("bob");
+    await bob.taskAdd("job", { retries: 0 });
+    assert.equal(await bob.nextTask(() => 7, { wait }), 7);
+  }),
+);
+
+await scenario("a membership outlasts a pause of its server", async (swarm) => {
+  const ada = await swarm.agent("ada", { ttl: "4s" });
+  await ada.claim("plan");
+  swarm.server.kill("SIGSTOP");
+  await sleep(4500);
+  swarm.server.kill("SIGCONT");
+  await ada.put("plan", "still mine");
+});
+
+await scenario("a server that accepts connections but never answers is skipped", async (swarm) => {
+  const silent = createServer((socket) => socket.unref().on("error", () => {})).unref();
+  await once(silent.listen(0, "127.0.0.1"), "listening");
+  const url = [`http://127.0.0.1:${silent.address().port}`, swarm.directUrl];
+  await swarm.client().put("plan", 1);
+  const [change] = await Promise.all([
+    swarm.client({ url }).changes("plan", { since: 0 }).next(),
+    swarm.client({ url }).incr("visits"),
+    swarm.agent("ada", { url }).then((ada) => ada.incr("visits")),
+  ]);
+  assert.deepEqual([change.value.value, await swarm.client().get("visits")], [1, 2]);
+});
+
+await scenario("a round does not wait for a handler that has failed", async (swarm) => {
+  await swarm.agent("ada", { onStateRequest: () => assert.fail("broken") });
+  await swarm.agent("cy", { onStateRequest: () => [{ key: "n", value: 1, crdt: "none such" }] });
+  const bob = await swarm.agent("bob");
+  await bob.offer("n", 2, { crdt: "counter" });
+  const { reply } = await bob.sync(["n"], { timeout: "10m" }).catch((error) => error);
+  assert.deepEqual([reply.outcome, reply.missing.sort()], ["partial", ["ada", "cy"]]);
+  assert.equal(swarm.errors.splice(0).length, 2);
+});
+
+await scenario("a saved copy is replaced or refused in another swarm", async (swarm) => {
+  const [red, plain] = [swarm.client({ swarm: "red" }), swarm.client()];
+  await red.put("red", 1);
+  for (const key of "abc") await plain.put(key, 1);
+  const saved = (await red.localCopy()).save();
+  assert.deepEqual((await plain.localCopy("*", { saved })).keys(), [..."abc"]);
+  await assert.rejects(swarm.client({ swarm: "blue" }).localCopy("*", { saved }), waggle.Rejected);
+});
