@@ -26,6 +26,8 @@ Seeds seeds() {
           {"post", "POST /v1/put" + head + "Content-Length: 2\r\n\r\n{}"},
           {"chunked",
            "POST /" + head + "Transfer-Encoding: chunked\r\n\r\n2;a=b\r\n{}\r\n0\r\nA: b\r\n\r\n"},
+          {"absolute", "GET HTTP://[::1]:80?key=a" + head + "\r\n"},
+          {"empty_lines", "\r\n\r\n\r\n\r\nGET /" + head + "\r\n"},
           {"address", "127.0.0.1:4680"},
           {"batch", R"({"seq":3,"events_after":0,"wait":"1s"}
 {"op":"group","entries":[{"op":"put","key":"k","value":1,"if_unchanged":"true"}]}

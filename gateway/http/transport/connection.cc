@@ -38,8 +38,10 @@ void Connection::serve(Handler& handler) {
 }
 
 bool Connection::serve_one(Handler& handler, Millis idle_timeout) {
-  if (input_.empty() && stream_.read(input_, monotonic_now() + idle_timeout) != Transfer::kDone)
-    return false;
+  // Some clients send an empty line after a body. It does not begin another request.
+  const Instant idle_until = monotonic_now() + idle_timeout;
+  while (std::string_view("\r\n").starts_with(input_))
+    if (stream_.read(input_, idle_until) != Transfer::kDone) return false;
   (void)hold_request(input_.size());  // at most one read, which counts as small
   parser_.emplace(settings_.body_bytes);
   request_deadline_ = monotonic_now() + Millis{settings_.timeout_millis};

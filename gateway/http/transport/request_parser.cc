@@ -1,10 +1,13 @@
 #include "gateway/http/transport/request_parser.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
 #include <fmt/format.h>
+
+#include "gateway/http/transport/url.h"
 
 namespace waggle::gateway::http {
 
@@ -32,7 +35,19 @@ std::string RequestParser::take_body() {
   return std::move(beast_->get().body());
 }
 
+// RFC 9112, section 2.2. They count as part of the head.
+void RequestParser::skip_empty_lines(std::string& input) {
+  std::size_t end = 0;
+  while (head_bytes_ + end < kHeaderBytesMax && input.compare(end, 2, "\r\n") == 0) end += 2;
+  input.erase(0, end);
+  head_bytes_ += end;
+}
+
 OrResponse<void> RequestParser::feed(std::string& input) {
+  if (!beast_->got_some()) {
+    skip_empty_lines(input);
+    if (input == "\r") return {};
+  }
   while (!input.empty() && !is_complete()) {
     const bool in_head = !has_head();
     boost::beast::error_code error;
@@ -51,7 +66,10 @@ OrResponse<void> RequestParser::feed(std::string& input) {
     if (error == beast::error::body_limit) return std::unexpected(body_too_large());
     if (error)
       return std::unexpected(error_response(400, "malformed HTTP request: " + error.message()));
-    if (in_head && has_head()) return check_head();
+    if (in_head && has_head()) {
+      if (auto valid = check_head(); !valid) return valid;
+      return convert_absolute_target();
+    }
   }
   return {};
 }
@@ -66,6 +84,23 @@ void RequestParser::copy_head() {
         head_.headers.try_emplace(lower_case(std::string(field.name_string())));
     entry->second += (added ? "" : ",") + std::string(field.value());
   }
+}
+
+// RFC 9112, section 3.2.2: the target's authority replaces Host, which must still be well-formed.
+OrResponse<void> RequestParser::convert_absolute_target() {
+  std::string& target = head_.target;
+  const std::string lower = lower_case(target);
+  if (!lower.starts_with("http://") && !lower.starts_with("https://")) return {};
+  const std::size_t start = target.find("//") + 2;
+  const std::size_t end = std::min(target.find_first_of("/?", start), target.size());
+  std::string authority = target.substr(start, end - start);
+  if (!parse_authority(authority) || !parse_authority(head_.header("host")))
+    return std::unexpected(
+        error_response(400, "expected HOST or HOST:PORT in the URL and in the Host header"));
+  head_.headers["host"] = std::move(authority);
+  target.erase(0, end);
+  if (!target.starts_with('/')) target.insert(0, 1, '/');
+  return {};
 }
 
 OrResponse<void> RequestParser::check_head() const {

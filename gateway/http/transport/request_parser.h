@@ -27,7 +27,9 @@ class RequestParser {
 
  private:
   struct Beast;
+  void skip_empty_lines(std::string& input);
   void copy_head();
+  [[nodiscard]] OrResponse<void> convert_absolute_target();
   [[nodiscard]] OrResponse<void> check_head() const;
   [[nodiscard]] Response body_too_large() const;
 

@@ -29,6 +29,27 @@ class Limits(HttpCase):
         self.assertEqual(self.statuses(requests), [200, 200, 100, 200])
         self.assertEqual(self.call("/v1/get?key=n")["value"], 2)
 
+    def test_empty_lines_around_requests_are_ignored(self):
+        self.serve_http("--memory")
+        post = POST + b'Content-Length: 11\r\n\r\n{"key":"n"}\r\n'
+        self.assertEqual(self.statuses(b"\r\n\r\n" + post + post), [200, 200])
+        self.assertEqual(self.statuses(b"\r\n" * 9000 + post), [400])
+
+    def test_the_host_of_an_absolute_target_is_the_one_that_is_checked(self):
+        self.serve_http("--memory")
+        self.put("k")
+        for target, headers, status in [
+                ("http://localhost/v1/list?limit=1", "Host: localhost", 200),
+                ("HTTPS://localhost?a=b", "Host: other.example", 200),
+                ("http://other.example/v1/list", "Host: localhost", 403),
+                ("http://localhost/", "Host: other.example\r\nOrigin: http://other.example", 403),
+                ("http://ada@localhost/", "Host: localhost", 400),
+                ("http:///", "Host: localhost", 400),
+                ("ftp://localhost/", "Host: localhost", 400),
+                ("http://localhost/", "Accept: */*", 400)]:
+            request = f"GET {target} HTTP/1.1\r\n{headers}\r\n\r\n"
+            self.assertEqual(self.statuses(request.encode()), [status], request)
+
     def test_probes_need_no_host(self):
         self.serve_http("--memory")
         self.until(lambda: self.statuses(b"GET /readyz HTTP/1.0\r\n\r\n") == [200], "readiness")
