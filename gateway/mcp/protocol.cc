@@ -15,6 +15,7 @@ namespace {
 
 constexpr std::array<std::string_view, 4> kHandshakeRevisions{"2025-11-25", "2025-06-18",
                                                               "2025-03-26", "2024-11-05"};
+constexpr std::string_view kBatchRevision = "2025-03-26";
 
 const Json* request_meta(const RpcRequest& request, const std::string& name) {
   const Json* meta = request.params.find("_meta");
@@ -59,6 +60,15 @@ const Json* stated_revision(const RpcRequest& request) {
 Json unsupported_revision_error(const Json& id, const Json& revision) {
   return rpc_error(id, RpcCode::kUnsupportedVersion, "unsupported protocol version",
                    Json::object({{"supported", stateless_revisions()}, {"requested", revision}}));
+}
+
+bool negotiates_batches(const RpcRequest& initialize) {
+  return negotiate(initialize.params) == kBatchRevision;
+}
+
+Json unsupported_batch_error() {
+  return rpc_error({}, RpcCode::kInvalidRequest,
+                   fmt::format("only protocol version {} has batches", kBatchRevision));
 }
 
 const Json* cancelled_request(const RpcRequest& notification) {

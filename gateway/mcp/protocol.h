@@ -23,6 +23,9 @@ inline constexpr std::string_view kStatelessRevision = "2026-07-28";
 // The revision in "_meta"; null for a request of a handshake revision.
 [[nodiscard]] const Json* stated_revision(const RpcRequest& request);
 [[nodiscard]] Json unsupported_revision_error(const Json& id, const Json& revision);
+// True if this "initialize" selects the one revision that has batches.
+[[nodiscard]] bool negotiates_batches(const RpcRequest& initialize);
+[[nodiscard]] Json unsupported_batch_error();
 // The id of the request that this notification cancels, or null.
 [[nodiscard]] const Json* cancelled_request(const RpcRequest& notification);
 

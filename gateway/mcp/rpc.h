@@ -6,6 +6,7 @@
 #include <expected>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/json/json_document.h"
 #include "gateway/namespace.h"
@@ -13,6 +14,7 @@
 namespace waggle::gateway::mcp {
 
 inline constexpr std::size_t kMessageBytesMax = std::size_t{8} << 20;
+inline constexpr std::size_t kBatchSizeMax = 64;
 
 enum class RpcCode {
   kParseError = -32700,
@@ -30,8 +32,16 @@ struct RpcRequest {
 };
 
 // The error is the response to send.
-[[nodiscard]] std::expected<RpcRequest, Json> parse_rpc(std::string_view line);
+using ParsedRequest = std::expected<RpcRequest, Json>;
+
+struct RpcMessage {
+  std::vector<ParsedRequest> requests;  // exactly one unless it is a batch
+  bool is_batch = false;
+};
+
+[[nodiscard]] RpcMessage parse_rpc(std::string_view line);
 [[nodiscard]] Json rpc_result(const Json& id, Json result);
+// Omits a null id, which the schema of MCP does not allow.
 [[nodiscard]] Json rpc_error(const Json& id, RpcCode code, std::string_view text, Json data = {});
 [[nodiscard]] Json oversized_error(const Json& id);
 

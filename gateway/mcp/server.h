@@ -19,10 +19,13 @@ class Server {
   void receive(std::string_view line);
 
  private:
+  void handle(ParsedRequest request, const Send& send);
+
   ToolRunner& runner_;
   LongResults long_results_;
   Protocol protocol_;
   Send send_;
+  bool accepts_batches_ = false;
 };
 
 }  // namespace waggle::gateway::mcp

@@ -19,12 +19,12 @@ Seeds seeds() {
   const std::string start = R"({"jsonrpc":"2.0","id":1,"method":"m","params":)";
   return {{"changes", start + R"({"since":1,"wait":"1h","limit":2}})"},
           {"snapshot", start + R"({"since":"ab@1:aw==","wait":1,"text":"use --all"}})"},
+          {"batch", "[" + start + "{}},1]"},
           {"put", start + R"({"action":"put","key":"k","value":[1]}})"},
           {"advanced", start + R"({"action":"conflict_list","arguments":{"offset":3}}})"}};
 }
 
-void try_input(const std::uint8_t* data, std::size_t size) {
-  const auto request = waggle::gateway::mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
+void try_request(const gateway::mcp::ParsedRequest& request) {
   if (!request) {
     WAGGLE_CHECK(parse_json(request.error().dump()).value().find("error") != nullptr);
     return;
@@ -42,6 +42,12 @@ void try_input(const std::uint8_t* data, std::size_t size) {
   padded.set("padding", std::string(waggle::gateway::mcp::kResultBytesMax, '"'));
   WAGGLE_CHECK(waggle::gateway::mcp::LongResults().fit(padded.json(), {}).dump().size() <=
                waggle::gateway::mcp::kResultBytesMax);
+}
+
+void try_input(const std::uint8_t* data, std::size_t size) {
+  const auto message = gateway::mcp::parse_rpc({reinterpret_cast<const char*>(data), size});
+  WAGGLE_CHECK(message.is_batch || message.requests.size() == 1);
+  for (const auto& request : message.requests) try_request(request);
 }
 
 const bool kAdded = add_fuzz_target({"fuzz_mcp", try_input, seeds});

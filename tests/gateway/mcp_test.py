@@ -9,6 +9,8 @@ import time
 
 from program import PATIENCE, PROGRAM, Case, main
 
+ABSENT = object()
+
 
 class McpCase(Case):
     ids = itertools.count(1)
@@ -20,7 +22,7 @@ class McpCase(Case):
 
     def receive(self, number):
         response = self.mcp.next_event(time.monotonic() + PATIENCE)
-        self.assertEqual(response["id"], number)
+        self.assertEqual(response.get("id", ABSENT), number)
         return response.get("error") or response["result"]
 
     def request(self, method, **params):
@@ -199,12 +201,12 @@ class McpTest(McpCase):
     def test_bad_messages_get_errors_and_the_server_goes_on(self):
         start = '{"jsonrpc":"2.0","id":"x",'
         for line, number, code in [
-            ("nonsense", None, -32700), ("[" * 1000, None, -32700), (start, "x", -32700),
-            ("[]", None, -32600), ('{"id":1,"method":"ping"}', 1, -32600),
-            ('{"jsonrpc":"2.0","id":{},"method":"ping"}', None, -32600),
+            ("nonsense", ABSENT, -32700), ("[" * 1000, ABSENT, -32700), (start, "x", -32700),
+            ("[]", ABSENT, -32600), ('{"id":1,"method":"ping"}', 1, -32600),
+            ('{"jsonrpc":"2.0","id":{},"method":"ping"}', ABSENT, -32600),
             (start + '"method":3}', "x", -32600), (start + '"method":"nope"}', "x", -32601),
             (start + '"method":"ping","params":[]}', "x", -32600),
-            (start + '"method":"tools/call"}', "x", -32602), ("x" * (17 << 20), None, -32600),
+            (start + '"method":"tools/call"}', "x", -32602), ("x" * (17 << 20), ABSENT, -32600),
         ]:
             self.mcp.send(line)
             self.assertEqual(self.receive(number)["code"], code, line[:80])
@@ -212,6 +214,25 @@ class McpTest(McpCase):
         self.assertIn("key", self.call("state_write", action="put", kee="k")["text"])
         self.assertEqual(self.call("changes", since=0, limit=0)["code"], "rejected")
         self.assertTrue(self.call("state_write", action="put", key="k", value=1)["ok"])
+
+    def test_only_the_revision_with_batches_accepts_them(self):
+        self.out("claim", "take", "k")
+        wait = {"name": "claim", "arguments": {"action": "claim", "pattern": "k", "wait": 20}}
+        batch = [{"jsonrpc": "2.0", **one} for one in (
+            {"id": "a", "method": "tools/call", "params": {"name": "changes"}},
+            {"id": "b", "method": "initialize"},
+            {"id": "c", "method": "tools/call", "params": wait},
+            {"method": "notifications/cancelled", "params": {"requestId": "c"}})]
+        self.request("initialize", protocolVersion="2025-06-18")
+        self.mcp.send(json.dumps(batch))
+        self.assertEqual(self.receive(ABSENT)["code"], -32600)
+        self.request("initialize", protocolVersion="2025-03-26")
+        self.mcp.send(json.dumps(batch[-1:]), json.dumps([*batch, 1]))
+        responses = self.mcp.next_event(time.monotonic() + PATIENCE)
+        self.assertCountEqual([(one.get("id", ABSENT), "result" in one) for one in responses],
+                              [("a", True), ("b", False), (ABSENT, False)])
+        self.mcp.send(json.dumps(batch[:1] * 65))
+        self.assertEqual(self.receive(ABSENT)["code"], -32600)
 
     def test_versions_are_negotiated(self):
         for asked, agreed in (("2024-11-05", "2024-11-05"), ("1999", "2025-11-25")):

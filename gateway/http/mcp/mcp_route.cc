@@ -86,9 +86,11 @@ Response McpRoute::post(Connection& connection, const Caller& caller,
                         const MemberOptions& options) {
   const OrResponse<std::string> body = connection.read_body();
   if (!body) return body.error();
-  const auto request = mcp::parse_rpc(*body);
-  if (!request) return json_response(request.error(), 400);
   const RequestHead& head = connection.request();
+  const mcp::RpcMessage message = mcp::parse_rpc(*body);
+  if (message.is_batch) return post_batch(head, message, caller);
+  const mcp::ParsedRequest& request = message.requests.front();
+  if (!request) return json_response(request.error(), 400);
   if (const auto error = check_mcp_headers(head, *request)) return json_response(*error, 400);
   if (is_stateless_mcp(head, *request)) return post_stateless(*request, caller, options);
   if (request->method == "initialize" && !request->id.is_null())
@@ -96,9 +98,23 @@ Response McpRoute::post(Connection& connection, const Caller& caller,
 
   const OrResponse<SessionPtr> session = find_session(head, caller, request->id);
   if (!session) return session.error();
-  if (!request->id.is_null()) return respond(*request, caller, **session);
-  if (const Json* target = mcp::cancelled_request(*request)) (*session)->cancel(*target);
-  return {.status = 202};
+  return respond(*request, caller, **session);
+}
+
+Response McpRoute::post_batch(const RequestHead& head, const mcp::RpcMessage& batch,
+                              const Caller& caller) {
+  if (const auto error = check_mcp_headers(head, {})) return json_response(*error, 400);
+  if (is_stateless_mcp(head, {})) return json_response(mcp::unsupported_batch_error(), 400);
+  const OrResponse<SessionPtr> session = find_session(head, caller, {});
+  if (!session) return session.error();
+  if (!(*session)->accepts_batches()) return json_response(mcp::unsupported_batch_error(), 400);
+  Json responses;
+  for (const mcp::ParsedRequest& request : batch.requests) {
+    Json response = request ? handle(*request, caller, **session) : request.error();
+    if (caller.is_gone(Millis{0})) return mcp_refusal(503, {}, "the server is stopping");
+    if (!response.is_null()) responses.push(std::move(response));
+  }
+  return responses.is_null() ? Response{.status = 202} : json_response(responses);
 }
 
 // Request ids are not unique among stateless clients, so only a closed connection cancels a call.
@@ -119,7 +135,7 @@ Response McpRoute::initialize(const mcp::RpcRequest& request, const Caller& call
   if (!session) return mcp_refusal(request.id, session.error());
   const std::string& id = (*session)->member().secret();
   store(by_id_, mcp_session_key(id), *session);
-  (*session)->introduce();
+  (*session)->initialize(request);
   Response response = respond(request, caller, **session);
   response.headers["Mcp-Session-Id"] = id;
   return response;
@@ -127,17 +143,26 @@ Response McpRoute::initialize(const mcp::RpcRequest& request, const Caller& call
 
 Response McpRoute::respond(const mcp::RpcRequest& request, const Caller& caller,
                            McpSession& session) const {
+  const Json response = handle(request, caller, session);
+  if (!response.is_null()) return json_response(response);
+  if (!request.id.is_null() && caller.is_gone(Millis{0}))
+    return mcp_refusal(503, request.id, "the server is stopping");
+  return {.status = 202};
+}
+
+Json McpRoute::handle(const mcp::RpcRequest& request, const Caller& caller,
+                      McpSession& session) const {
+  if (request.id.is_null()) {
+    if (const Json* target = mcp::cancelled_request(request)) session.cancel(*target);
+    return {};
+  }
   const mcp::Protocol& tools = protocol(session.member().options());
   const mcp::Client client = session.client();
   const auto call = tools.handle(request, client);
-  if (!call) return json_response(call.error());
+  if (!call) return call.error();
   std::optional<McpSession::Answer> result = session.run(caller, request.id, *call);
-  if (!result && caller.is_gone(Millis{0}))
-    return mcp_refusal(503, request.id, "the server is stopping");
-  // A cancelled request gets no JSON-RPC response.
-  if (!result) return {.status = 202};
-  return json_response(
-      tools.tool_response(request, client, std::move(result->result), result->reception));
+  if (!result) return {};
+  return tools.tool_response(request, client, std::move(result->result), result->reception);
 }
 
 OrResponse<McpRoute::SessionPtr> McpRoute::find_session(const RequestHead& head,

@@ -25,11 +25,14 @@ class McpRoute {
   using Sessions = std::map<std::string, SessionPtr>;
 
   Response post(Connection& connection, const Caller& caller, const MemberOptions& options);
+  Response post_batch(const RequestHead& head, const mcp::RpcMessage& batch, const Caller& caller);
   Response post_stateless(const mcp::RpcRequest& request, const Caller& caller,
                           const MemberOptions& options);
   Response initialize(const mcp::RpcRequest& request, const Caller& caller,
                       const MemberOptions& options);
   Response respond(const mcp::RpcRequest& request, const Caller& caller, McpSession& session) const;
+  // Returns null for a notification or a cancelled request.
+  Json handle(const mcp::RpcRequest& request, const Caller& caller, McpSession& session) const;
 
   OrResponse<SessionPtr> find_session(const RequestHead& head, const Caller& caller,
                                       const Json& request_id);

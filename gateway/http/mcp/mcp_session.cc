@@ -55,7 +55,8 @@ mcp::Client McpSession::client() const {
           fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view)};
 }
 
-void McpSession::introduce() {
+void McpSession::initialize(const mcp::RpcRequest& request) {
+  accepts_batches_ = mcp::negotiates_batches(request);
   const std::lock_guard lock(shared_->mutex);
   shared_->notices.introduce(member_->agent());
 }

@@ -24,8 +24,9 @@ class McpSession {
 
   [[nodiscard]] Member& member() const { return *member_; }
   [[nodiscard]] mcp::Client client() const;
-  // Notes that the model is being told the agent's id.
-  void introduce();
+  // Notes the revision, and that the model is being told the agent's id.
+  void initialize(const mcp::RpcRequest& request);
+  [[nodiscard]] bool accepts_batches() const { return accepts_batches_; }
 
   struct Answer {
     Json result;
@@ -69,6 +70,7 @@ class McpSession {
 
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::shared_ptr<Member> member_;
+  std::atomic<bool> accepts_batches_ = false;
 };
 
 }  // namespace waggle::gateway::http

@@ -35,9 +35,9 @@ def content(text):
 
 
 class McpHttpCase(HttpCase):
-    def initialize(self, query=""):
+    def initialize(self, query="", revision="2025-11-25"):
         """Returns the headers of a new session."""
-        response = self.fetch("/mcp" + query, message("initialize", protocolVersion="2025-11-25"))
+        response = self.fetch("/mcp" + query, message("initialize", protocolVersion=revision))
         self.assertEqual(response.status, 200, response.text)
         return {"Mcp-Session-Id": response.headers["Mcp-Session-Id"]}
 
@@ -59,6 +59,18 @@ class Anonymous(McpHttpCase):
     def setUp(self):
         super().setUp()
         self.serve_http("--memory")
+
+    def test_only_the_revision_with_batches_accepts_them(self):
+        incr = {"name": "state_write", "arguments": {"action": "incr", "key": "n"}}
+        notification = {"jsonrpc": "2.0", "method": "notifications/initialized"}
+        batch = json.dumps([message("tools/call", 1, **incr), notification, message("ping", 2)])
+        refusal = self.fetch("/mcp", batch, self.initialize())
+        self.assertEqual((refusal.status, list(json.loads(refusal.text))),
+                         (400, ["jsonrpc", "error"]))
+        session = self.initialize(revision="2025-03-26")
+        self.assertEqual([one["id"] for one in self.call("/mcp", batch, session)], [1, 2])
+        self.assertEqual(self.fetch("/mcp", json.dumps([notification]), session).status, 202)
+        self.assertEqual(self.call("/v1/get?key=n")["value"], 1)
 
     def test_a_group_cannot_hold_administration(self):
         session = self.initialize()
