@@ -13,6 +13,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kMcpKeepAlive{15'000};
+constexpr Millis kMcpStreamCheck{1'000};
 constexpr Millis kTtlAfterStream{30'000};
 constexpr milliseconds kChangesPauseMin{50};
 constexpr milliseconds kChangesPauseMax{1'000};
@@ -166,10 +167,18 @@ void McpSession::close(const Caller& caller) {
 }
 
 void McpSession::stream(const Caller& caller, const BodyWriter& write) {
-  WakeSignal changed;
-  const auto held = member_->hold(&changed);
-  while (member_->alive() && !caller.is_gone(Millis{0}) && write(":\n\n"))
-    changed.wait_interruptibly(kMcpKeepAlive);
+  const milliseconds interval =
+      std::min(kMcpKeepAlive, milliseconds(member_->options().ttl.count / 4));
+  Clock::time_point pinged = Clock::now();
+  bool open = write(":\n\n");
+  while (open && !caller.is_gone(std::min(kMcpStreamCheck, Millis{interval.count()})) &&
+         member_->alive()) {
+    if (Clock::now() < pinged + interval) continue;
+    pinged = Clock::now();
+    const Json ping = Json::object(
+        {{"jsonrpc", "2.0"}, {"id", fmt::format("ping-{}", ++last_ping_)}, {"method", "ping"}});
+    open = write(fmt::format("event: message\ndata: {}\n\n", ping.dump()));
+  }
   // A live client reopens its stream at once, and one that exits often sends no DELETE.
   member_->set_ttl(std::min(member_->options().ttl, kTtlAfterStream));
 }

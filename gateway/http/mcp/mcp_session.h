@@ -40,7 +40,8 @@ class McpSession {
   void renew();
   // Waits until the agent has left, so that its claims and its name are free.
   void close(const Caller& caller);
-  // Keeps the session alive until the client closes the stream. It carries only comments.
+  // Sends pings. Only the client's answers renew the session, because the socket of a frozen or
+  // unreachable client stays open.
   void stream(const Caller& caller, const BodyWriter& write);
 
  private:
@@ -71,6 +72,7 @@ class McpSession {
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::shared_ptr<Member> member_;
   std::atomic<bool> accepts_batches_ = false;
+  std::atomic<std::uint64_t> last_ping_ = 0;
 };
 
 }  // namespace waggle::gateway::http

@@ -105,17 +105,26 @@ class Anonymous(McpHttpCase):
         self.assertEqual(self.ping_status(first), 404)
         self.assertTrue(self.tool(second, "claim", action="claim", pattern="k", wait=10)["ok"])
 
-    def test_an_idle_session_expires_unless_its_stream_is_open(self):
-        listening = self.initialize("?id=listening&ttl=4s")
-        stream = self.begin("/mcp", headers=listening).getresponse()
-        self.assertEqual(stream.headers["Content-Type"], "text/event-stream")
-        self.tool(listening, "claim", action="claim", pattern="a", ttl="1h")
-        idle = self.initialize("?id=idle&ttl=4s")
-        self.tool(idle, "claim", action="claim", pattern="b", ttl="1h")
-        self.until(lambda: self.holders() == ["listening"], "the idle session's end")
-        self.assertEqual(self.ping_status(idle), 404)
-        stream.close()
-        self.until(lambda: self.holders() == [], "the other session's end")
+    def test_an_idle_session_expires_unless_it_answers_pings(self):
+        sessions, streams = {}, {}
+        for name in "live", "frozen", "idle":
+            sessions[name] = self.initialize(f"?id={name}&ttl=5s")
+            self.tool(sessions[name], "claim", action="claim", pattern=name, ttl="1h")
+            if name != "idle":
+                streams[name] = self.begin("/mcp", headers=sessions[name]).getresponse()
+                self.assertEqual(streams[name].headers["Content-Type"], "text/event-stream")
+        pings = (json.loads(line[5:]) for line in streams["live"] if line.startswith(b"data:"))
+
+        def holders_after_a_ping():
+            answer = {"jsonrpc": "2.0", "id": next(pings)["id"], "result": {}}
+            self.assertEqual(self.fetch("/mcp", answer, sessions["live"]).status, 202)
+            return self.holders()
+
+        self.until(lambda: holders_after_a_ping() == ["live"], "the end of the silent sessions")
+        self.assertEqual([self.ping_status(one) for one in sessions.values()], [200, 404, 404])
+        self.assertIn(b'"ping"', streams["frozen"].read())
+        streams["live"].close()
+        self.until(lambda: self.holders() == [], "the last session's end")
 
     def test_a_cancelled_call_keeps_no_claim(self):
         token = self.out("claim", "take", "k").strip()
