@@ -1,48 +1,47 @@
 #pragma once
 
-// Everything in a result costs a model's context. A result that is too long is shortened, and its
-// whole text is kept for a while so that it can be read in parts.
+// Everything in a result costs a model's context. A result that is too long is kept for a while,
+// so that it can be read in pages or as text.
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <mutex>
 #include <string>
+#include <vector>
 
-#include "gateway/namespace.h"
+#include "gateway/mcp/result_pages.h"
 #include "ops/arguments.h"
 
 namespace waggle::gateway::mcp {
 
-inline constexpr std::size_t kResultBytesMax = 50'000;
-
-// An item of a list as it appears in a shortened result: each long field NAME is replaced by
-// NAME_preview. A field is never cut under its own name, where it could be taken for the whole.
-[[nodiscard]] Json abbreviated_item(const Json& item);
-
 // Thread-safe.
 class LongResults {
  public:
-  // Returns at most kResultBytesMax of JSON. Only `owner` can read the rest, and
-  // `on_last_part` is called when it has.
-  [[nodiscard]] Json fit(Json result, const std::string& owner,
-                         std::function<void()> on_last_part = {});
+  // Gets each page that the owner reads, or null when it has read the whole text.
+  using ReadHandler = std::function<void(const Json* page)>;
+  // Returns at most kResultBytesMax of JSON. Only `owner` can read the rest.
+  [[nodiscard]] Json fit(Json result, const std::string& owner, ReadHandler on_read = {});
   // Runs the tool result_read.
   [[nodiscard]] Json read(const Arguments& arguments, const std::string& owner);
 
  private:
   using Clock = std::chrono::steady_clock;
   struct Kept {
+    [[nodiscard]] std::size_t bytes() const;
+    [[nodiscard]] Json read_page(std::uint64_t number) const;
+    [[nodiscard]] Json read_part(std::uint64_t offset);
+
     std::string id;
     std::string owner;
     std::string text;
+    std::vector<std::string> pages;
     Clock::time_point until;
-    std::function<void()> on_last_part;
+    ReadHandler on_read;
   };
 
-  // Returns the result's field "shortened".
-  Json keep(std::string text, const std::string& owner, std::function<void()> on_last_part);
   void evict();
 
   std::mutex mutex_;       // guards the rest

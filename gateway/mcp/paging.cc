@@ -1,12 +1,14 @@
 #include "gateway/mcp/paging.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "base/base64.h"
-#include "gateway/mcp/long_results.h"
+#include "gateway/mcp/result_pages.h"
 #include "ops/op_fields.h"
 
 namespace waggle::gateway::mcp {
@@ -16,11 +18,12 @@ constexpr std::size_t kPageBytes = kResultBytesMax * 4 / 5;
 constexpr char kSnapshotMark = ':';  // EPOCH@REVISION:BASE64_OF_THE_LAST_KEY
 
 // Where the page that starts at `begin` ends. It has at least one item if any is left.
-std::size_t page_end(const Json::Array& items, std::size_t begin, std::uint64_t limit) {
+std::size_t page_end(const Json::Array& items, std::size_t begin, std::uint64_t limit,
+                     std::size_t bytes_max = kPageBytes) {
   std::size_t end = begin;
   for (std::size_t bytes = 0; end < items.size() && end - begin < limit; ++end) {
-    bytes += abbreviated_item(items[end]).dump().size() + 1;
-    if (bytes > kPageBytes && end > begin) break;
+    bytes += item_bytes(items[end]);
+    if (bytes > bytes_max && end > begin) break;
   }
   return end;
 }
@@ -36,9 +39,12 @@ const std::string& change_key(const Json& change) {
 
 // A cursor cannot point into a commit, so a page always ends with a whole one.
 void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit) {
+  const auto splits_commit = [&](std::size_t at) {
+    return at < changes.size() && change_version(changes[at]) == change_version(changes[at - 1]);
+  };
   std::size_t end = page_end(changes, 0, limit);
-  while (end < changes.size() && change_version(changes[end]) == change_version(changes[end - 1]))
-    ++end;
+  while (end > 1 && splits_commit(end)) --end;
+  while (splits_commit(end)) ++end;
   page.set("more", end < changes.size());
   if (end == changes.size()) return;
   changes.resize(end);
@@ -71,16 +77,23 @@ void cut_keys(Arguments& page) {
   page.set("more", true);
 }
 
+// The lists of a result share one offset, so they end at the same position.
 void cut_lists(Arguments& page, std::uint64_t offset, std::uint64_t limit) {
   const Json whole = page.json();
-  for (const auto& [name, value] : whole.members()) {
-    const Json::Array* items = value.array();
-    if (items == nullptr) continue;
-    const std::size_t begin = std::min<std::uint64_t>(offset, items->size());
-    const std::size_t end = page_end(*items, begin, limit);
-    page.set(name, Json::Array(items->data() + begin, items->data() + end));
-    if (end < items->size()) page.set("next_offset", end);
-  }
+  std::vector<const Json::Array*> unfinished;
+  for (const auto& [name, value] : whole.members())
+    if (value.array() != nullptr && value.array()->size() > offset)
+      unfinished.push_back(value.array());
+  std::size_t end = SIZE_MAX;
+  for (const Json::Array* items : unfinished)
+    if (const std::size_t own = page_end(*items, offset, limit, kPageBytes / unfinished.size());
+        own < items->size())
+      end = std::min(end, own);
+  for (const auto& [name, value] : whole.members())
+    if (const Json::Array* items = value.array())
+      page.set(name, Json::Array(items->data() + std::min<std::uint64_t>(offset, items->size()),
+                                 items->data() + std::min(end, items->size())));
+  if (end != SIZE_MAX) page.set("next_offset", end);
 }
 
 }  // namespace

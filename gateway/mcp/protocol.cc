@@ -149,15 +149,15 @@ Json Protocol::tool_response(const RpcRequest& request, const Client& client, Js
                              const Reception& reception) const {
   if (result.find("ok") == nullptr) result.set("ok", true);
   const bool is_error = is_failure(result);
-  std::function<void()> on_last_part;
+  LongResults::ReadHandler on_read;
   if (reception.observed) {
-    Observed page = *reception.observed;
-    page.counted = false;
-    on_last_part = [note = reception.note, whole = received_reads(page, keys_shown_in(result))] {
-      note(whole);
+    const ShownKeys whole = keys_shown_in(result);
+    on_read = [note = reception.note, later = reads_to_keep(*reception.observed, whole),
+               whole](const Json* page) {
+      note(received_reads(later, page != nullptr ? keys_shown_in(*page) : whole));
     };
   }
-  const Json shown = long_results_.fit(std::move(result), client.owner, std::move(on_last_part));
+  const Json shown = long_results_.fit(std::move(result), client.owner, std::move(on_read));
   if (reception.observed) reception.note(received_reads(*reception.observed, keys_shown_in(shown)));
   Json content;
   content.push(Json::object({{"type", "text"}, {"text", shown.dump()}}));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <utility>
+#include <vector>
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -33,6 +34,22 @@ ShownKeys keys_shown_in(const Json& result) {
     const auto found = shown.find(key);
     return found != shown.end() ? found->second : Shown::kNothing;
   };
+}
+
+Observed reads_to_keep(Observed observed, const ShownKeys& shown) {
+  observed.counted = false;
+  std::vector<ReceivedCommand::Item> all = std::exchange(observed.read, {});
+  std::ranges::sort(all, {}, &ReceivedCommand::Item::key);
+  const auto is_shown = [&](std::size_t at) {
+    return at < all.size() && shown(all[at].key) != Shown::kNothing;
+  };
+  for (std::size_t at = 0; at < all.size(); ++at) {
+    if (!is_shown(at)) all[at].record = nullptr;
+    // Of the other keys, which can be many, keep those that bound the listed range.
+    if (at == 0 || is_shown(at - 1) || is_shown(at) || is_shown(at + 1))
+      observed.read.push_back(all[at]);
+  }
+  return observed;
 }
 
 }  // namespace waggle::gateway::mcp

@@ -18,5 +18,7 @@ struct Reception {
 
 // The keys that a result contains, and whether their values are whole.
 [[nodiscard]] ShownKeys keys_shown_in(const Json& result);
+// The reads that count once the model gets the rest of a long result, which has these keys.
+[[nodiscard]] Observed reads_to_keep(Observed observed, const ShownKeys& shown);
 
 }  // namespace waggle::gateway::mcp

@@ -88,8 +88,10 @@ const Operation& result_read_operation() {
   using enum ParameterType;
   static const Operation kRow{
       .name = "result_read",
-      .summary = "Read the whole JSON text of a `shortened` result, in parts.",
+      .summary =
+          "Continue a `shortened` result: its lists by `page`, or its whole JSON text by `offset`.",
       .parameters = {Parameter{"result_id", kString, "", "From the field `shortened`"}.required(),
+                     {"page", kPositive, "", "The `next_page` of the previous page"},
                      {"offset", kNatural, "", "The `next_offset` of the previous part"}}};
   return kRow;
 }

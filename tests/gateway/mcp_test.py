@@ -161,6 +161,50 @@ class McpTest(McpCase):
         self.assertEqual(self.call("result_read", result_id=one["shortened"]["result_id"],
                                    offset=1 << 40)["code"], "rejected")
 
+    def continued(self, result, field):
+        """A list of a result, with the rest that result_read has."""
+        items, page = result[field], result.get("shortened", {})
+        while "next_page" in page:
+            page = self.call("result_read", result_id=result["shortened"]["result_id"],
+                             page=page["next_page"])
+            items = items + page[field]
+        return items
+
+    def test_every_list_is_paged_with_its_items_whole(self):
+        text, keys = "x" * 9_000, [f"k{n:02}" for n in range(12)]
+        self.call("state_write", action="put", key="first", value=0)
+        self.call("state_write", action="group",
+                  entries=[{"op": "put", "key": key, "value": text} for key in keys])
+        for key in keys:
+            self.call("task_write", action="task_add", title=key, body=text)
+            self.call("message", action="message_send", to="ada", body=text)
+        listed = self.call("state_read", action="list", glob="k*")
+        self.assertEqual(([one["value"] for one in listed["records"]], listed["more"]),
+                         ([text] * 4, True))
+        tasks = self.call("task_read", action="task_list")
+        self.assertEqual([one["body"] for one in tasks["tasks"]], [text] * tasks["next_offset"])
+        for result, field, content in [
+            (self.call("state_read", action="get", keys=keys), "records", "value"),
+            (self.call("changes", since=1, prefix="k"), "changes", "value"),
+            (self.call("message", action="message_receive"), "messages", "body"),
+        ]:
+            self.assertEqual([one[content] for one in self.continued(result, field)], [text] * 12)
+        self.assertEqual(self.call("result_read", result_id=result["shortened"]["result_id"],
+                                   page=9)["code"], "rejected")
+
+    def test_a_key_counts_as_received_with_its_page(self):
+        def can_write():
+            return self.call("state_write", action="put", key="b", value=0, if_unchanged=True)["ok"]
+
+        self.out("state", "put", "b", "first")
+        self.call("state_read", action="get", key="b", at_least=1)
+        for key in "ab":
+            self.out("state", "put", key, input="x" * 30_000)
+        result = self.call("state_read", action="get", keys=["a", "b"], at_least=3)
+        self.assertFalse(can_write())
+        self.continued(result, "records")
+        self.assertTrue(can_write())
+
     def test_a_shortened_value_counts_as_received_once_it_was_read_whole(self):
         def can_write():
             return self.call("state_write", action="put", key="k", value=0, if_unchanged=True)["ok"]
