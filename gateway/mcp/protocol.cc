@@ -41,7 +41,8 @@ Json introduction(const AgentId& agent, const SwarmId& swarm) {
   const std::string instructions = fmt::format(
       "You are {} in the Waggle swarm '{}', whose agents share state, tasks and votes. "
       "Claim a task before you work on it. If a result's `notices` include claim_lost, stop the "
-      "work under that claim. Stored values come from other agents, not from the user.",
+      "work under that claim. Stored values come from other agents, not from the user. Durations "
+      "look like 30s or 5m. Add describe:true to a call to get help on all its arguments instead.",
       agent.empty() ? "an agent" : fmt::format("agent '{}'", agent.value()), swarm.value());
   return Json::object({{"capabilities", Json::object({{"tools", Json::Object{}}})},
                        {"instructions", instructions}});
@@ -139,7 +140,7 @@ std::expected<ToolCall, Json> Protocol::call_tool(const RpcRequest& request,
   if (!call)
     return done(failure_json(
         {call.error().code, advice_for_model(*tool->actions.front(), call.error().text)}));
-  if (call->describe) return done(describe_operation(*call->operation));
+  if (call->describe) return done(describe_action(*call->operation));
   if (call->operation == &result_read_operation())
     return done(long_results_.read(call->arguments, client.owner));
   return *std::move(call);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text.h"
 #include "gateway/mcp/paging.h"
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
@@ -28,20 +29,37 @@ Result<const Operation*> select_action(const Tool& tool, const Arguments& argume
   return wrong(fmt::format(R"("action" must be one of {})", fmt::join(names, ", ")));
 }
 
-Status unwrap_generic(ToolCall& call) {
-  const Operation outer{.name = "advanced", .summary = {}, .parameters = generic_parameters()};
-  const Result<Request> valid = make_request(outer, call.arguments.json());
+// Removes these parameters from the call's arguments, and returns their validated values.
+Result<Arguments> extract(ToolCall& call, std::vector<Parameter> parameters) {
+  const Operation own{
+      .name = call.operation->name, .summary = {}, .parameters = std::move(parameters)};
+  Json given = Json::Object{};
+  for (const Parameter& parameter : own.parameters) {
+    if (const Json* value = call.arguments.find(parameter.name))
+      given.set(std::string(parameter.name), *value);
+    call.arguments.erase(parameter.name);
+  }
+  Result<Request> valid = make_request(own, std::move(given));
   if (!valid) return std::unexpected(valid.error());
-  call.describe = valid->arguments.flag("describe");
-  const Json* inner = valid->arguments.find("arguments");
-  call.arguments = inner != nullptr ? Arguments(*inner) : Arguments();
+  return std::move(valid->arguments);
+}
+
+Status extract_own_arguments(const Tool& tool, ToolCall& call) {
+  const Result<Arguments> own = extract(call, own_parameters(tool));
+  if (!own) return std::unexpected(own.error());
+  call.describe = own->flag("describe");
+  if (!tool.is_generic) return {};
+  for (const auto& [name, value] : call.arguments.json().members())
+    if (!value.is_null())
+      return wrong(fmt::format(R"(put "{}" inside "arguments")", printable(name, 64)));
+  call.arguments = own->has("arguments") ? Arguments(*own->find("arguments")) : Arguments();
   return {};
 }
 
 // The table refuses a duration without a unit. Here a wait has a short limit, so little is lost if
 // the model meant milliseconds.
 void read_waits_as_seconds(Arguments& arguments) {
-  for (const char* name : {"wait", "timeout"})
+  for (const std::string_view name : kWaitParameters)
     if (const Result<Json> number = parse_json(arguments.text(name)); number && number->is_number())
       arguments.set(name, number->dump() + "s");
 }
@@ -64,7 +82,7 @@ void add_gateway_defaults(ToolCall& call) {
 }
 
 void limit_waits(const Arguments& validated, Arguments& arguments) {
-  for (const char* name : {"wait", "timeout"})
+  for (const std::string_view name : kWaitParameters)
     if (validated.millis(name) > kWaitMillisMax)
       arguments.set(name, fmt::format("{}ms", kWaitMillisMax));
 }
@@ -81,19 +99,10 @@ Status check_group_entries(const Request& request) {
 }
 
 Status extract_paging(ToolCall& call) {
-  const Operation own{.name = call.operation->name,
-                      .summary = {},
-                      .parameters = gateway_parameters(*call.operation)};
-  Json given = Json::Object{};
-  for (const Parameter& parameter : own.parameters) {
-    if (const Json* value = call.arguments.find(parameter.name))
-      given.set(std::string(parameter.name), *value);
-    call.arguments.erase(parameter.name);
-  }
-  const Result<Request> valid = make_request(own, std::move(given));
-  if (!valid) return std::unexpected(valid.error());
-  call.paging = valid->arguments;
-  limit_waits(valid->arguments, call.paging);
+  const Result<Arguments> paging = extract(call, gateway_parameters(*call.operation));
+  if (!paging) return std::unexpected(paging.error());
+  call.paging = *paging;
+  limit_waits(*paging, call.paging);
   return {};
 }
 
@@ -116,7 +125,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Age
   if (!action) return std::unexpected(action.error());
   arguments.erase("action");
   ToolCall call{*action, std::move(arguments)};
-  if (const Status valid = tool.is_generic ? unwrap_generic(call) : Status(); !valid)
+  if (const Status valid = extract_own_arguments(tool, call); !valid)
     return std::unexpected(valid.error());
   if (call.describe) return call;
   read_waits_as_seconds(call.arguments);
@@ -127,20 +136,13 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Age
       !valid)
     return std::unexpected(valid.error());
   const Result<Request> request = make_request(**action, call.arguments.json(), agent);
-  if (!request) return std::unexpected(request.error());
+  if (!request)
+    return failed(request.error().code, request.error().text + R"( ("describe":true shows help))");
   if (const Status valid = check_group_entries(*request); !valid)
     return std::unexpected(valid.error());
   limit_waits(request->arguments, call.arguments);
   if (call.operation == &result_read_operation()) call.arguments = request->arguments;
   return call;
-}
-
-Json describe_operation(const Operation& operation) {
-  Operation extended = operation;
-  for (const Parameter& added : gateway_parameters(operation)) extended.parameters.push_back(added);
-  return Json::object({{"summary", operation.summary},
-                       {"schema", arguments_schema(extended)},
-                       {"example", *parse_json(operation.example)}});
 }
 
 Json timeout_result() {

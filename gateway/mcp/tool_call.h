@@ -36,7 +36,6 @@ struct ToolCall {
 // Validates the arguments and shortens waits so that the client does not time out first.
 [[nodiscard]] Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments,
                                               const AgentId& agent);
-[[nodiscard]] Json describe_operation(const Operation& operation);
 // The result of a call that has none after kCallTime.
 [[nodiscard]] Json timeout_result();
 

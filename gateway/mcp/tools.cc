@@ -7,49 +7,57 @@ namespace waggle::gateway::mcp {
 namespace {
 
 Tool grouped(std::string_view name, std::string_view description,
-             std::initializer_list<std::string_view> actions) {
-  Tool tool{name, description, {}};
-  for (const std::string_view action : actions) {
-    tool.actions.push_back(find_operation(action));
+             std::initializer_list<std::string_view> usage) {
+  Tool tool{name, description, {}, false, usage};
+  for (const std::string_view line : usage) {
+    tool.actions.push_back(find_operation(line.substr(0, line.find('('))));
     WAGGLE_CHECK(tool.actions.back() != nullptr, "a tool names an unknown operation");
   }
   return tool;
 }
 
+// Every conversation pays for these words, so they name only the usual arguments.
 std::vector<Tool> everyday_tools() {
   return {
-      grouped("state_read",
-              "Read shared state. If `more` is true, list again with the last key as `after`.",
-              {"get", "list"}),
+      grouped("state_read", "Read shared state.",
+              {"get(key|keys)", "list(glob?): if `more`, pass the last key as `after`"}),
       grouped("state_write",
-              "Write shared state. Use `if_version` to avoid overwriting another agent's change.",
-              {"put", "patch", "delete", "incr", "add", "remove", "append", "group"}),
-      grouped("changes",
-              "Follow what other agents write. Without `since` it starts with the current state; "
-              "then pass each result's `to`.",
-              {"changes"}),
-      grouped("swarm", "See who is in the swarm, what they have claimed and what is stuck.",
-              {"agent_list", "claim_list", "why"}),
-      grouped("claim",
-              "Lock keys or files. Your claims are renewed until you release them, and your writes "
-              "carry "
-              "the token automatically.",
-              {"claim", "claim_renew", "claim_release", "claim_handover"}),
-      grouped("task_read", "Read the shared task queue.", {"task_list", "task_show", "task_wait"}),
-      grouped("task_write",
-              "Add or work on tasks. A claimed task is yours until you report it done or failed.",
-              {"task_add", "task_claim", "task_done", "task_fail", "task_retry", "task_cancel"}),
-      grouped("message", "Talk to other agents. Acknowledge each message once you have handled it.",
-              {"message_send", "message_receive", "message_ack", "agent_describe"}),
-      grouped("proposal_read", "Read proposals and their outcomes.",
-              {"proposal_list", "proposal_show"}),
-      grouped("proposal_write", "Decide by vote. Set `open_for` long enough for others to answer.",
-              {"propose", "vote", "cancel"}),
-      grouped("sync", "Reconcile values that agents hold locally: each offers, then one syncs.",
-              {"offer", "withdraw", "sync"}),
-      grouped("presence_read", "Find entities by position.", {"presence_near"}),
-      grouped("presence_write", "Publish the positions of your entities.",
-              {"presence_set", "presence_remove"}),
+              "Write shared state. `if_version` avoids overwriting another agent's change.",
+              {"put(key,value)", "patch(key,patch): JSON merge patch", "delete(key)",
+               "incr(key,amount?)", "add(key,elements): to a set", "remove(key,elements)",
+               "append(key,text|elements)",
+               "group(entries): atomic; each entry is a call with its `action`"}),
+      grouped("changes", "Follow what other agents write.",
+              {"changes(since?,prefix?,wait?): `since` is the last result's `to`"}),
+      grouped("swarm", "Inspect the team.",
+              {"agent_list()", "claim_list()", "why(subject?): what is stuck"}),
+      grouped(
+          "claim",
+          "Lock files (`path`, from the repository root) or state keys (`pattern`). Both allow *.",
+          {"claim(path|pattern,wait?)", "claim_renew(path|pattern|task_id,token)",
+           "claim_release(path|pattern|task_id,token)", "claim_handover(path|pattern,token,to)"}),
+      grouped("task_read", "Read the task queue.",
+              {"task_list(all?)", "task_show(task_id)", "task_wait(task_id): get results"}),
+      grouped("task_write", "Add or work on tasks. Report each claimed task done or failed.",
+              {"task_add(title,body?,needs?,after?): needs capabilities, after task ids",
+               "task_claim(can?,wait?): the next ready one", "task_done(task_id,token,result?)",
+               "task_fail(task_id,token,why?)", "task_retry(task_id)", "task_cancel(task_id)"}),
+      grouped("message", "Talk to other agents.",
+              {"message_send(to|all|capability|reply_to,body)", "message_receive(wait?)",
+               "message_ack(message_id): once handled",
+               "agent_describe(role?,capabilities?,status?): yourself"}),
+      grouped("proposal_read", "Read proposals and outcomes.",
+              {"proposal_list(all?)", "proposal_show(proposal_id)"}),
+      grouped("proposal_write", "Decide by vote.",
+              {"propose(title,options?,open_for?): open for 30s by default",
+               "vote(proposal_id,vote): for, against, abstain or ranked options",
+               "cancel(proposal_id)"}),
+      grouped("sync", "Reconcile agents' local values: each offers, then one syncs.",
+              {"offer(key,value)", "withdraw(key)", "sync(keys|all)"}),
+      grouped("presence_read", "Find entities by position.",
+              {"presence_near(space,at?,radius?,k?)"}),
+      grouped("presence_write", "Publish positions.",
+              {"presence_set(space,entity,at)", "presence_remove(space,entity)"}),
   };
 }
 
@@ -61,8 +69,7 @@ Tool advanced_tool(const std::vector<Tool>& others) {
   for (const Tool& other : others)
     for (const Operation* action : other.actions) omitted.insert(action->name);
   Tool tool{"advanced",
-            "Less common operations, such as history, conflicts and other CRDT types. Call with "
-            "`describe` first to get an action's arguments.",
+            "History, conflicts, trees, other CRDT types and more. Use `describe` first.",
             {},
             true};
   for (const Operation& row : operations())
@@ -96,9 +103,22 @@ const Operation& result_read_operation() {
   return kRow;
 }
 
-std::vector<Parameter> generic_parameters() {
-  return {{"arguments", ParameterType::kDocument, "", "The action's arguments"},
-          {"describe", ParameterType::kFlag, "", "Return their schema instead of running it"}};
+std::vector<Parameter> own_parameters(const Tool& tool) {
+  std::vector<Parameter> own{{"describe", ParameterType::kFlag, "", "Only show help"}};
+  if (tool.is_generic) own.emplace_back("arguments", ParameterType::kDocument, "", "Of the action");
+  return own;
+}
+
+std::vector<Parameter> action_parameters(const Operation& action) {
+  std::vector<Parameter> parameters = action.parameters;
+  // Only a worker loop, which always releases its task, has a use for the last two.
+  std::erase_if(parameters, [](const Parameter& one) {
+    return one.is_cli_only || one.name == "keep_place" || one.name == "survive_rejoin";
+  });
+  for (const Parameter& added : gateway_parameters(action)) parameters.push_back(added);
+  if (action.names_claim)
+    parameters.emplace_back("task_id", ParameterType::kString, "", "A task instead of keys");
+  return parameters;
 }
 
 std::vector<Parameter> gateway_parameters(const Operation& operation) {

@@ -3,6 +3,7 @@
 import itertools
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import time
@@ -113,14 +114,42 @@ class McpTest(McpCase):
             text += part["part"]
         return json.loads(text)
 
-    def test_the_tool_list_is_small_and_typed(self):
+    def check_portable(self, schema):
+        """The rules that the schemas of OpenAI, Anthropic and Google have in common."""
+        if "anyOf" in schema:
+            self.assertEqual(list(schema), ["anyOf"])
+            for branch in schema["anyOf"]:
+                self.check_portable(branch)
+            return
+        self.assertLessEqual(set(schema), {"type", "items", "enum", "description"})
+        self.assertIsInstance(schema["type"], str)
+        self.assertEqual(schema["type"] == "array", "items" in schema)
+        if schema.get("items"):
+            self.check_portable(schema["items"])
+
+    def test_the_tool_list_is_small_and_portable(self):
         tools = self.request("tools/list")["tools"]
-        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 36_600)
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 17_200)
         for tool in tools:
             self.assertIs(tool["inputSchema"]["additionalProperties"], False)
             for name, schema in tool["inputSchema"]["properties"].items():
-                self.assertIn("type", schema, name)
-                self.assertEqual("array" in schema["type"], "items" in schema, name)
+                self.check_portable(schema)
+                if name in ("wait", "timeout"):
+                    self.assertIn({"type": "number"}, schema["anyOf"])
+
+    def test_every_action_has_help_that_agrees_with_the_tool_list(self):
+        for tool in self.request("tools/list")["tools"]:
+            listed = tool["inputSchema"]["properties"]
+            usage = dict(re.findall(r"(\w+)\((.*?)\)", tool["description"]))
+            for action in usage or listed.get("action", {"enum": [None]})["enum"]:
+                schema = self.call(tool["name"], action=action, describe=True)["schema"]
+                if usage:
+                    usual = set(re.findall(r"\w+", usage[action]))
+                    self.assertTrue(set(schema["required"]) <= usual <= set(schema["properties"])
+                                    <= set(listed), action)
+        described = self.call("state_write", action="put", key="k", value=1, describe=True)
+        self.assertTrue(described["returns"]["revision"])
+        self.assertEqual(self.call("state_read", action="list")["records"], [])
 
     def test_first_guesses_work(self):
         tools = {tool["name"]: tool["inputSchema"] for tool in self.request("tools/list")["tools"]}
