@@ -14,6 +14,8 @@ bool is_event(const Json& body, const char* name) {
   return event != nullptr && *event->text() == name;
 }
 
+}  // namespace
+
 // A release without the checkpoint would discard it.
 Json release_call(const Arguments& grant) {
   Json call = Json::object({{"op", "claim_release"},
@@ -23,8 +25,6 @@ Json release_call(const Arguments& grant) {
     if (const Json* value = checkpoint->find("value")) call.set("checkpoint", *value);
   return call;
 }
-
-}  // namespace
 
 Json result_json(const Reply& reply) {
   Json result = is_event(reply.body, "result") ? *reply.body.find("result") : reply.body;

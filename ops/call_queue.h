@@ -23,6 +23,8 @@ namespace waggle::cli {
 [[nodiscard]] Json result_json(const Reply& reply);
 [[nodiscard]] Json failure_json(const Error& error);
 [[nodiscard]] bool is_failure(const Json& result);
+// The call that gives a granted claim back.
+[[nodiscard]] Json release_call(const Arguments& grant);
 
 class CallQueue {
  public:

@@ -13,17 +13,23 @@
 #include "cli/process/line_buffer.h"
 #include "cli/process/line_reader.h"
 #include "cli/process/output.h"
+#include "cli/process/repository.h"
 #include "cli/process/signals.h"
 #include "gateway/mcp/server.h"
 
 namespace waggle::cli {
 namespace {
 
+std::optional<std::string> path_from_root(const std::string& path) {
+  return repository_path(path, PathBase::kRoot);
+}
+
 class McpProgram {
  public:
   McpProgram(const AgentRuntimeOptions& options, std::int64_t timeout_millis)
       : runner_(options, timeout_millis, say),
-        server_(runner_, WAGGLE_VERSION, [this](const Json& message) { output_.add(message); }) {}
+        server_(runner_, WAGGLE_VERSION, path_from_root,
+                [this](const Json& message) { output_.add(message); }) {}
 
   int run() {
     while (signal_ == 0 && !output_closed_ && !runner_.failure() && !drained()) turn();

@@ -134,9 +134,8 @@ std::expected<ToolCall, Json> Protocol::call_tool(const RpcRequest& request,
   if (has_arguments && given->object() == nullptr)
     return invalid(R"("arguments" must be an object)");
 
-  // Validation needs only some agent's id. The agent validates the call again under its own.
-  Result<ToolCall> call = make_tool_call(*tool, has_arguments ? Arguments(*given) : Arguments(),
-                                         client.agent.empty() ? AgentId("agent") : client.agent);
+  Result<ToolCall> call =
+      make_tool_call(*tool, has_arguments ? Arguments(*given) : Arguments(), client);
   if (!call)
     return done(failure_json(
         {call.error().code, advice_for_model(*tool->actions.front(), call.error().text)}));

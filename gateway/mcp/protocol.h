@@ -29,13 +29,6 @@ inline constexpr std::string_view kStatelessRevision = "2026-07-28";
 // The id of the request that this notification cancels, or null.
 [[nodiscard]] const Json* cancelled_request(const RpcRequest& notification);
 
-// Whom a request comes from.
-struct Client {
-  AgentId agent;  // empty if it is not known yet
-  SwarmId swarm;
-  std::string owner{};  // of long results
-};
-
 class Protocol {
  public:
   // Borrows `long_results`. A read-only server has only the tools that read.

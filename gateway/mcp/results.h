@@ -24,12 +24,7 @@ class Notices {
   AgentId introduced_;
 };
 
-// A result waits at most this long for the answer to inbox_call().
-inline constexpr auto kInboxTime = std::chrono::milliseconds(500);
-[[nodiscard]] inline Json inbox_call() {
-  return Json::object({{"op", "inbox"}});
-}
-// Adds notices of unread messages and awaited votes, from the result of inbox_call().
+// Adds notices of unread messages and awaited votes, from the result of "inbox".
 void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& notices);
 
 // Pages a result, rewords a refusal and adds the notices. LongResults::fit() comes after it.

@@ -26,9 +26,10 @@ class BatchResponse {
 
 }  // namespace
 
-Server::Server(ToolRunner& runner, std::string_view version, Send send)
+Server::Server(ToolRunner& runner, std::string_view version, PathResolver resolve_path, Send send)
     : runner_(runner),
       protocol_(runner.options().role == Role::kObserver, version, long_results_),
+      resolve_path_(std::move(resolve_path)),
       send_(std::move(send)) {}
 
 void Server::receive(std::string_view line) {
@@ -54,7 +55,7 @@ void Server::handle(ParsedRequest request, const Send& send) {
     accepts_batches_ = negotiates_batches(*request);
   }
 
-  const Client client{runner_.options().agent, runner_.options().swarm};
+  const Client client{runner_.options().agent, runner_.options().swarm, {}, resolve_path_};
   auto call = protocol_.handle(*request, client);
   if (!call) return send(call.error());
   request->params.erase("arguments");

@@ -14,7 +14,7 @@ class Server {
  public:
   using Send = std::function<void(const Json&)>;
   // An observer gets only the tools that read.
-  Server(ToolRunner& runner, std::string_view version, Send send);
+  Server(ToolRunner& runner, std::string_view version, PathResolver resolve_path, Send send);
 
   void receive(std::string_view line);
 
@@ -24,6 +24,7 @@ class Server {
   ToolRunner& runner_;
   LongResults long_results_;
   Protocol protocol_;
+  PathResolver resolve_path_;
   Send send_;
   bool accepts_batches_ = false;
 };

@@ -7,17 +7,15 @@
 
 #include "base/text.h"
 #include "gateway/mcp/paging.h"
+#include "gateway/mcp/path_list.h"
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
+#include "protocol/calls/claims.h"
 
 namespace waggle::gateway::mcp {
 namespace {
 
 constexpr std::int64_t kWaitMillisMax = 20'000;
-
-bool is_given(const Arguments& arguments, std::string_view name) {
-  return arguments.has(name) && !arguments.find(name)->is_null();
-}
 
 Result<const Operation*> select_action(const Tool& tool, const Arguments& arguments) {
   if (tool.actions.size() == 1 && !is_given(arguments, "action")) return tool.actions.front();
@@ -106,7 +104,53 @@ Status extract_paging(ToolCall& call) {
   return {};
 }
 
+// A path that cannot be resolved stays as it is, and validation then asks for a relative one.
+Json relative_paths(const Json& given, const PathResolver& resolve) {
+  if (const std::string* path = given.text())
+    return resolve && path->starts_with('/') ? resolve(*path).value_or(*path) : *path;
+  if (given.array() == nullptr) return given;
+  Json::Array paths;
+  for (const Json& path : *given.array()) paths.push_back(relative_paths(path, resolve));
+  return paths;
+}
+
+void normalize_names(Arguments& arguments, const PathResolver& resolve) {
+  if (const std::string glob = arguments.text("glob"); glob.ends_with('/'))
+    arguments.set("glob", glob + '*');
+  for (const char* name : {"path", "paths"}) {
+    if (!arguments.has(name)) continue;
+    // Some clients send a list as its JSON text. "[1]" is a pattern.
+    const std::string text = arguments.text(name);
+    const Result<Json> list = parse_json(text);
+    const bool is_list = list && list->array() != nullptr && text.contains('"');
+    arguments.set(name, relative_paths(is_list ? *list : *arguments.find(name), resolve));
+  }
+}
+
+// Leaves the first path in the arguments, so that they can be validated.
+Status extract_path_list(ToolCall& call) {
+  const Json* const path = call.arguments.find("path");
+  if (path == nullptr || (path->array() == nullptr && !is_given(call.arguments, "tokens")))
+    return {};
+  const Result<Arguments> list = extract(call, path_list_parameters(*call.operation));
+  if (!list) return std::unexpected(list.error());
+  if (!list->has("path")) return {};
+  Result<std::vector<ListedPath>> paths = read_path_list(*list);
+  if (!paths) return std::unexpected(paths.error());
+  call.paths = *std::move(paths);
+  if (is_given(call.arguments, "token") && call.paths.size() > 1)
+    return wrong(R"(each path has its own token; pass them as "tokens")");
+  if (is_given(call.arguments, "checkpoint") && call.paths.size() > 1)
+    return wrong(R"("checkpoint" needs a single path)");
+  call.arguments.set("path", list->texts("path").front());
+  return {};
+}
+
 }  // namespace
+
+bool is_given(const Arguments& arguments, std::string_view name) {
+  return arguments.has(name) && !arguments.find(name)->is_null();
+}
 
 Json ToolCall::json() const {
   Json call = arguments.json();
@@ -120,7 +164,7 @@ bool ToolCall::keeps_waiting(const Json& result, std::chrono::nanoseconds age) c
          result.find("changes")->array()->empty();
 }
 
-Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const AgentId& agent) {
+Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Client& client) {
   const Result<const Operation*> action = select_action(tool, arguments);
   if (!action) return std::unexpected(action.error());
   arguments.erase("action");
@@ -130,16 +174,22 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Age
   if (call.describe) return call;
   read_waits_as_seconds(call.arguments);
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
+  normalize_names(call.arguments, client.resolve_path);
+  if (const Status valid = extract_path_list(call); !valid) return std::unexpected(valid.error());
   add_gateway_defaults(call);
   if (const Status valid =
           call.operation->paging == Paging::kChanges ? resume_snapshot(call) : Status();
       !valid)
     return std::unexpected(valid.error());
+  // Validation needs only some agent's id. The agent validates the call again under its own.
+  const AgentId agent = client.agent.empty() ? AgentId("agent") : client.agent;
   const Result<Request> request = make_request(**action, call.arguments.json(), agent);
   if (!request)
     return failed(request.error().code, request.error().text + R"( ("describe":true shows help))");
   if (const Status valid = check_group_entries(*request); !valid)
     return std::unexpected(valid.error());
+  const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
+  call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
   limit_waits(request->arguments, call.arguments);
   if (call.operation == &result_read_operation()) call.arguments = request->arguments;
   return call;

@@ -4,8 +4,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "gateway/mcp/tools.h"
 
@@ -14,6 +16,23 @@ namespace waggle::gateway::mcp {
 inline constexpr std::uint64_t kPageSize = 100;
 // Clients commonly give up after 30 s.
 inline constexpr auto kCallTime = std::chrono::milliseconds(24'500);
+
+// Converts an absolute path to one from its repository's root, if it can.
+using PathResolver = std::function<std::optional<std::string>(const std::string&)>;
+
+// Whom a request comes from.
+struct Client {
+  AgentId agent;  // empty if it is not known yet
+  SwarmId swarm;
+  std::string owner{};  // of long results
+  PathResolver resolve_path{};
+};
+
+// An entry of a list in "path".
+struct ListedPath {
+  std::string pattern;  // the claim's name
+  Json token;           // null if none was given
+};
 
 struct SnapshotPosition {
   std::string cursor;  // of the snapshot's first page
@@ -31,11 +50,15 @@ struct ToolCall {
   Arguments paging{};     // values of gateway_parameters()
   bool describe = false;  // return the operation's schema instead of running it
   std::optional<SnapshotPosition> resumed{};
+  std::vector<ListedPath> paths{};  // the operation runs once for each
+  bool takes_claim = false;
 };
 
+// Models send null for the options that they do not use.
+[[nodiscard]] bool is_given(const Arguments& arguments, std::string_view name);
 // Validates the arguments and shortens waits so that the client does not time out first.
 [[nodiscard]] Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments,
-                                              const AgentId& agent);
+                                              const Client& client);
 // The result of a call that has none after kCallTime.
 [[nodiscard]] Json timeout_result();
 

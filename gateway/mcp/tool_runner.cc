@@ -60,7 +60,13 @@ void ToolRunner::give_up_id() {
   calls_->close();
   calls_.reset();
   executor_.reset();
-  for (Pending& pending : pending_) pending.started = 0;
+  for (Pending& pending : pending_) {
+    pending.started = 0;
+    // The next agent must not complete a list of which this one held a part.
+    if (pending.steps.is_action() && pending.steps.call().takes_claim &&
+        (pending.result || !pending.steps.cancel().empty()))
+      pending.result = failure_json({Code::kUnavailable, "the agent was replaced; claim again"});
+  }
   instances_.avoid(std::exchange(options_.agent, {}));
   id_taken_ = connected_ = false;
 }
@@ -74,14 +80,14 @@ void ToolRunner::add(Json id, ToolCall call, ResultHandler on_result) {
   if (failure()) return on_result(failure_json(*failure()), {});
   if (pending_.size() >= kPendingMax)
     return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}), {});
-  pending_.push_back({std::move(id), std::move(call), std::move(on_result)});
+  pending_.emplace_back(std::move(id), std::move(call), std::move(on_result));
 }
 
 void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
   if (calls_) calls_->abandon(found->started);
-  if (calls_ && found->inbox_until) calls_->discard(*found->result);
+  release(found->steps.cancel());
   if (found->observed) note_received(received_reads(*found->observed, {}));
   pending_.erase(found);
 }
@@ -94,53 +100,63 @@ void ToolRunner::poll() {
   if (executor_) executor_->poll();
   if (id_taken_) give_up_id();
   if (joining_ && !executor_ && !open_failure_) open_agent({});
+  bool may_start = true;
   for (auto pending = pending_.begin(); pending != pending_.end();) {
-    if (!pending->inbox_until)
-      if (std::optional<Json> result = advance(*pending)) ask_inbox(*pending, *std::move(result));
-    if (!pending->inbox_until || (!pending->inbox && Clock::now() < *pending->inbox_until)) {
+    if (pending->steps.done()) {
+      Json::Array notices = notices_.take(connected_ ? options_.agent : AgentId());
+      pending->on_result(pending->steps.finish(options_.agent, std::move(notices)),
+                         {pending->observed, std::bind_front(&ToolRunner::note_received, this)});
+      pending = pending_.erase(pending);
+    } else if (std::optional<Json> result = advance(*pending, may_start)) {
+      end_step(*pending, *std::move(result));
+    } else {
+      may_start = may_start && !pending->steps.delays_later_calls();
       ++pending;
-      continue;
     }
-    Json::Array notices = notices_.take(connected_ ? options_.agent : AgentId());
-    if (pending->inbox) add_inbox_notices(pending->call, *pending->inbox, notices);
-    Json shown = model_result(pending->call, *std::move(pending->result), options_.agent,
-                              std::move(notices));
-    pending->on_result(std::move(shown),
-                       {pending->observed, std::bind_front(&ToolRunner::note_received, this)});
-    if (calls_) calls_->abandon(pending->started);
-    pending = pending_.erase(pending);
   }
   if (calls_) calls_->start();
 }
 
 void ToolRunner::start(Pending& pending) {
   pending.result.reset();
-  pending.observed = nullptr;
+  if (pending.steps.is_action()) pending.observed = nullptr;
   pending.outdated = false;
+  const auto observe = [this, &pending](const ObservedPtr& observed) {
+    if (!pending.steps.is_action()) return note_received(received_reads(*observed, {}));
+    pending.observed = observed;
+  };
   pending.started = calls_->add(
-      pending.call.json(), [&pending](Json result) { pending.result = std::move(result); }, {},
-      [&pending](const ObservedPtr& observed) { pending.observed = observed; });
+      pending.steps.next_call(options_.agent, pending.age()),
+      [&pending](Json result) { pending.result = std::move(result); }, {}, observe);
 }
 
-void ToolRunner::ask_inbox(Pending& pending, Json result) {
+void ToolRunner::end_step(Pending& pending, Json result) {
   if (calls_) calls_->abandon(pending.started);
-  pending.result = std::move(result);
-  pending.inbox_until = Clock::now();
-  if (!connected_ || Clock::now() - pending.since >= kCallTime) return;
-  *pending.inbox_until += kInboxTime;
-  pending.started =
-      calls_->add(inbox_call(), [&pending](Json inbox) { pending.inbox = std::move(inbox); });
+  pending.started = 0;
+  pending.result.reset();
+  release(pending.steps.accept(std::move(result), pending.age()));
 }
 
-std::optional<Json> ToolRunner::advance(Pending& pending) {
-  const auto age = Clock::now() - pending.since;
+void ToolRunner::release(const Json::Array& grants) {
+  if (!calls_ || grants.empty()) return;
+  for (const Json& grant : grants) calls_->discard(grant);
+  calls_->start();
+}
+
+std::optional<Json> ToolRunner::advance(Pending& pending, bool may_start) {
+  const CallSteps& steps = pending.steps;
+  const auto age = pending.age();
   if (pending.result) {
-    if (!pending.call.keeps_waiting(*pending.result, age)) return pending.result;
+    if (!steps.is_action() || !steps.call().keeps_waiting(*pending.result, age))
+      return pending.result;
     if (pending.outdated && calls_) start(pending);
+  } else if (steps.is_optional()) {
+    if (!connected_ || age >= steps.time_limit()) return Json();
+    if (pending.started == 0) start(pending);
   } else if (pending.started != 0) {
-    if (age >= kCallTime) return timeout_result();
+    if (age >= steps.time_limit()) return timeout_result();
   } else if (connected_) {
-    start(pending);
+    if (may_start) start(pending);
   } else if (age >= std::min(kCallTime, std::chrono::milliseconds(timeout_millis_))) {
     // A model retries after an error, so a write that was queued offline could apply twice.
     return failure_json(
@@ -160,7 +176,7 @@ void ToolRunner::on_delivery(const Delivery& delivery) {
   const auto* changed = get_if<StateChanged>(&delivery);
   if (changed == nullptr) return;
   for (Pending& pending : pending_) {
-    const std::string prefix = pending.call.arguments.text("prefix");
+    const std::string prefix = pending.steps.call().arguments.text("prefix");
     const auto matches = [&](const Change& one) { return one.key.value().starts_with(prefix); };
     if (changed->cleared || std::ranges::any_of(changed->changes, matches)) pending.outdated = true;
   }
@@ -169,10 +185,11 @@ void ToolRunner::on_delivery(const Delivery& delivery) {
 void ToolRunner::close() {
   if (calls_) calls_->close();
   const Error stopped = failure().value_or(Error{Code::kUnavailable, "the server is stopping"});
-  for (const Pending& pending : pending_)
-    pending.on_result(model_result(pending.call, pending.result.value_or(failure_json(stopped)),
-                                   options_.agent, {}),
-                      {});
+  calls_.reset();
+  for (Pending& pending : pending_) {
+    while (!pending.steps.done()) end_step(pending, pending.result.value_or(failure_json(stopped)));
+    pending.on_result(pending.steps.finish(options_.agent, {}), {});
+  }
   pending_.clear();
 }
 

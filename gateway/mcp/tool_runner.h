@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "gateway/mcp/call_steps.h"
 #include "gateway/mcp/instance_finder.h"
 #include "gateway/mcp/reception.h"
 #include "gateway/mcp/results.h"
@@ -45,26 +46,30 @@ class ToolRunner {
  private:
   using Clock = AgentExecutor::Clock;
   struct Pending {
+    Pending(Json request_id, ToolCall call, ResultHandler handler)
+        : id(std::move(request_id)), steps(std::move(call)), on_result(std::move(handler)) {}
+    [[nodiscard]] std::chrono::milliseconds age() const {
+      return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - since);
+    }
+
     Json id;
-    ToolCall call;
+    CallSteps steps;
     ResultHandler on_result;
     Clock::time_point since = Clock::now();
-    CallQueue::CallId started = 0;
-    std::optional<Json> result{};
-    ObservedPtr observed{};
-    bool outdated = false;                           // a long poll's keys changed after it started
-    std::optional<Clock::time_point> inbox_until{};  // set once the result is final
-    std::optional<Json> inbox{};
+    CallQueue::CallId started = 0;  // the current step
+    std::optional<Json> result;     // of the current step
+    ObservedPtr observed;           // by the action
+    bool outdated = false;          // a long poll's keys changed after it started
   };
 
   void open_agent(std::chrono::milliseconds wait);
   void give_up_id();
   void start(Pending& pending);
   void note_received(ReceivedCommand command);
-  // Returns the result once it is due.
-  std::optional<Json> advance(Pending& pending);
-  // Holds the result back while the coordinator says what awaits the agent.
-  void ask_inbox(Pending& pending, Json result);
+  // Returns the result of the current step once it is due.
+  std::optional<Json> advance(Pending& pending, bool may_start);
+  void end_step(Pending& pending, Json result);
+  void release(const Json::Array& grants);
   void on_delivery(const Delivery& delivery);
 
   AgentRuntimeOptions options_;

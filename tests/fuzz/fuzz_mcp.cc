@@ -20,6 +20,7 @@ Seeds seeds() {
   return {{"changes", start + R"({"since":1,"wait":"1h","limit":2}})"},
           {"snapshot", start + R"({"since":"ab@1:aw==","wait":1,"text":"use --all"}})"},
           {"batch", "[" + start + "{}},1]"},
+          {"paths", start + R"({"action":"claim_renew","path":["a","b/*"],"tokens":[1,2]}})"},
           {"put", start + R"({"action":"put","key":"k","value":[1]}})"},
           {"advanced", start + R"({"action":"conflict_list","arguments":{"offset":3}}})"}};
 }
@@ -32,8 +33,7 @@ void try_request(const gateway::mcp::ParsedRequest& request) {
   static const std::vector<waggle::gateway::mcp::Tool> kTools =
       waggle::gateway::mcp::make_tools(false);
   for (const waggle::gateway::mcp::Tool& tool : kTools) {
-    const auto call = waggle::gateway::mcp::make_tool_call(tool, Arguments(request->params),
-                                                           waggle::AgentId("ada"));
+    const auto call = waggle::gateway::mcp::make_tool_call(tool, Arguments(request->params), {});
     WAGGLE_CHECK(call ? call->operation->effect != Effect::kAdmin : !call.error().text.empty());
     (void)waggle::gateway::mcp::advice_for_model(*tool.actions.front(),
                                                  Arguments(request->params).text("text"));

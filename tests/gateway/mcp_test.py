@@ -165,6 +165,64 @@ class McpTest(McpCase):
         self.assertEqual(self.call("changes", prefix="n")["changes"][0]["value"], 1)
         self.assertIn("unit", self.call("claim", action="claim", pattern="j", ttl=30)["text"])
 
+    def held(self):
+        claims = self.call("swarm", action="claim_list")["claims"]
+        return [claim["pattern"] for claim in claims if claim.get("holder") == "ada"]
+
+    def test_a_task_claim_has_the_capabilities_of_the_profile_and_keeps_its_turn(self):
+        self.call("task_write", action="task_add", title="t", task_id="t", needs=["go"])
+        self.assertFalse(self.call("task_write", action="task_claim")["ok"])
+        self.call("message", action="agent_describe", capabilities=["go"])
+        self.assertFalse(self.call("task_write", action="task_claim", can=[])["ok"])
+        calls = [self.send("tools/call", name="task_write", arguments=arguments) for arguments in (
+            {"action": "task_claim", "can": None}, {"action": "task_done", "task_id": "t"})]
+        self.assertEqual([self.receive(call)["isError"] for call in calls], [False, False])
+
+    def test_a_claim_on_keys_warns_if_files_may_be_meant(self):
+        def warning(pattern):
+            return self.call("claim", action="claim", pattern=pattern).get("warning")
+
+        self.out("claim", "take", "~path/src", "--as", "bob")
+        self.assertIn("'src' is claimed by bob", warning("src/limit.ts"))
+        self.assertIn('"path"', warning("lib/free.ts"))
+        self.assertIn("'spec/*'", warning("spec/"))
+        self.assertIsNone(warning("plan/*"))
+
+    def test_a_prefix_is_listed_or_explained(self):
+        self.call("state_write", action="put", key="spec/a", value=1)
+        self.assertEqual(len(self.call("state_read", action="list", glob="spec/")["records"]), 1)
+        self.assertIn("'spec*'", self.call("state_read", action="list", glob="spec")["warning"])
+        self.assertIn("wildcard", self.call("changes", prefix="spec/*")["warning"])
+
+    def test_an_absolute_path_counts_from_its_repository(self):
+        subprocess.run(["git", "init", "-q", self.directory / "repo"], check=True)
+        self.call("claim", action="claim", path=f"{self.directory}/repo/a.c")
+        self.call("claim", action="claim", path=json.dumps([f"{self.directory}/repo/src/b.c"]))
+        self.assertEqual(self.held(), ["~path/a.c", "~path/src/b.c"])
+        self.assertIn("relative", self.call("claim", action="claim", path="/none/a.c")["text"])
+
+    def test_a_list_of_paths_is_claimed_all_or_none(self):
+        paths = ["c", "b", "a"]
+        token = self.out("claim", "take", "~path/c").strip()
+        self.call("claim", action="claim", path=["a", "b"], wait=None)
+        self.call("claim", action="claim_release", path="b", checkpoint="half")
+        self.assertEqual(self.call("claim", action="claim", path=paths)["code"], "conflict")
+        self.assertEqual(self.held(), ["~path/a"])
+        waiting = self.send("tools/call", name="claim",
+                            arguments={"action": "claim", "path": paths, "wait": 20})
+        self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
+        self.assertEqual(self.held(), ["~path/a"])
+        self.out("claim", "release", "~path/c", "--token", token)
+        result = self.receive(waiting)["structuredContent"]
+        self.assertEqual([one["pattern"][-1] for one in result["claims"]], paths)
+        self.assertEqual(result["claims"][1]["checkpoint"]["value"], "half")
+        self.assertTrue(self.call("claim", action="claim_renew", path=paths,
+                                  tokens=result["tokens"])["ok"])
+        self.assertFalse(self.call("claim", action="claim_release", path=["0", *paths])["ok"])
+        for bad in [], ["a", 1], ["a", "../b"], ["a", "a/b"], [str(n) for n in range(65)]:
+            self.assertEqual(self.call("claim", action="claim", path=bad)["code"], "rejected", bad)
+        self.assertEqual(self.held(), [])
+
     def test_refusals_name_arguments_instead_of_flags(self):
         refusal = self.call("task_write", action="task_claim")["text"]
         self.assertIn("the argument 'can'", refusal)

@@ -17,13 +17,14 @@ constexpr Millis kMcpTtlMin{1'000};
 constexpr Millis kMcpTtlMax{3'600'000};
 constexpr auto kSharedSessionPause = std::chrono::milliseconds(20);
 
-Result<MemberOptions> mcp_url_options(const Caller& caller, const QueryString& query) {
+Result<McpOptions> mcp_url_options(const Caller& caller, const QueryString& query) {
   using enum ParameterType;
   static const Operation kUrl{
       .name = "/mcp",
       .summary = {},
       .parameters = {{"id", kString, "", "Agent id"},
                      {"read_only", kFlag, "", "Join as an observer"},
+                     {"root", kString, "", "The client's repository"},
                      // A model can work for minutes between two calls.
                      Parameter{"ttl", kDuration, "", "Idle time"}.defaults_to("10m")}};
   const Result<Request> valid = make_request(kUrl, query_arguments(kUrl.parameters, query));
@@ -35,7 +36,9 @@ Result<MemberOptions> mcp_url_options(const Caller& caller, const QueryString& q
   if (options.ttl < kMcpTtlMin || options.ttl > kMcpTtlMax)
     return failed(Code::kRejected, R"("ttl" must be between 1s and 1h)");
   options.observer = valid->arguments.flag("read_only");
-  return options;
+  std::string root = valid->arguments.text("root");
+  if (!root.empty() && !root.ends_with('/')) root += '/';
+  return McpOptions{std::move(options), std::move(root)};
 }
 
 Response mcp_refusal(int status, const Json& request_id, std::string_view text) {
@@ -66,7 +69,7 @@ McpRoute::McpRoute(MemberRoutes& members)
 
 Response McpRoute::serve(Connection& connection, const Caller& caller, const Target& target) {
   const RequestHead& head = connection.request();
-  const Result<MemberOptions> options = mcp_url_options(caller, target.query);
+  const Result<McpOptions> options = mcp_url_options(caller, target.query);
   if (!options) return mcp_refusal({}, options.error());
   if (head.method == "POST") return post(connection, caller, *options);
   if (!head.headers.contains("mcp-session-id")) return mcp_method_refusal("POST");
@@ -82,8 +85,7 @@ Response McpRoute::serve(Connection& connection, const Caller& caller, const Tar
   return {.status = 204};
 }
 
-Response McpRoute::post(Connection& connection, const Caller& caller,
-                        const MemberOptions& options) {
+Response McpRoute::post(Connection& connection, const Caller& caller, const McpOptions& options) {
   const OrResponse<std::string> body = connection.read_body();
   if (!body) return body.error();
   const RequestHead& head = connection.request();
@@ -119,18 +121,18 @@ Response McpRoute::post_batch(const RequestHead& head, const mcp::RpcMessage& ba
 
 // Request ids are not unique among stateless clients, so only a closed connection cancels a call.
 Response McpRoute::post_stateless(const mcp::RpcRequest& request, const Caller& caller,
-                                  const MemberOptions& options) {
+                                  const McpOptions& options) {
   if (request.id.is_null()) return {.status = 202};
   if (request.method == "tools/call") {
     const Result<SessionPtr> session = shared_session(caller, options);
     return session ? respond(request, caller, **session) : mcp_refusal(request.id, session.error());
   }
-  const Json answer = protocol(options).answer(request, {{}, caller.swarm()});
+  const Json answer = protocol(options.member).answer(request, {{}, caller.swarm()});
   return json_response(answer, answer.find("error") != nullptr ? 404 : 200);
 }
 
 Response McpRoute::initialize(const mcp::RpcRequest& request, const Caller& caller,
-                              const MemberOptions& options) {
+                              const McpOptions& options) {
   const Result<SessionPtr> session = McpSession::open(host_, caller, options);
   if (!session) return mcp_refusal(request.id, session.error());
   const std::string& id = (*session)->member().secret();
@@ -186,10 +188,12 @@ OrResponse<McpRoute::SessionPtr> McpRoute::find_session(const RequestHead& head,
 }
 
 Result<McpRoute::SessionPtr> McpRoute::shared_session(const Caller& caller,
-                                                      const MemberOptions& options) {
+                                                      const McpOptions& options) {
+  const MemberOptions& member = options.member;
   const std::string key =
-      fmt::format("{} {} {} {} {}", caller.who != nullptr ? caller.who->key : "",
-                  caller.options.swarm, options.observer, options.ttl.count, options.id);
+      Json(Json::Array{caller.who != nullptr ? caller.who->key : "", caller.options.swarm,
+                       member.observer, member.ttl.count, member.id, options.root})
+          .dump();
   while (true) {
     std::unique_lock lock(mutex_);
     const auto [entry, is_new] = shared_.try_emplace(key);

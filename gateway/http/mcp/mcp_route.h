@@ -24,19 +24,19 @@ class McpRoute {
   using SessionPtr = std::shared_ptr<McpSession>;
   using Sessions = std::map<std::string, SessionPtr>;
 
-  Response post(Connection& connection, const Caller& caller, const MemberOptions& options);
+  Response post(Connection& connection, const Caller& caller, const McpOptions& options);
   Response post_batch(const RequestHead& head, const mcp::RpcMessage& batch, const Caller& caller);
   Response post_stateless(const mcp::RpcRequest& request, const Caller& caller,
-                          const MemberOptions& options);
+                          const McpOptions& options);
   Response initialize(const mcp::RpcRequest& request, const Caller& caller,
-                      const MemberOptions& options);
+                      const McpOptions& options);
   Response respond(const mcp::RpcRequest& request, const Caller& caller, McpSession& session) const;
   // Returns null for a notification or a cancelled request.
   Json handle(const mcp::RpcRequest& request, const Caller& caller, McpSession& session) const;
 
   OrResponse<SessionPtr> find_session(const RequestHead& head, const Caller& caller,
                                       const Json& request_id);
-  Result<SessionPtr> shared_session(const Caller& caller, const MemberOptions& options);
+  Result<SessionPtr> shared_session(const Caller& caller, const McpOptions& options);
   void store(Sessions& sessions, const std::string& key, SessionPtr session);
   [[nodiscard]] const mcp::Protocol& protocol(const MemberOptions& options) const {
     return options.observer ? read_only_ : read_write_;

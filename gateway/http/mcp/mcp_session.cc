@@ -33,17 +33,34 @@ Json as_replica_read(const mcp::ToolCall& call, Json result) {
   return read.json();
 }
 
+// A disconnected member refuses calls, and would renew the claim once it is back.
+void release_grant(const std::weak_ptr<Member>& weak, const Json& grant) {
+  const std::shared_ptr<Member> member = weak.lock();
+  if (member == nullptr || !member->alive()) return;
+  member->call(release_call(Arguments(grant)),
+               [weak, grant](Json result, const ObservedPtr& /*observed*/) {
+                 if (Arguments(std::move(result)).text("code") == to_text(Code::kUnavailable))
+                   release_grant(weak, grant);
+               });
+}
+
+std::optional<std::string> path_below(const std::string& root, const std::string& path) {
+  if (root.empty() || !(path + '/').starts_with(root)) return std::nullopt;
+  return '.' + path.substr(root.size() - 1);
+}
+
 }  // namespace
 
 Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Caller& caller,
-                                                     MemberOptions options) {
+                                                     McpOptions options) {
   auto session = std::make_shared<McpSession>();
-  options.follows_proposals = false;
-  options.on_event = [shared = session->shared_](const Json& event) {
+  session->root_ = std::move(options.root);
+  options.member.follows_proposals = false;
+  options.member.on_event = [shared = session->shared_](const Json& event) {
     const std::lock_guard lock(shared->mutex);
     shared->notices.add(event);
   };
-  Result<std::shared_ptr<Member>> member = host.open(caller, std::move(options));
+  Result<std::shared_ptr<Member>> member = host.open(caller, std::move(options.member));
   if (!member) return std::unexpected(member.error());
   session->member_ = *std::move(member);
   return session;
@@ -53,7 +70,8 @@ mcp::Client McpSession::client() const {
   // With the stamp in the owner, long results from another stamp are not found.
   const CopyStamp stamp = member_->copy_stamp();
   return {member_->agent(), member_->swarm(),
-          fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view)};
+          fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view),
+          std::bind_front(path_below, root_)};
 }
 
 void McpSession::initialize(const mcp::RpcRequest& request) {
@@ -72,33 +90,40 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
   std::unique_lock lock(shared_->mutex);
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
-  std::optional<Json> result = await_final(caller, running, call);
-  const Json inbox = result && member_->state().connected ? read_inbox() : Json();
+  mcp::CallSteps steps(call);
+  for (bool cancelled = false; !steps.done() && !cancelled;) {
+    std::optional<Json> result = await_final(caller, running, steps);
+    cancelled = !result;
+    for (const Json& grant :
+         result ? steps.accept(*std::move(result), running->age()) : steps.cancel())
+      release_grant(member_, grant);
+  }
   lock.lock();
   shared_->running.erase(entry);
-  if (!result) return std::nullopt;
+  if (!steps.done()) return std::nullopt;
   Json::Array notices = shared_->notices.take(member_->agent());
-  const ObservedPtr observed = running->observed;
   lock.unlock();
 
-  mcp::add_inbox_notices(call, inbox, notices);
-  Json shown = mcp::model_result(call, as_replica_read(call, *std::move(result)), member_->agent(),
-                                 std::move(notices));
+  Json shown = steps.finish(member_->agent(), std::move(notices));
   const auto note = [weak = std::weak_ptr(member_)](ReceivedCommand command) {
     if (const std::shared_ptr<Member> member = weak.lock())
       member->note_received(std::move(command));
   };
-  return Answer{std::move(shown), {observed, note}};
+  return Answer{std::move(shown), {running->observed, note}};
 }
 
 // Without a replica the member is not told of changes, so a wait for one repeats the query.
 std::optional<Json> McpSession::await_final(const Caller& caller,
                                             const std::shared_ptr<Running>& running,
-                                            const mcp::ToolCall& call) {
+                                            const mcp::CallSteps& steps) {
+  if (steps.is_optional() && (!member_->state().connected || running->age() >= steps.time_limit()))
+    return Json();
+  const mcp::ToolCall& call = steps.call();
   while (true) {
-    std::optional<Json> result = await_one(caller, running, call);
-    const auto age = std::chrono::duration_cast<milliseconds>(Clock::now() - running->since);
-    if (!result || !call.keeps_waiting(*result, age)) return result;
+    std::optional<Json> result = await_one(caller, running, steps);
+    if (!result || !steps.is_action()) return result;
+    const milliseconds age = running->age();
+    if (!call.keeps_waiting(*result, age)) return as_replica_read(call, *std::move(result));
     const milliseconds left = milliseconds(call.paging.millis("wait")) - age;
     running->changed.wait_interruptibly(
         std::min(left, std::clamp(age / 8, kChangesPauseMin, kChangesPauseMax)));
@@ -108,40 +133,31 @@ std::optional<Json> McpSession::await_final(const Caller& caller,
 
 std::optional<Json> McpSession::await_one(const Caller& caller,
                                           const std::shared_ptr<Running>& running,
-                                          const mcp::ToolCall& call) {
-  const Member::CallId started = member_->call(
-      call.json(), [shared = shared_, running](Json result, const ObservedPtr& observed) {
-        const std::lock_guard lock(shared->mutex);
-        running->result = std::move(result);
-        running->observed = observed;
-        running->changed.notify();
-      });
+                                          const mcp::CallSteps& steps) {
+  // Guarded by Shared::mutex. Each step has its own, because an abandoned one may still answer.
+  const auto answer = std::make_shared<std::optional<Answer>>();
+  const Member::CallId started =
+      member_->call(steps.next_call(member_->agent(), running->age()),
+                    [shared = shared_, running, answer](Json result, const ObservedPtr& observed) {
+                      const std::lock_guard lock(shared->mutex);
+                      *answer = Answer{std::move(result), {observed}};
+                      running->changed.notify();
+                    });
   while (true) {
-    const auto left =
-        std::chrono::ceil<milliseconds>(running->since + mcp::kCallTime - Clock::now());
+    const milliseconds left = steps.time_limit() - running->age();
     const bool unwanted = running->cancelled || caller.is_gone(Millis{0});
-    if (const std::lock_guard lock(shared_->mutex); running->result)
-      return std::exchange(running->result, std::nullopt);
+    if (const std::lock_guard lock(shared_->mutex); *answer) {
+      if (steps.is_action()) running->observed = (*answer)->reception.observed;
+      return std::move((*answer)->result);
+    }
     if (unwanted || left.count() <= 0) {
       member_->abandon(started);
+      // The action is over. Unless it can be undone, its result is still worth sending.
+      if (steps.is_optional() && !(unwanted && steps.call().takes_claim)) return Json();
       return unwanted ? std::nullopt : std::optional(mcp::timeout_result());
     }
     running->changed.wait_interruptibly(left);
   }
-}
-
-Json McpSession::read_inbox() {
-  const auto asking = std::make_shared<Running>();
-  const Member::CallId started = member_->call(
-      mcp::inbox_call(), [shared = shared_, asking](Json result, const ObservedPtr& /*observed*/) {
-        const std::lock_guard lock(shared->mutex);
-        asking->result = std::move(result);
-        asking->changed.notify();
-      });
-  asking->changed.wait_interruptibly(mcp::kInboxTime);
-  if (const std::lock_guard lock(shared_->mutex); asking->result) return *asking->result;
-  member_->abandon(started);
-  return {};
 }
 
 void McpSession::cancel(const Json& id) {

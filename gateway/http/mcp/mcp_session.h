@@ -8,19 +8,26 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <string>
 
 #include "gateway/http/members/member_host.h"
 #include "gateway/http/transport/message.h"
+#include "gateway/mcp/call_steps.h"
 #include "gateway/mcp/protocol.h"
 #include "gateway/mcp/results.h"
 
 namespace waggle::gateway::http {
 
+struct McpOptions {
+  MemberOptions member;
+  std::string root;  // of the client's repository, with a final '/'; empty if it is unknown
+};
+
 class McpSession {
  public:
   [[nodiscard]] static Result<std::shared_ptr<McpSession>> open(MemberHost& host,
                                                                 const Caller& caller,
-                                                                MemberOptions options);
+                                                                McpOptions options);
 
   [[nodiscard]] Member& member() const { return *member_; }
   [[nodiscard]] mcp::Client client() const;
@@ -47,12 +54,15 @@ class McpSession {
  private:
   using Clock = std::chrono::steady_clock;
   struct Running {
+    [[nodiscard]] std::chrono::milliseconds age() const {
+      return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - since);
+    }
+
     Json id;
     Clock::time_point since = Clock::now();
     WakeSignal changed;
     std::atomic<bool> cancelled = false;
-    std::optional<Json> result;  // guarded by Shared::mutex
-    ObservedPtr observed;        // likewise
+    ObservedPtr observed;  // by the action
   };
   // The member's callbacks may outlive the session.
   struct Shared {
@@ -62,15 +72,13 @@ class McpSession {
   };
 
   std::optional<Json> await_final(const Caller& caller, const std::shared_ptr<Running>& running,
-                                  const mcp::ToolCall& call);
+                                  const mcp::CallSteps& steps);
   std::optional<Json> await_one(const Caller& caller, const std::shared_ptr<Running>& running,
-                                const mcp::ToolCall& call);
-
-  // Null if the coordinator does not answer in time.
-  Json read_inbox();
+                                const mcp::CallSteps& steps);
 
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::shared_ptr<Member> member_;
+  std::string root_;
   std::atomic<bool> accepts_batches_ = false;
   std::atomic<std::uint64_t> last_ping_ = 0;
 };

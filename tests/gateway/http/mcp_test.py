@@ -126,6 +126,21 @@ class Anonymous(McpHttpCase):
         streams["live"].close()
         self.until(lambda: self.holders() == [], "the last session's end")
 
+    def test_first_guesses_work_without_a_replica(self):
+        ada, bob = self.initialize("?id=ada&root=/repo"), self.initialize("?id=bob")
+        self.assertEqual(self.tool(ada, "claim", action="claim", path="/repo/b")["pattern"],
+                         "~path/b")
+        for session, path in (ada, "/repository/c"), (ada, "/repo/../c"), (bob, "/repo/c"):
+            self.assertEqual(self.tool(session, "claim", action="claim", path=path)["code"],
+                             "rejected")
+        self.assertFalse(self.tool(bob, "claim", action="claim", path=["a", "b"])["ok"])
+        self.assertEqual(len(self.tool(bob, "swarm", action="claim_list")["claims"]), 1)
+        self.assertIn("by ada", self.tool(bob, "claim", action="claim", pattern="b")["warning"])
+        self.tool(ada, "task_write", action="task_add", title="t", needs=["go"])
+        self.tool(bob, "message", action="agent_describe", capabilities=["go"])
+        self.assertFalse(self.tool(ada, "task_write", action="task_claim")["ok"])
+        self.assertTrue(self.tool(bob, "task_write", action="task_claim")["ok"])
+
     def test_a_cancelled_call_keeps_no_claim(self):
         token = self.out("claim", "take", "k").strip()
         session = self.initialize()

@@ -1,0 +1,57 @@
+#include "gateway/mcp/warnings.h"
+
+#include <fmt/format.h>
+
+#include "base/glob.h"
+#include "features/claims/path_pattern.h"
+
+namespace waggle::gateway::mcp {
+namespace {
+
+std::string key_claim_warning(const std::string& pattern, const Json& file_claims) {
+  constexpr std::string_view kAdvice =
+      R"("pattern" locks state keys, not files; to lock files, claim them with "path")";
+  const Result<std::string> as_path = path_claim(pattern);
+  if (const Json* claims = file_claims.find("claims"); claims != nullptr && as_path) {
+    for (const Json& one : *claims->array()) {
+      const Arguments claim(one);
+      if (claim.flag("held") && path_claims_overlap(claim.text("pattern"), *as_path))
+        return fmt::format("the path '{}' is claimed by {}. {}",
+                           claim.text("pattern").substr(kPathClaims.size()),
+                           claim.text(claim.has("label") ? "label" : "holder"), kAdvice);
+    }
+  }
+  if (pattern.ends_with('/'))
+    return fmt::format("this claims one key; '{}*' covers those below it. {}", pattern, kAdvice);
+  const std::size_t last = pattern.find_last_of("./");
+  const bool has_extension = last != std::string::npos && pattern[last] == '.';
+  return has_extension || pattern.starts_with('/') ? std::string(kAdvice) : std::string();
+}
+
+bool is_empty_list(const Json& result, std::string_view name) {
+  const Json* const list = result.find(name);
+  return list != nullptr && *list == Json(Json::Array());
+}
+
+}  // namespace
+
+bool claims_keys(const ToolCall& call) {
+  return call.takes_claim && is_given(call.arguments, "pattern") &&
+         !call.arguments.text("pattern").starts_with('~');
+}
+
+Json file_claims_call() {
+  return Json::object({{"op", "claim_list"}, {"glob", fmt::format("{}*", kPathClaims)}});
+}
+
+std::string warning_for(const ToolCall& call, const Json& result, const Json& file_claims) {
+  if (claims_keys(call)) return key_claim_warning(call.arguments.text("pattern"), file_claims);
+  const std::string glob = is_given(call.arguments, "glob") ? call.arguments.text("glob") : "";
+  if (is_empty_list(result, "records") && !glob.empty() && is_plain_key(glob))
+    return fmt::format(R"("glob" must match the whole key; for a prefix, pass '{}*')", glob);
+  if (is_empty_list(result, "changes") && call.arguments.text("prefix").ends_with('*'))
+    return R"("prefix" is plain text, in which * is no wildcard)";
+  return {};
+}
+
+}  // namespace waggle::gateway::mcp
