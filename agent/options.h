@@ -35,6 +35,8 @@ struct AgentOptions {
   bool assigned_name = false;     // see kFeatureAssignedName
   // By pattern: claims that the application got from an earlier agent and has not released.
   std::map<std::string, FenceToken> lost_claims = {};
+  // Unrelated callers share the agent, so a write carries only the token that its caller gave.
+  bool explicit_tokens = false;
 };
 
 }  // namespace waggle

@@ -328,7 +328,7 @@ Status AgentExecutor::start_call(RequestId id, Request request) {
     worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
   }
   FenceSource fences;
-  if (request.operation->effect != Effect::kRead)
+  if (request.operation->effect != Effect::kRead && !options_.explicit_tokens)
     runtime_->inspect([&](const Agent& agent) {
       fences = [claims = std::make_shared<const OwnClaims>(agent.claims())](const auto& entries) {
         return claims->fence_of(entries);

@@ -123,7 +123,7 @@ bool WriteClient::creates_blindly(const Entry& entry) const {
 
 Result<FenceToken> WriteClient::fence_for(const std::vector<Entry>& entries,
                                           FenceToken given) const {
-  return given ? given : claims_.own().fence_of(entries);
+  return given || step_.options().explicit_tokens ? given : claims_.own().fence_of(entries);
 }
 
 Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, FenceToken fence) {

@@ -6,6 +6,7 @@
 
 #include "gateway/mcp/advice.h"
 #include "gateway/mcp/paging.h"
+#include "gateway/mcp/sessionless.h"
 #include "ops/call_queue.h"
 
 namespace waggle::gateway::mcp {
@@ -60,6 +61,7 @@ Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json:
   Arguments shown(refused ? std::move(result) : page_of(call, std::move(result)));
   if (refused) shown.set("text", advice_for_model(*call.operation, shown.text("text")));
   if (!refused && call.operation->lists_agents) shown.set("you", agent.value());
+  if (call.is_sessionless) add_token_advice(call, shown);
   if (!notices.empty()) shown.set("notices", std::move(notices));
   return shown.json();
 }

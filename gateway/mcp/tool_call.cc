@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "gateway/mcp/paging.h"
 #include "gateway/mcp/path_list.h"
+#include "gateway/mcp/sessionless.h"
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/claims.h"
@@ -190,6 +191,9 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
+  if (client.sessionless_ttl)
+    if (const Status valid = make_sessionless(call, *request, *client.sessionless_ttl); !valid)
+      return std::unexpected(valid.error());
   limit_waits(request->arguments, call.arguments);
   if (call.operation == &result_read_operation()) call.arguments = request->arguments;
   return call;

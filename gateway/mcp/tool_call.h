@@ -26,6 +26,8 @@ struct Client {
   SwarmId swarm;
   std::string owner{};  // of long results
   PathResolver resolve_path{};
+  // Set if it has no session: the default time to live of its claims.
+  std::optional<Millis> sessionless_ttl{};
 };
 
 // An entry of a list in "path".
@@ -52,6 +54,7 @@ struct ToolCall {
   std::optional<SnapshotPosition> resumed{};
   std::vector<ListedPath> paths{};  // the operation runs once for each
   bool takes_claim = false;
+  bool is_sessionless = false;
 };
 
 // Models send null for the options that they do not use.

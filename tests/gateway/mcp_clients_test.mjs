@@ -85,7 +85,7 @@ for (const first of Object.keys(generations)) {
       const { proposal_id } = await call("proposal_write", "propose", { title: "go" });
       await call("proposal_write", "vote", { proposal_id, vote: "for" });
       await call("presence_write", "presence_set", { space: "s", entity: "e", position: [3, 4] });
-      await call("claim", "claim", { pattern: "k" });
+      const { token } = await call("claim", "claim", { pattern: "k" });
       if (!first.endsWith("HTTP")) {
         const value = "x".repeat(9 << 20);
         await assert.rejects(call("state_write", "put", { key: "k", value }), { code: -32600 });
@@ -94,7 +94,7 @@ for (const first of Object.keys(generations)) {
       const { shortened } = await call("state_read", "get", { key: "long" });
       assert.ok((await call("result_read", undefined, { result_id: shortened.result_id })).part);
       assert.equal((await call("changes", undefined, { limit: 1 })).more, true);
-      await call("state_write", "incr", { key: "k" });
+      await call("state_write", "incr", { key: "k", ...(first === "stateless HTTP" && { token }) });
 
       const { call: read, tools } = await connect(first, "eve", "--read-only");
       assert.ok(tools.every((tool) => tool.annotations.readOnlyHint));

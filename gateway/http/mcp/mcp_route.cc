@@ -208,7 +208,9 @@ Result<McpRoute::SessionPtr> McpRoute::shared_session(const Caller& caller,
     if (caller.is_gone(Millis{0})) return failed(Code::kUnavailable, "the request was interrupted");
     pause_for(kSharedSessionPause);
   }
-  Result<SessionPtr> session = McpSession::open(host_, caller, options);
+  McpOptions shared = options;
+  shared.member.explicit_tokens = true;
+  Result<SessionPtr> session = McpSession::open(host_, caller, std::move(shared));
   store(shared_, key, session.value_or(nullptr));
   return session;
 }

@@ -69,9 +69,11 @@ Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Cal
 mcp::Client McpSession::client() const {
   // With the stamp in the owner, long results from another stamp are not found.
   const CopyStamp stamp = member_->copy_stamp();
+  const MemberOptions& options = member_->options();
   return {member_->agent(), member_->swarm(),
           fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view),
-          std::bind_front(path_below, root_)};
+          std::bind_front(path_below, root_),
+          options.explicit_tokens ? std::optional(options.ttl) : std::nullopt};
 }
 
 void McpSession::initialize(const mcp::RpcRequest& request) {
@@ -102,6 +104,7 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
   shared_->running.erase(entry);
   if (!steps.done()) return std::nullopt;
   Json::Array notices = shared_->notices.take(member_->agent());
+  if (call.is_sessionless) shared_->lost_claims.update(call, notices, Clock::now());
   lock.unlock();
 
   Json shown = steps.finish(member_->agent(), std::move(notices));

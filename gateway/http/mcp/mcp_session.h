@@ -15,6 +15,7 @@
 #include "gateway/mcp/call_steps.h"
 #include "gateway/mcp/protocol.h"
 #include "gateway/mcp/results.h"
+#include "gateway/mcp/sessionless.h"
 
 namespace waggle::gateway::http {
 
@@ -68,6 +69,7 @@ class McpSession {
   struct Shared {
     std::mutex mutex;
     mcp::Notices notices;
+    mcp::LostClaims lost_claims;
     std::list<std::shared_ptr<Running>> running;
   };
 

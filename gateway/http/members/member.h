@@ -34,6 +34,7 @@ struct MemberOptions {
   bool answers_state_requests = false;
   bool exact_id = false;          // fail if the id is in use; implied if it names an instance
   bool follows_proposals = true;  // report the open proposals that await its vote
+  bool explicit_tokens = false;   // see AgentOptions
   // It takes batches of numbered calls, and only new requests keep it alive.
   bool sequenced = false;
   bool expected_to_leave = false;  // if it expires, it is listed as lost

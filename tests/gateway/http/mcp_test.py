@@ -198,6 +198,75 @@ class Anonymous(McpHttpCase):
         self.assertTrue(content(self.fetch("/mcp", body, encoded).text)["ok"])
 
 
+class WithoutSession(McpHttpCase):
+    def setUp(self):
+        super().setUp()
+        self.serve_http("--memory")
+
+    def act(self, tool, action, **arguments):
+        given = {"arguments": arguments} if tool == "advanced" else arguments
+        request = stateless("tools/call", name=tool, arguments={"action": action, **given})
+        return content(self.fetch("/mcp", *request).text)
+
+    def needs_token(self, token, *action, **arguments):
+        refusal = self.act(*action, **arguments)
+        self.assertFalse(refusal["ok"], action)
+        self.assertIn('"token"', refusal["text"], refusal)
+        result = self.act(*action, token=token, **arguments)
+        self.assertTrue(result["ok"], result)
+
+    def test_a_second_claim_is_refused(self):
+        self.act("task_write", "task_add", title="t", task_id="t")
+        for *action, arguments in [
+            ("claim", "claim", {"path": "src/a.c"}), ("claim", "claim", {"path": ["x", "y"]}),
+            ("claim", "claim", {"pattern": "k", "caller": "assistant"}),
+            ("task_write", "task_claim", {"task_id": "t"}),
+            ("advanced", "presence_claim", {"space": "s", "box": [0, 0, 1, 1]}),
+        ]:
+            self.assertEqual([self.act(*action, **arguments)["ok"] for _ in range(2)],
+                             [True, False], arguments)
+        for overlapping in {"path": "src"}, {"path": "src/a.c/"}, {"pattern": "k*"}:
+            self.assertEqual(self.act("claim", "claim", **overlapping)["code"], "conflict")
+        self.assertFalse(self.act("task_write", "task_claim")["ok"])
+
+    def test_only_the_token_writes_under_a_claim(self):
+        token = self.act("claim", "claim", pattern="k/*")["token"]
+        self.needs_token(token, "state_write", "put", key="k/a", value={})
+        self.needs_token(token, "state_write", "patch", key="k/a", patch={"a": 1})
+        self.needs_token(token, "state_write", "incr", key="k/n")
+        self.needs_token(token, "state_write", "append", key="k/t", text="x")
+        self.needs_token(token, "state_write", "group", entries=[{"op": "incr", "key": "k/n"}])
+        self.needs_token(token, "advanced", "delete_prefix", prefix="k/")
+        self.assertTrue(self.act("state_write", "incr", key="free")["ok"])
+
+    def test_only_the_token_acts_as_the_holder(self):
+        self.initialize("?id=bob")
+        tokens = self.act("claim", "claim", path=["a", "b", "c", "d"])["tokens"]
+        self.needs_token(tokens[0], "advanced", "guard_check", paths=["a"])
+        self.needs_token(tokens[0], "claim", "claim_renew", path="a")
+        self.needs_token(tokens[0], "claim", "claim_release", path="a")
+        self.needs_token(tokens[1], "claim", "claim_handover", path="b", to="bob")
+        self.assertIn('"tokens"', self.act("claim", "claim_release", path=["c", "d"])["text"])
+        self.act("claim", "claim_release", path=["c", "d"], tokens=tokens[2:])
+        for report in "task_done", "task_fail":
+            self.act("task_write", "task_add", title="t", task_id=report)
+            token = self.act("task_write", "task_claim")["token"]
+            self.needs_token(token, "task_write", report, task_id=report)
+        self.assertEqual(self.holders(), ["bob"])
+
+    def test_other_clients_neither_renew_a_claim_nor_take_the_notice_of_its_end(self):
+        def is_noticed():
+            return "claim_lost" in str(self.act("state_read", "list"))
+
+        self.assertEqual(self.act("claim", "claim", pattern="j")["ttl_ms"], 600_000)
+        token = self.act("claim", "claim", pattern="k", ttl="1s")["token"]
+        self.until(lambda: is_noticed() and len(self.holders()) == 1, "the claim's end")
+        self.assertTrue(self.act("state_write", "put", key="k", value=1)["ok"])
+        late = self.act("state_write", "put", key="k", value=2, token=token)
+        self.assertEqual((late["reason"], late["notices"][0]["token"]), ("stale_token", token))
+        self.assertFalse(is_noticed())
+
+
 class Tokens(McpHttpCase):
     def test_a_session_has_the_name_and_rights_of_its_token(self):
         ada, guest = (self.out("token", "new", name, "--tokens", "tokens").strip()

@@ -1,0 +1,102 @@
+#include "gateway/mcp/sessionless.h"
+
+#include <algorithm>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "ops/call_queue.h"
+#include "ops/durations.h"
+#include "ops/op_fields.h"
+#include "protocol/calls/claims.h"
+#include "runtime/io/random.h"
+
+namespace waggle::gateway::mcp {
+namespace {
+
+constexpr std::size_t kRepeatedNoticesMax = 8;
+constexpr auto kNoticeRepeatTime = std::chrono::minutes(5);
+
+// A task's report, or anything that is done to a held claim.
+bool is_for_holder(const Request& request) {
+  return has_parameter(*request.operation, "token") &&
+         (request.arguments.has("task_id") ||
+          (request.command && holds_alternative<ClaimCommand>(*request.command)));
+}
+
+Json::Array given_tokens(const ToolCall& call) {
+  Json::Array tokens;
+  if (is_given(call.arguments, "token")) tokens.push_back(*call.arguments.find("token"));
+  for (const ListedPath& path : call.paths)
+    if (!path.token.is_null()) tokens.push_back(path.token);
+  return tokens;
+}
+
+std::string_view token_field(const ToolCall& call) {
+  return call.paths.empty() ? "token" : "tokens";
+}
+
+void append_text(Arguments& object, const std::string& text) {
+  object.set("text", object.has("text") ? object.text("text") + "; " + text : text);
+}
+
+}  // namespace
+
+Status make_sessionless(ToolCall& call, const Request& request, Millis ttl) {
+  call.is_sessionless = true;
+  Arguments& arguments = call.arguments;
+  if (const Json* token = request.arguments.find("token")) arguments.set("token", *token);
+  if (is_for_holder(request) && given_tokens(call).empty())
+    return wrong(fmt::format(
+        R"(pass the "{}" that your claim returned; without a session, nothing else shows that you are the holder)",
+        token_field(call)));
+  const std::string caller = "caller-" + to_hex(random_seed());
+  // A check of files would otherwise count every claim of the agent as the caller's.
+  if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent"))
+    arguments.set("agent", caller);
+  if (!call.takes_claim) return {};
+  arguments.set("caller", caller);
+  // Other clients keep the agent alive, which would renew a departed client's claim for ever.
+  arguments.set("renew", false);
+  if (!is_given(arguments, "ttl")) arguments.set("ttl", fmt::format("{}ms", ttl.count));
+  return {};
+}
+
+void add_token_advice(const ToolCall& call, Arguments& result) {
+  if (!is_failure(result.json())) {
+    if (call.takes_claim)
+      append_text(
+          result,
+          fmt::format(
+              R"(pass "{}" with every write, report, renewal and release under this claim; it expires in {} unless you call claim_renew)",
+              token_field(call), duration_text(call.arguments.millis("ttl"))));
+  } else if (result.text("reason") == to_text(Reason::kClaimed) || result.has("blocked")) {
+    append_text(
+        result,
+        fmt::format(
+            R"(other clients share your agent's name; only if your own call took that claim, {} the "token" that it returned)",
+            call.takes_claim ? "keep using" : "pass"));
+  }
+}
+
+void LostClaims::update(const ToolCall& call, Json::Array& notices, TimePoint now) {
+  std::erase_if(lost_, [&](const auto& one) { return now > one.second + kNoticeRepeatTime; });
+  for (Json& event : std::exchange(notices, {})) {
+    Arguments notice(std::move(event));
+    if (notice.text("event") == "claim_lost") {
+      append_text(notice, "ignore this unless your claim has this token");
+      lost_.emplace_back(notice.json(), now);
+      continue;
+    }
+    if (notice.text("event") == "claim_gained")
+      append_text(notice, "the first client to claim this pattern becomes its holder");
+    notices.push_back(notice.json());
+  }
+  for (const auto& [notice, since] : lost_) notices.push_back(notice);
+  for (const Json& token : given_tokens(call))
+    std::erase_if(lost_, [&](const auto& one) { return *one.first.find("token") == token; });
+  if (lost_.size() > kRepeatedNoticesMax)
+    lost_.erase(lost_.begin(), lost_.end() - kRepeatedNoticesMax);
+}
+
+}  // namespace waggle::gateway::mcp
