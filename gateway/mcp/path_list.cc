@@ -16,6 +16,10 @@ namespace {
 
 constexpr std::size_t kListedPathsMax = 64;
 
+std::string caller_of(const ToolCall& call) {
+  return is_given(call.arguments, "caller") ? call.arguments.text("caller") : std::string();
+}
+
 }  // namespace
 
 Result<std::vector<ListedPath>> read_path_list(const Arguments& list) {
@@ -37,6 +41,19 @@ Result<std::vector<ListedPath>> read_path_list(const Arguments& list) {
     paths.push_back({*std::move(pattern), tokens[paths.size()]});
   }
   return paths;
+}
+
+Status check_no_shared_path(const ToolCall& call, const ToolCall& open) {
+  if (!call.takes_claim || !open.takes_claim || caller_of(call) != caller_of(open)) return {};
+  const ToolCall& list = call.paths.empty() ? open : call;
+  const ToolCall& other = call.paths.empty() ? call : open;
+  for (const ListedPath& path : list.paths)
+    if (path.pattern == other.taken_pattern ||
+        std::ranges::count(other.paths, path.pattern, &ListedPath::pattern) > 0)
+      return failed(
+          Code::kConflict,
+          fmt::format("another call of yours is claiming '{}'; wait for its result", path.pattern));
+  return {};
 }
 
 // In one order for all callers, so that two lists do not refuse each other.

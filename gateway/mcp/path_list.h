@@ -12,6 +12,9 @@ namespace waggle::gateway::mcp {
 
 // Takes the values of path_list_parameters().
 [[nodiscard]] Result<std::vector<ListedPath>> read_path_list(const Arguments& list);
+// Refuses a call that could share a grant with an open call of the same caller, if either has a
+// list. The list could give that claim back while the other call reports it as held.
+[[nodiscard]] Status check_no_shared_path(const ToolCall& call, const ToolCall& open);
 
 // It takes all claims or none. Like std::lock, it waits only while it holds none of them, so that
 // two lists cannot deadlock. A renewal or release goes on after a failure.

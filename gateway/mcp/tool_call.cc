@@ -191,6 +191,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
+  if (call.takes_claim) call.taken_pattern = claim->pattern;
   if (client.sessionless_ttl)
     if (const Status valid = make_sessionless(call, *request, *client.sessionless_ttl); !valid)
       return std::unexpected(valid.error());

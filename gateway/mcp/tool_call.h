@@ -53,6 +53,7 @@ struct ToolCall {
   bool describe = false;  // return the operation's schema instead of running it
   std::optional<SnapshotPosition> resumed{};
   std::vector<ListedPath> paths{};  // the operation runs once for each
+  std::string taken_pattern{};      // of a list, the first
   bool takes_claim = false;
   bool is_sessionless = false;
 };

@@ -80,6 +80,9 @@ void ToolRunner::add(Json id, ToolCall call, ResultHandler on_result) {
   if (failure()) return on_result(failure_json(*failure()), {});
   if (pending_.size() >= kPendingMax)
     return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}), {});
+  for (const Pending& open : pending_)
+    if (const Status valid = check_no_shared_path(call, open.steps.call()); !valid)
+      return on_result(failure_json(valid.error()), {});
   pending_.emplace_back(std::move(id), std::move(call), std::move(on_result));
 }
 

@@ -211,6 +211,7 @@ class McpTest(McpCase):
         waiting = self.send("tools/call", name="claim",
                             arguments={"action": "claim", "path": paths, "wait": 20})
         self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
+        self.assertIn("another call", self.call("claim", action="claim", path="b")["text"])
         self.assertEqual(self.held(), ["~path/a"])
         self.out("claim", "release", "~path/c", "--token", token)
         result = self.receive(waiting)["structuredContent"]

@@ -88,8 +88,13 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
     return Answer{failure_json(room.error())};
   const auto running = std::make_shared<Running>();
   running->id = id;
+  if (call.takes_claim) running->take = call;
   const auto held = member_->hold();
   std::unique_lock lock(shared_->mutex);
+  for (const std::shared_ptr<Running>& open : shared_->running)
+    if (const Status valid = open->take ? mcp::check_no_shared_path(call, *open->take) : Status();
+        !valid)
+      return Answer{failure_json(valid.error())};
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
   mcp::CallSteps steps(call);

@@ -1,6 +1,7 @@
 """MCP at /mcp, at the level of HTTP requests."""
 
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import program
 from http_case import HttpCase
@@ -228,6 +229,18 @@ class WithoutSession(McpHttpCase):
         for overlapping in {"path": "src"}, {"path": "src/a.c/"}, {"pattern": "k*"}:
             self.assertEqual(self.act("claim", "claim", **overlapping)["code"], "conflict")
         self.assertFalse(self.act("task_write", "task_claim")["ok"])
+
+    def test_lists_in_any_order_take_turns(self):
+        def work(paths):
+            for _ in range(5):
+                tokens = self.act("claim", "claim", path=paths, wait=20)["tokens"]
+                count = self.act("state_read", "get", key="n").get("value", 0)
+                self.act("state_write", "put", key="n", value=count + 1)
+                self.assertTrue(self.act("claim", "claim_release", path=paths, tokens=tokens)["ok"])
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, [["a", "b"], ["b", "c"], ["c", "a"], ["c", "b", "a"]]))
+        self.assertEqual((self.call("/v1/get?key=n")["value"], self.holders()), (20, []))
 
     def test_only_the_token_writes_under_a_claim(self):
         token = self.act("claim", "claim", pattern="k/*")["token"]
