@@ -169,6 +169,7 @@ export class MemberCalls implements Calls {
         if (limit.signal.aborted || !isTemporary(error) || isResult(error, pending.allowed))
           throw error;
         if (error instanceof Timeout && !call.repeatable) throw error;
+        if (name.startsWith("realtime_")) throw error; // a retry would come too late
         pending.inDoubt ||= error instanceof Timeout;
         pending.lastError = error;
         await backOff(failures, limit.signal);
