@@ -47,11 +47,17 @@ export async function* followBatches<T>(
   pattern: string,
   since: string,
   signal: AbortSignal,
+  /** `since` was just read. Unlike an event id, it does not name the read rules that applied. */
+  isCurrent = false,
 ): AsyncGenerator<Batch<T>> {
   if (!/^[\w@.]+$/.test(since)) throw new Rejected(`'${since}' is not a cursor`);
   const prefix = prefixOf(pattern);
-  const query = { ...(prefix && { prefix }) };
-  const events = streams.follow({ method: "GET", path: "events", query }, since, signal);
+  const query = { ...(prefix && { prefix }), ...(isCurrent && { since }) };
+  const events = streams.follow(
+    { method: "GET", path: "events", query },
+    isCurrent ? undefined : since,
+    signal,
+  );
   let cursor = since;
   let commit: JsonObject[] = []; // only a commit's last change has an id
   for await (const { name, id, data } of events) {

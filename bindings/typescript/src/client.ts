@@ -101,11 +101,13 @@ export class Client extends Operations {
     start.catch(ignore);
     const { streams, closed } = this.connection;
     async function* produce(stop: AbortSignal): AsyncGenerator<Change<T>> {
+      const cursor = await abortable(start, stop);
       for await (const batch of followBatches<T>(
         streams,
         pattern,
-        await abortable(start, stop),
+        cursor,
         stop,
+        since === undefined,
       ))
         yield* batch.changes;
     }

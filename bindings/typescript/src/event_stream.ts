@@ -97,7 +97,7 @@ export class EventStreams {
    */
   async *follow(
     request: Request,
-    lastEventId: string,
+    lastEventId: string | undefined,
     signal: AbortSignal,
   ): AsyncGenerator<ServerEvent, never> {
     for (let failures = 1; ; failures++) {
@@ -106,7 +106,9 @@ export class EventStreams {
       const [server, connection] = [this.servers.current, new Scope(signal)];
       onAbort(connection.signal, release ?? ignore); // also if the consumer never returns
       this.servers.watch(server, connection);
-      const resumed = { ...request, headers: { "Last-Event-ID": lastEventId } };
+      const resumed = lastEventId
+        ? { ...request, headers: { "Last-Event-ID": lastEventId } }
+        : request;
       const events = readEvents(server, resumed, connection.signal);
       try {
         for await (const event of release ? events : await backlogOf(events, connection)) {
