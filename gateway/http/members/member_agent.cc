@@ -24,8 +24,9 @@ std::string text_member(const Json& object, std::string_view name) {
   return found != nullptr && found->text() != nullptr ? *found->text() : std::string();
 }
 
-// False if that is not known, or if the call never reached the coordinator.
-bool changed_nothing(const Json& result) {
+// True for the outcomes that a write to a missing task or proposal can have.
+bool may_lack_document(const Json& result) {
+  if (text_member(result, "reason") == to_text(Reason::kNotAllowed)) return false;
   const Json* const changed = result.find("changed");
   return result.find("seq") != nullptr &&
          (is_failure(result) || (changed != nullptr && *changed == Json(false)));
@@ -162,7 +163,7 @@ void MemberAgent::start(WaitingCall waiting) {
   auto on_result = [this, id = waiting.id, observed, lookup = std::move(waiting.call.lookup),
                     report = std::move(waiting.on_result)](Json result) {
     started_.erase(id);
-    if (!lookup.is_null() && changed_nothing(result))
+    if (!lookup.is_null() && may_lack_document(result))
       return look_up(id, lookup, std::move(result), report);
     remember_grant(id, result);
     report(std::move(result), *observed);
