@@ -45,6 +45,8 @@ export class Swarm {
   errors = [];
   requests = [];
   offline = false;
+  /** Milliseconds that each request takes to reach the coordinator. */
+  latency = 0;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
   #clients = [];
@@ -145,6 +147,7 @@ export class Swarm {
 
   async #forward(incoming, outgoing) {
     let body = await text(incoming).catch(() => undefined);
+    if (this.latency) await sleep(this.latency);
     if (!this.directUrl) this.refusals++;
     if (this.offline || this.#trapped || !this.directUrl || body === undefined)
       return outgoing.destroy();

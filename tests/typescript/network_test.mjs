@@ -162,3 +162,11 @@ await scenario("a saved copy is replaced or refused in another swarm", async (sw
   assert.deepEqual((await plain.localCopy("*", { saved })).keys(), [..."abc"]);
   await assert.rejects(swarm.client({ swarm: "blue" }).localCopy("*", { saved }), waggle.Rejected);
 });
+
+await scenario("a slow request is not given up for its repeat", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  swarm.latency = 5000;
+  await ada.incr("visits");
+  swarm.latency = 0;
+  assert.equal(await ada.get("visits"), 1);
+});

@@ -13,6 +13,7 @@ import {
   WaggleError,
 } from "./errors.js";
 import type { CallsAccepted, MemberReplyEvent, Membership as Welcome } from "./generated/types.js";
+import { sendHedged } from "./hedged.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
 import { MemberStream } from "./member_stream.js";
@@ -21,6 +22,7 @@ import { outcomeOf, type Request, type Transport } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 
 const LEAVE_TIMEOUT = 5_000;
+const LEAVE_ATTEMPTS = 5;
 const LONGEST_IDLE = 5_000;
 const POLL_WAIT = "100ms";
 const UNCONFIRMED_BYTES_MAX = 2 ** 20;
@@ -51,7 +53,6 @@ export class Membership {
   private server: Transport;
   private stream: MemberStream | undefined;
   private joinRequest: Request | undefined; // repeated unchanged until it is answered
-  private slowness = 1; // grows while requests go unanswered, so that a slow link still works
   private expectsEvents = false;
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
@@ -98,9 +99,14 @@ export class Membership {
   async sendLast(request: Request): Promise<void> {
     const { server, headers } = this.latest!;
     const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, this.connection.timeout));
-    for (let failures = 1; failures <= 3 && !limit.signal.aborted; failures++) {
-      const last = { headers, ...request, keepalive: true, patience: this.patience * failures };
-      const outcome: unknown = await server.exchange(last, limit.signal).catch((error) => error);
+    const make = () => ({ headers, ...request, keepalive: true });
+    const hedging = {
+      repeatAfter: this.patience / 2,
+      failAfter: LEAVE_TIMEOUT,
+      signal: limit.signal,
+    };
+    for (let attempt = 1; attempt <= LEAVE_ATTEMPTS; attempt++) {
+      const outcome: unknown = await sendHedged(server, make, hedging).catch((error) => error);
       if (!(outcome instanceof Timeout)) break;
     }
     limit.detach();
@@ -113,7 +119,7 @@ export class Membership {
 
   private get patience(): number {
     const ttl = this.latest?.ttl_millis ?? Infinity;
-    return Math.min(this.connection.servers.patience, ttl / 4) * this.slowness;
+    return Math.min(this.connection.servers.patience, ttl / 4);
   }
 
   private async run(): Promise<void> {
@@ -188,12 +194,14 @@ export class Membership {
     // During an outage, no further call is sent, so that none is left in doubt.
     if (!this.trouble) outbox.fill();
     this.unconfirmedBytes = 0;
-    const body = outbox.send(this.stream!.isOpen ? {} : { events_after: outbox.received, wait });
-    const { headers } = session;
+    const poll: JsonObject = this.stream!.isOpen ? {} : { events_after: outbox.received, wait };
+    const request: Request = { method: "POST", path: "members/calls", headers: session.headers };
     let reply: CallsAccepted;
     try {
-      const request: Request = { method: "POST", path: "members/calls", headers, body };
-      reply = (await this.request(request)) as CallsAccepted;
+      reply = (await this.request(() => ({
+        ...request,
+        body: outbox.send(poll),
+      }))) as CallsAccepted;
     } catch (error) {
       // Only a proxy rejects a whole batch, for example for its size.
       if (!(error instanceof Timeout)) outbox.refuse(error instanceof Rejected ? error : undefined);
@@ -208,16 +216,10 @@ export class Membership {
     this.stream!.expect(reply.last_event, this.patience / 2);
   }
 
-  private async request(request: Request): Promise<JsonObject> {
-    const { closed, timeout } = this.connection;
-    const [patience, start] = [this.patience, performance.now()];
-    try {
-      return await this.server.exchange({ ...request, patience }, closed);
-    } finally {
-      const share = (performance.now() - start) / patience;
-      if (share > 0.9 && patience < timeout / 2) this.slowness *= 2;
-      if (share < 0.25) this.slowness = Math.max(this.slowness / 2, 1);
-    }
+  private request(make: () => Request): Promise<JsonObject> {
+    const { closed: signal, servers } = this.connection;
+    const hedging = { repeatAfter: this.patience, failAfter: servers.silenceMax, signal };
+    return sendHedged(this.server, make, hedging);
   }
 
   private async join(): Promise<void> {
@@ -226,7 +228,7 @@ export class Membership {
     const name = earlier && { id: earlier.agent, exact_id: true };
     const body = { ...this.settings(!earlier), sequenced: true, ...name };
     this.joinRequest ??= { method: "POST", path: "members", body, idempotencyKey: uniqueId() };
-    const welcome = (await this.request(this.joinRequest).catch((error) => {
+    const welcome = (await this.request(() => this.joinRequest!).catch((error) => {
       const tooOld = error instanceof Rejected && error.message.includes('"sequenced"');
       throw tooOld ? new Unsupported("an Agent needs Waggle 0.3 or later on the server") : error;
     })) as Welcome;

@@ -11,6 +11,8 @@ export class Servers {
   current: Transport;
   /** How long a server may take for what it answers at once. All are tried within the timeout. */
   readonly patience: number;
+  /** After this much silence, a server counts as down. */
+  readonly silenceMax: number;
   private readonly probes = new Map<Transport, Promise<boolean>>();
 
   constructor(
@@ -21,6 +23,7 @@ export class Servers {
     if (all.length === 0) throw new Rejected("url must name at least one server");
     this.current = all[0]!;
     this.patience = Math.min(timeout / (3 * all.length + 2), LONGEST_PATIENCE);
+    this.silenceMax = all.length > 1 ? 3 * this.patience : timeout;
   }
 
   get origin(): string {
@@ -71,7 +74,7 @@ export class Servers {
 
   private isSilent(server: Transport): Promise<boolean> {
     const probe = async () => {
-      const limit = new Scope(this.closed).abortAfter(2 * this.patience);
+      const limit = new Scope(this.closed).abortAfter(this.silenceMax - this.patience);
       await server.exchange({ method: "GET", path: "whoami" }, limit.signal).catch(ignore);
       limit.detach();
       this.probes.delete(server);

@@ -15,6 +15,8 @@ export interface Request {
   idempotencyKey?: string;
   /** The request fails if the server is silent for this many milliseconds. */
   patience?: number;
+  /** Called for each piece of the response. */
+  onData?: () => void;
   /** Lets the request outlive a browser page. */
   keepalive?: boolean;
 }
@@ -84,7 +86,8 @@ export class Transport {
       request.patience && scope.abortAfter(request.patience, () => noAnswer(this));
     try {
       extend();
-      return await this.readReply(await this.send(request, scope.signal), scope.signal, extend);
+      const onData = () => (extend(), request.onData?.());
+      return await this.readReply(await this.send(request, scope.signal), scope.signal, onData);
     } finally {
       scope.detach();
     }
