@@ -530,7 +530,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
     if (successor != nullptr && await_queued_report(claim, *successor)) continue;
     const std::int64_t grace = step_.policy(claim.pattern).claim_grace_millis;
     if (end_now) {
-      end(claim, ended.left ? ClaimEnd::kLeft : ClaimEnd::kLost, why);
+      end(claim, ended.left && !ended.lost ? ClaimEnd::kLeft : ClaimEnd::kLost, why);
     } else {
       // After a broken connection, the grace period starts when the session would have expired.
       const Instant missed =

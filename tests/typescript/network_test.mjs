@@ -170,3 +170,17 @@ await scenario("a slow request is not given up for its repeat", async (swarm) =>
   swarm.latency = 0;
   assert.equal(await ada.get("visits"), 1);
 });
+
+await scenario("a task lasts for its own ttl when the membership expires", async (swarm) => {
+  const bob = await swarm.agent("bob", { url: swarm.directUrl });
+  await bob.taskAdd("job", { backoff: 1 });
+  const ada = await swarm.agent("ada", { ttl: "3s" });
+  const work = async () => {
+    swarm.disconnect();
+    await until(async () => (await bob.agentPage()).items.some((one) => one.health !== "healthy"));
+    await assert.rejects(bob.taskClaim({ wait: 100 }), waggle.NotFound);
+    swarm.offline = false;
+    return 7;
+  };
+  assert.equal(await ada.nextTask(work, { ttl: "10m" }), 7);
+});

@@ -103,16 +103,18 @@ export class Lease<Grant extends GrantReply = GrantReply> {
   /** Each term counts from its request, because the answer may have been delayed. */
   private async renewRegularly(confirm: () => void): Promise<void> {
     const { session, outlivesMembership } = this.context;
-    const guaranteed = Math.min(this.grant.ttl_ms, session.ttl_millis);
-    const duration = outlivesMembership ? this.grant.ttl_ms : guaranteed;
+    const duration = Math.min(
+      this.grant.ttl_ms,
+      outlivesMembership ? Infinity : session.ttl_millis,
+    );
     const interval = Math.min(duration / 3, outlivesMembership ? TASK_RENEWAL_INTERVAL : Infinity);
     const expired = () => this.lose("it could not be renewed before it expired");
     const { signal } = this.held;
     let { requestedAt } = this.context;
-    let oldest = Math.min(guaranteed / 2, PROMPT_GRANT);
+    let oldest = Math.min(duration / 2, PROMPT_GRANT);
     let started = false;
     this.lost.abortAfter(duration, expired);
-    for (; !signal.aborted; oldest = guaranteed / 2) {
+    for (; !signal.aborted; oldest = duration / 2) {
       const age = performance.now() - requestedAt;
       // After a late grant, the next holder may be at work already.
       started ||= age < oldest;

@@ -205,7 +205,6 @@ void Member::begin_leaving(Instant now) {
   finish_by_ = now + kLastWritesTime;
   running_->end_waits();
   sequence_->sweep(now);
-  if (expired_) running_->fail_tasks();
 }
 
 bool Member::step(MemberServices& services, Instant now) {
@@ -237,7 +236,7 @@ void Member::finish() {
   close({Code::kUnavailable, "the server is stopping"});
   if (running_) {
     run_tasks();
-    running_->close(expired_ && options_.expected_to_leave);
+    running_->close(expired_ && (options_.expected_to_leave || running_->holds_task()));
     sequence_.reset();
     running_.reset();
   }

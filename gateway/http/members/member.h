@@ -37,7 +37,7 @@ struct MemberOptions {
   bool explicit_tokens = false;   // see AgentOptions
   // It takes batches of numbered calls, and only new requests keep it alive.
   bool sequenced = false;
-  bool expected_to_leave = false;  // if it expires, it is listed as lost
+  bool expected_to_leave = false;  // otherwise expiry counts as a loss only if it holds a task
   // Of an earlier membership, by pattern. Writes under them are refused.
   std::map<std::string, FenceToken> lost_claims{};
   // If set, it gets the events instead of the member's log.

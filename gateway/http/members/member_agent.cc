@@ -254,18 +254,13 @@ void MemberAgent::on_state_request(const StateRequested& request) {
   hooks_.on_event(event.set("deadline_millis", request.remaining_millis));
 }
 
-void MemberAgent::fail_tasks() {
-  calls_->start();  // first releases the grants that were given back
-  std::vector<std::string> tasks;
+bool MemberAgent::holds_task() {
+  bool found = false;
   executor_->runtime().inspect([&](const Agent& agent) {
-    for (const auto& [pattern, claim] : agent.claims().held())
-      if (is_task_key(pattern) && !claim.leaving) tasks.push_back(pattern.substr(kTaskKeys.size()));
+    found = std::ranges::any_of(agent.claims().held(),
+                                [](const auto& one) { return is_task_key(one.first); });
   });
-  for (const std::string& task : tasks)
-    calls_->add(
-        Json::object({{"op", "task_fail"}, {"task_id", task}, {"why", "its holder was lost"}}),
-        [](const Json&) {});
-  calls_->start();
+  return found;
 }
 
 void MemberAgent::close(bool as_lost) {

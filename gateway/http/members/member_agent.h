@@ -50,8 +50,7 @@ class MemberAgent {
   void poll();
   // Abandons the waits for claims and tasks, which then fail with kUnavailable.
   void end_waits() { calls_->end_waits(); }
-  // Reports a failed attempt for each task that it holds, as the coordinator does for a lost agent.
-  void fail_tasks();
+  [[nodiscard]] bool holds_task();
   // Leaves the swarm, and gives every open call its result.
   void close(bool as_lost);
 
