@@ -184,3 +184,15 @@ await scenario("a task lasts for its own ttl when the membership expires", async
   };
   assert.equal(await ada.nextTask(work, { ttl: "10m" }), 7);
 });
+
+await scenario(
+  "a handler can update a key while another update waits for the round",
+  async (swarm) => {
+    const add = (agent) => agent.update("n", (n = 0) => n + 1);
+    const ada = await swarm.agent("ada", {
+      onStateRequest: async (_, self) => void (await add(self)),
+    });
+    await Promise.all([ada.sync(["n"], { timeout: wait }), add(ada)]);
+    assert.equal(await ada.get("n"), 2);
+  },
+);
