@@ -271,7 +271,10 @@ std::size_t AgentExecutor::stop_waiting(const Arguments& arguments) {
 
 void AgentExecutor::withdraw(RequestId request) {
   auto* const found = open_.find(request);
-  if (found == nullptr || closing_ || !std::exchange(found->waits, false)) return;
+  if (found == nullptr || closing_) return;
+  if (hosted_ && found->cancelled && found->operation->effect == Effect::kRead)
+    *found->cancelled = true;
+  if (!std::exchange(found->waits, false)) return;
   if (scheduler_.is_held(request)) {
     reply(request, error_reply(wait_withdrawn(), found->id));
     wake();

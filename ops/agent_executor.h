@@ -107,7 +107,7 @@ class AgentExecutor {
   // The round still runs, but no longer holds up other calls. Ignores any other request.
   void release_round(RequestId request);
   // Ends a wait for a claim, task or message, also at the coordinator. Its reply is a timeout,
-  // unless it already has a result. Ignores any other request.
+  // unless it already has a result. Also stops a hosted agent's direct read. Ignores any other.
   void withdraw(RequestId request);
   // Answers a StateRequested that was delivered. False if the agent is overloaded.
   [[nodiscard]] bool answer_round(StateReplyCommand reply);

@@ -196,3 +196,18 @@ await scenario(
     assert.equal(await ada.get("n"), 2);
   },
 );
+
+await scenario(
+  "reads that wait for a revision hold up nothing, and can be aborted",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    const { revision } = await ada.put("plan", 1);
+    const controller = new AbortController();
+    const options = { at_least: 1000, timeout: "10m", signal: controller.signal };
+    const reads = Promise.allSettled(Array.from({ length: 12 }, () => ada.getRecord("x", options)));
+    assert.equal(await ada.get("plan"), 1);
+    controller.abort();
+    await reads;
+    assert.equal((await ada.getRecord("plan", { at_least: revision })).value, 1);
+  },
+);

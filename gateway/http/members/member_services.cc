@@ -5,6 +5,7 @@
 #include <list>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace waggle::gateway::http {
@@ -38,31 +39,41 @@ class MemberServices::PooledCalls final : public CallRunner {
   ~PooledCalls() override { shared_->abandoned = true; }
 
   void add(RequestId id, Request request, FenceSource fences) override {
-    queued_.emplace_back([&services = services_, shared = shared_, id, request = std::move(request),
-                          fences = std::move(fences)] {
+    Lane& lane = request.arguments.has("at_least") ? waiting_reads_ : others_;
+    lane.queued.emplace_back(id, [&services = services_, shared = shared_, id,
+                                  request = std::move(request), fences = std::move(fences)] {
       if (shared->abandoned) return;
       Result<Reply> reply = run(services, *shared, request, fences);
       const std::lock_guard lock(shared->mutex);
       shared->finished.emplace_back(id, std::move(reply));
       shared->wake();
     });
-    start_queued();
+    start_queued(lane);
   }
 
   std::vector<Finished> take() override {
     std::unique_lock lock(shared_->mutex);
     std::vector<Finished> finished = std::exchange(shared_->finished, {});
     lock.unlock();
-    running_ -= finished.size();
-    start_queued();
+    for (Lane* lane : {&others_, &waiting_reads_}) {
+      for (const Finished& one : finished) lane->running.erase(one.first);
+      start_queued(*lane);
+    }
     return finished;
   }
 
  private:
-  void start_queued() {
-    for (; !queued_.empty() && running_ < kThreadsPerMember && !is_paused_(); queued_.pop_front()) {
-      services_.calls_.add(std::move(queued_.front()));
-      ++running_;
+  struct Lane {
+    std::size_t threads;
+    std::list<std::pair<RequestId, std::function<void()>>> queued{};  // the member limits these
+    std::set<RequestId> running{};
+  };
+
+  void start_queued(Lane& lane) {
+    while (!lane.queued.empty() && lane.running.size() < lane.threads && !is_paused_()) {
+      services_.calls_.add(std::move(lane.queued.front().second));
+      lane.running.insert(lane.queued.front().first);
+      lane.queued.pop_front();
     }
   }
 
@@ -103,8 +114,9 @@ class MemberServices::PooledCalls final : public CallRunner {
   MemberServices& services_;
   const std::shared_ptr<Shared> shared_;
   const std::function<bool()> is_paused_;
-  std::list<std::function<void()>> queued_;  // the member limits its open calls
-  std::size_t running_ = 0;
+  // Apart, so that reads which wait for a revision do not hold up the call that commits it.
+  Lane waiting_reads_{kWaitingReadsMax / 2};
+  Lane others_{kThreadsPerMember};
 };
 
 PortOpener MemberServices::port_opener(const SwarmId& swarm, const IdentityPtr& who) {
