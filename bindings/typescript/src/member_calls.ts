@@ -62,7 +62,6 @@ export class MemberCalls implements Calls {
   private count = 0;
   private bytes = 0;
   private lastNumber = 0;
-  private lastWrite = 0;
 
   constructor(
     private readonly connection: Connection,
@@ -77,7 +76,6 @@ export class MemberCalls implements Calls {
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
     const limit = new Scope(this.connection.closed, options.signal);
     const pending: Pending = { name, number: ++this.lastNumber, limit, allowed };
-    if (!OPERATIONS[name].reads) this.lastWrite = pending.number;
     const waits = WAITING.has(name) && allowed > 0;
     const result = waits ? this.wait(pending, args) : this.retry(pending, () => args, options);
     if (!waits) this.blocking.set(pending, result);
@@ -143,7 +141,7 @@ export class MemberCalls implements Calls {
     return wait.repeat(send, () => isLast);
   }
 
-  /** Repeats a call that the server could not run, unless that would change the order of writes. */
+  /** Repeats a call that the server could not run, unless that would put a write behind later calls. */
   private async retry(
     pending: Pending,
     args: () => JsonObject,
@@ -174,7 +172,8 @@ export class MemberCalls implements Calls {
         pending.lastError = error;
         await backOff(failures, limit.signal);
         limit.signal.throwIfAborted();
-        if (!reads && !ACQUIRING.has(name) && this.lastWrite !== pending.number)
+        const waits = WAITING.has(name) && pending.allowed > 0;
+        if (!reads && !waits && this.lastNumber !== pending.number)
           throw pending.inDoubt ? unknownOutcome(error.message) : error;
       }
     }
