@@ -112,12 +112,13 @@ Status CallQueue::submit(CallId id, Json json) {
   if (call.amend) std::exchange(call.amend, nullptr)(*request);
   call.changes_keys = !request->command && request->operation->effect != Effect::kRead;
   if (auto& command = request->command) {
+    const auto* claim = get_if<ClaimCommand>(&*command);
+    const bool takes = claim != nullptr && claim->verb == ClaimVerb::kTake;
+    if (takes && !takes_claims_) return failed(Code::kUnavailable, "the agent is leaving");
     call.is_write = is_durable_write(*command);
     const auto* sync = get_if<SyncCommand>(&*command);
     call.changes_keys = call.is_write || (sync != nullptr && sync->min_offers == 0);
-    const auto* claim = get_if<ClaimCommand>(&*command);
-    if (claim != nullptr && claim->verb == ClaimVerb::kTake)
-      claiming_[id] = {claim->pattern, claim->caller};
+    if (takes) claiming_[id] = {claim->pattern, claim->caller};
     if (holds_alternative<SyncCommand>(*command))
       request->cancelled = call.abandoned =
           std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
@@ -199,6 +200,7 @@ void CallQueue::discard(const Json& result) {
 }
 
 void CallQueue::end_waits() {
+  takes_claims_ = false;
   for (const auto& [id, claimed] : std::map(claiming_)) {
     const ResultHandler report = std::move(calls_.at(id).on_result);
     abandon(id);

@@ -55,7 +55,7 @@ class CallQueue {
   void abandon(CallId id);
   // The same for a result that has arrived but was never passed on.
   void discard(const Json& result);
-  // Abandons the requests for claims and tasks, which fail with kUnavailable.
+  // Abandons the requests for claims and tasks, also future ones, which fail with kUnavailable.
   void end_waits();
   // Closes the executor and fails every call that has no result.
   AgentExit close();
@@ -107,6 +107,7 @@ class CallQueue {
   std::map<Claimed, Json> unwanted_claims_;  // the calls that release what abandoned calls got
   std::size_t open_writes_ = 0;
   bool flush_wanted_ = false;
+  bool takes_claims_ = true;
 };
 
 }  // namespace waggle::cli
