@@ -76,6 +76,7 @@ export class Agent extends Client {
   private readonly claims = new HeldClaims();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
+  private claimLostAt = -Infinity;
   private hasRequestedTask = false;
   private closing: Promise<void> | undefined;
 
@@ -279,6 +280,8 @@ export class Agent extends Client {
   ): Lease<Grant> {
     const [session, { closed }] = [this.membership.latest!, this.connection];
     const context = { calls: this.calls, events: this.hub, session, closed };
+    // Its loss may have arrived with it, so it counts as too old to be trusted.
+    if (this.claimLostAt >= requestedAt) requestedAt = -Infinity;
     return new Lease(grant, { ...context, requestedAt, outlivesMembership });
   }
 
@@ -326,6 +329,7 @@ export class Agent extends Client {
   }
 
   private onEvent(event: AgentEvent, session: Session): void {
+    if (event.event === "claim_lost") this.claimLostAt = performance.now();
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
     this.hub.emit(event);
