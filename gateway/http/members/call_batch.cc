@@ -67,8 +67,7 @@ CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bo
     return Error{Code::kRejected, "to leave, send DELETE /v1/members"};
   Result<MemberCall> call = check_member_call(*request, *std::move(json), is_observer);
   if (!call) return call.error();
-  // A repeat would lose its place, so the call waits until its client abandons it.
-  call->expires = false;
+  call->numbered = true;
   return CallBatch::Call{*std::move(call), WriteSubject(*request)};
 }
 

@@ -19,7 +19,9 @@ struct MemberCall {
   // because there is none, its result is reported instead.
   Json lookup{};
   bool urgent = false;  // passes the calls that wait for room
-  bool expires = true;  // fails if the member stays disconnected for the server's timeout
+  // A CallSequence keeps its grant. A repeat would lose its place, so it waits for a connection
+  // until it is abandoned.
+  bool numbered = false;
 };
 
 // What a client adds to the outcome of a write, and an agent does not.

@@ -85,7 +85,7 @@ void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
         failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
         nullptr);
   const std::size_t bytes = json_bytes(call.json);
-  const Instant deadline = call.expires ? monotonic_now() + timeout_ : Instant::never();
+  const Instant deadline = call.numbered ? Instant::never() : monotonic_now() + timeout_;
   ReadVersions::Basis basis = versions_.basis_of(call.json);
   waiting_bytes_ += bytes;
   waiting_.push_back(
@@ -160,12 +160,13 @@ void MemberAgent::start(WaitingCall waiting) {
     versions_.note_writes(seen->written);
     *observed = seen;
   };
-  auto on_result = [this, id = waiting.id, observed, lookup = std::move(waiting.call.lookup),
+  auto on_result = [this, id = waiting.id, numbered = waiting.call.numbered, observed,
+                    lookup = std::move(waiting.call.lookup),
                     report = std::move(waiting.on_result)](Json result) {
     started_.erase(id);
     if (!lookup.is_null() && may_lack_document(result))
       return look_up(id, lookup, std::move(result), report);
-    remember_grant(id, result);
+    if (!numbered) remember_grant(id, result);
     report(std::move(result), *observed);
   };
   started_[waiting.id] =
