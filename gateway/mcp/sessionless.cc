@@ -40,9 +40,22 @@ void append_text(Arguments& object, const std::string& text) {
   object.set("text", object.has("text") ? object.text("text") + "; " + text : text);
 }
 
+// Any window's calls keep the agent alive, and with it the renewals for a window that has gone. So
+// by default, the claim of a window without a name lasts only as long as an idle agent does.
+void choose_renewal(Arguments& arguments, const Arguments& validated, const Client& client) {
+  if (is_given(arguments, "renew") || client.is_named || validated.has("caller")) {
+    arguments.set("renew", validated.flag("renew"));
+    arguments.set("ttl", validated.text("ttl"));
+    return;
+  }
+  const std::int64_t asked = is_given(arguments, "ttl") ? validated.millis("ttl") : 0;
+  arguments.set("renew", false);
+  arguments.set("ttl", fmt::format("{}ms", std::max(asked, client.sessionless_ttl->count)));
+}
+
 }  // namespace
 
-Status make_sessionless(ToolCall& call, const Request& request, Millis ttl) {
+Status make_sessionless(ToolCall& call, const Request& request, const Client& client) {
   call.is_sessionless = true;
   Arguments& arguments = call.arguments;
   if (const Json* token = request.arguments.find("token")) arguments.set("token", *token);
@@ -55,21 +68,22 @@ Status make_sessionless(ToolCall& call, const Request& request, Millis ttl) {
   if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent"))
     arguments.set("agent", caller);
   if (!call.takes_claim) return {};
+  // Two models can choose the same name, and a repeated claim would give both its token.
   arguments.set("caller", caller);
-  // Other clients keep the agent alive, which would renew a departed client's claim for ever.
-  arguments.set("renew", false);
-  if (!is_given(arguments, "ttl")) arguments.set("ttl", fmt::format("{}ms", ttl.count));
+  choose_renewal(arguments, request.arguments, client);
   return {};
 }
 
 void add_token_advice(const ToolCall& call, Arguments& result) {
   if (!is_failure(result.json())) {
-    if (call.takes_claim)
-      append_text(
-          result,
-          fmt::format(
-              R"(pass "{}" with every write, report, renewal and release under this claim; it expires in {} unless you call claim_renew)",
-              token_field(call), duration_text(call.arguments.millis("ttl"))));
+    if (!call.takes_claim) return;
+    append_text(
+        result,
+        fmt::format(R"(pass "{}" with every write, report, renewal and release under this claim)",
+                    token_field(call)));
+    if (!call.arguments.flag("renew"))
+      append_text(result, fmt::format("it expires in {} unless you call claim_renew",
+                                      duration_text(call.arguments.millis("ttl"))));
   } else if (result.text("reason") == to_text(Reason::kClaimed) || result.has("blocked")) {
     append_text(
         result,

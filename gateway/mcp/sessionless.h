@@ -11,9 +11,9 @@
 
 namespace waggle::gateway::mcp {
 
-// Refuses a call that only a holder may make unless it has a token. A claim that the call takes
-// lasts for `ttl` by default. `request` is the validated call.
-[[nodiscard]] Status make_sessionless(ToolCall& call, const Request& request, Millis ttl);
+// Refuses a call that only a holder may make unless it has a token. `request` is the validated
+// call.
+[[nodiscard]] Status make_sessionless(ToolCall& call, const Request& request, const Client& client);
 // Tells the model what to pass, in a grant or in a refusal because of a claim.
 void add_token_advice(const ToolCall& call, Arguments& result);
 

@@ -193,7 +193,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
   if (call.takes_claim) call.taken_pattern = claim->pattern;
   if (client.sessionless_ttl)
-    if (const Status valid = make_sessionless(call, *request, *client.sessionless_ttl); !valid)
+    if (const Status valid = make_sessionless(call, *request, client); !valid)
       return std::unexpected(valid.error());
   limit_waits(request->arguments, call.arguments);
   if (call.operation == &result_read_operation()) call.arguments = request->arguments;

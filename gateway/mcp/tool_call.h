@@ -26,8 +26,9 @@ struct Client {
   SwarmId swarm;
   std::string owner{};  // of long results
   PathResolver resolve_path{};
-  // Set if it has no session: the default time to live of its claims.
+  // Set if it has no session: how long its agent lives without a call.
   std::optional<Millis> sessionless_ttl{};
+  bool is_named = false;  // by a bearer token or an id
 };
 
 // An entry of a list in "path".

@@ -204,10 +204,10 @@ class WithoutSession(McpHttpCase):
         super().setUp()
         self.serve_http("--memory")
 
-    def act(self, tool, action, **arguments):
+    def act(self, tool, action, query="", **arguments):
         given = {"arguments": arguments} if tool == "advanced" else arguments
         request = stateless("tools/call", name=tool, arguments={"action": action, **given})
-        return content(self.fetch("/mcp", *request).text)
+        return content(self.fetch("/mcp" + query, *request).text)
 
     def needs_token(self, token, *action, **arguments):
         refusal = self.act(*action, **arguments)
@@ -267,12 +267,26 @@ class WithoutSession(McpHttpCase):
             self.needs_token(token, "task_write", report, task_id=report)
         self.assertEqual(self.holders(), ["bob"])
 
+    def test_a_claim_is_renewed_for_a_named_window_or_on_request(self):
+        for pattern, way in enumerate([{"query": "?id=ada&ttl=5s"}, {"caller": "a"},
+                                       {"renew": "true"}]):
+            grant = self.act("claim", "claim", pattern=str(pattern), ttl="4s",
+                             **{"query": "?ttl=5s", **way})
+            self.assertNotIn("expires", grant["text"])
+        self.assertIn("in 5 s", self.act("claim", "claim", "?ttl=5s", pattern="last")["text"])
+
+        def held():
+            self.act("state_read", "list", "?id=ada&ttl=5s")
+            return [one["pattern"] for one in self.act("swarm", "claim_list", "?ttl=5s")["claims"]]
+
+        self.until(lambda: held() == ["0", "1", "2"], "the end of only the last claim")
+
     def test_other_clients_neither_renew_a_claim_nor_take_the_notice_of_its_end(self):
         def is_noticed():
             return "claim_lost" in str(self.act("state_read", "list"))
 
-        self.assertEqual(self.act("claim", "claim", pattern="j")["ttl_ms"], 600_000)
-        token = self.act("claim", "claim", pattern="k", ttl="1s")["token"]
+        self.assertEqual(self.act("claim", "claim", pattern="j", ttl="1s")["ttl_ms"], 600_000)
+        token = self.act("claim", "claim", pattern="k", ttl="1s", renew=False)["token"]
         self.until(lambda: is_noticed() and len(self.holders()) == 1, "the claim's end")
         self.assertTrue(self.act("state_write", "put", key="k", value=1)["ok"])
         late = self.act("state_write", "put", key="k", value=2, token=token)
