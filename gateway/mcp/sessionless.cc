@@ -65,7 +65,8 @@ Status make_sessionless(ToolCall& call, const Request& request, const Client& cl
         token_field(call)));
   const std::string caller = "caller-" + to_hex(random_seed());
   // A check of files would otherwise count every claim of the agent as the caller's.
-  if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent"))
+  if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent") &&
+      (!request.arguments.has("agent") || request.arguments.text("agent") == client.agent.value()))
     arguments.set("agent", caller);
   if (!call.takes_claim) return {};
   // Two models can choose the same name, and a repeated claim would give both its token.

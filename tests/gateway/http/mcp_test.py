@@ -259,6 +259,8 @@ class WithoutSession(McpHttpCase):
         self.needs_token(tokens[0], "claim", "claim_renew", path="a")
         self.needs_token(tokens[0], "claim", "claim_release", path="a")
         self.needs_token(tokens[1], "claim", "claim_handover", path="b", to="bob")
+        self.assertTrue(self.act("advanced", "guard_check", paths=["b"], agent="bob")["ok"])
+        self.assertFalse(self.act("advanced", "guard_check", paths=["c"], agent="mcp")["ok"])
         self.assertIn('"tokens"', self.act("claim", "claim_release", path=["c", "d"])["text"])
         self.act("claim", "claim_release", path=["c", "d"], tokens=tokens[2:])
         for report in "task_done", "task_fail":
