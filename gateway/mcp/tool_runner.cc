@@ -90,7 +90,7 @@ void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
   if (calls_) calls_->abandon(found->started);
-  release(found->steps.cancel());
+  release(found->steps.call(), found->steps.cancel());
   if (found->observed) note_received(received_reads(*found->observed, {}));
   pending_.erase(found);
 }
@@ -137,12 +137,19 @@ void ToolRunner::end_step(Pending& pending, Json result) {
   if (calls_) calls_->abandon(pending.started);
   pending.started = 0;
   pending.result.reset();
-  release(pending.steps.accept(std::move(result), pending.age()));
+  release(pending.steps.call(), pending.steps.accept(std::move(result), pending.age()));
 }
 
-void ToolRunner::release(const Json::Array& grants) {
+void ToolRunner::release(const ToolCall& call, const Json::Array& grants) {
   if (!calls_ || grants.empty()) return;
-  for (const Json& grant : grants) calls_->discard(grant);
+  for (const Json& grant : grants) {
+    // discard() keeps a claim while a call without "caller" asks for it.
+    if (is_given(call.arguments, "caller")) {
+      calls_->add(release_call(Arguments(grant)), [](const Json& /*result*/) {});
+    } else {
+      calls_->discard(grant);
+    }
+  }
   calls_->start();
 }
 

@@ -224,6 +224,16 @@ class McpTest(McpCase):
             self.assertEqual(self.call("claim", action="claim", path=bad)["code"], "rejected", bad)
         self.assertEqual(self.held(), [])
 
+    def test_a_waiting_list_gives_its_paths_to_another_caller(self):
+        token = self.out("claim", "take", "~path/a").strip()
+        self.out("claim", "take", "~path/b")
+        calls = [self.send("tools/call", name="claim",
+                           arguments={"action": "claim", "wait": 20, **arguments})
+                 for arguments in ({"path": ["a", "b"], "caller": "x"}, {"path": "a"})]
+        self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
+        self.out("claim", "release", "~path/a", "--token", token)
+        self.assertFalse(self.receive(calls[1])["isError"])
+
     def test_refusals_name_arguments_instead_of_flags(self):
         refusal = self.call("task_write", action="task_claim")["text"]
         self.assertIn("the argument 'can'", refusal)
