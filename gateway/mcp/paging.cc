@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::size_t kPageBytes = kResultBytesMax * 4 / 5;
 constexpr char kSnapshotMark = ':';  // EPOCH@REVISION:BASE64_OF_THE_LAST_KEY
+constexpr char kCommitMark = '~';    // likewise
 
 // Where the page that starts at `begin` ends. It has at least one item if any is left.
 std::size_t page_end(const Json::Array& items, std::size_t begin, std::uint64_t limit,
@@ -37,26 +38,41 @@ const std::string& change_key(const Json& change) {
   return *change.find("key")->text();
 }
 
-// A cursor cannot point into a commit, so a page always ends with a whole one.
-void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit) {
+// A page ends with a whole commit, unless that commit alone is too long. It is then paged by key.
+void cut_delta(Arguments& page, Json::Array& changes, std::uint64_t limit,
+               const std::optional<KeyPosition>& resumed) {
+  const auto cursor_at = [to = page.text("to")](std::uint64_t revision) {
+    return fmt::format("{}@{}", to.substr(0, to.find('@')), revision);
+  };
   const auto splits_commit = [&](std::size_t at) {
     return at < changes.size() && change_version(changes[at]) == change_version(changes[at - 1]);
   };
+  if (resumed)
+    std::erase_if(changes, [&](const Json& one) {
+      return change_key(one) <= resumed->last_key &&
+             cursor_at(change_version(one) - 1) == resumed->cursor;
+    });
   std::size_t end = page_end(changes, 0, limit);
   while (end > 1 && splits_commit(end)) --end;
   while (splits_commit(end)) ++end;
+  if (page_end(changes, 0, end) < end) {
+    std::ranges::sort(changes.data(), changes.data() + end, {}, change_key);
+    end = page_end(changes, 0, end);
+  }
   page.set("more", end < changes.size());
   if (end == changes.size()) return;
+  const Json& last = changes[end - 1];
+  page.set("to", splits_commit(end) ? cursor_at(change_version(last) - 1) + kCommitMark +
+                                          to_base64(change_key(last))
+                                    : cursor_at(change_version(last)));
   changes.resize(end);
-  const std::string to = page.text("to");
-  page.set("to", fmt::format("{}@{}", to.substr(0, to.find('@')), change_version(changes.back())));
 }
 
 // The revisions within a snapshot may have been compacted away, so it is paged by key. The last
 // page gives the cursor of the first, whose changes then cover what was written between the pages.
 void cut_snapshot(Arguments& page, Json::Array& changes, std::uint64_t limit,
-                  const std::optional<SnapshotPosition>& resumed) {
-  if (resumed) {
+                  const std::optional<KeyPosition>& resumed) {
+  if (resumed && !resumed->in_commit) {
     std::erase_if(changes, [&](const Json& one) { return change_key(one) <= resumed->last_key; });
     page.set("to", resumed->cursor);
     page.set("snapshot", false);  // true would tell the reader to discard the earlier pages
@@ -98,14 +114,14 @@ void cut_lists(Arguments& page, std::uint64_t offset, std::uint64_t limit) {
 
 }  // namespace
 
-Status resume_snapshot(ToolCall& call) {
+Status resume_changes(ToolCall& call) {
   const std::string since = call.arguments.text("since");
-  const std::size_t mark = since.find(kSnapshotMark);
+  const std::size_t mark = std::min(since.find(kSnapshotMark), since.find(kCommitMark));
   if (mark == std::string::npos) return {};
   Result<std::string> key = from_base64(std::string_view(since).substr(mark + 1));
   if (!key) return wrong(R"("since": expected the `to` of an earlier result)");
-  call.resumed = SnapshotPosition{since.substr(0, mark), *std::move(key)};
-  call.arguments.set("since", 0);
+  call.resumed = KeyPosition{since.substr(0, mark), *std::move(key), since[mark] == kCommitMark};
+  call.arguments.set("since", call.resumed->in_commit ? Json(call.resumed->cursor) : Json(0));
   return {};
 }
 
@@ -119,7 +135,7 @@ Json page_of(const ToolCall& call, Json result) {
     if (page.flag("snapshot")) {
       cut_snapshot(page, changes, limit, call.resumed);
     } else {
-      cut_delta(page, changes, limit);
+      cut_delta(page, changes, limit, call.resumed);
     }
     page.set("changes", std::move(changes));
   } else if (!gateway_parameters(*call.operation).empty()) {

@@ -179,7 +179,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   if (const Status valid = extract_path_list(call); !valid) return std::unexpected(valid.error());
   add_gateway_defaults(call);
   if (const Status valid =
-          call.operation->paging == Paging::kChanges ? resume_snapshot(call) : Status();
+          call.operation->paging == Paging::kChanges ? resume_changes(call) : Status();
       !valid)
     return std::unexpected(valid.error());
   // Validation needs only some agent's id. The agent validates the call again under its own.

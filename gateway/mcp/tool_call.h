@@ -37,9 +37,11 @@ struct ListedPath {
   Json token;           // null if none was given
 };
 
-struct SnapshotPosition {
-  std::string cursor;  // of the snapshot's first page
+// A position within a snapshot or a commit.
+struct KeyPosition {
+  std::string cursor;  // of the snapshot's first page, or of the revision before the commit
   std::string last_key;
+  bool in_commit = false;
 };
 
 struct ToolCall {
@@ -52,7 +54,7 @@ struct ToolCall {
   Arguments arguments{};
   Arguments paging{};     // values of gateway_parameters()
   bool describe = false;  // return the operation's schema instead of running it
-  std::optional<SnapshotPosition> resumed{};
+  std::optional<KeyPosition> resumed{};
   std::vector<ListedPath> paths{};  // the operation runs once for each
   std::string taken_pattern{};      // of a list, the first
   bool takes_claim = false;

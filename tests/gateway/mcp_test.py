@@ -283,12 +283,26 @@ class McpTest(McpCase):
         self.assertEqual([one["body"] for one in tasks["tasks"]], [text] * tasks["next_offset"])
         for result, field, content in [
             (self.call("state_read", action="get", keys=keys), "records", "value"),
-            (self.call("changes", since=1, prefix="k"), "changes", "value"),
             (self.call("message", action="message_receive"), "messages", "body"),
         ]:
             self.assertEqual([one[content] for one in self.continued(result, field)], [text] * 12)
         self.assertEqual(self.call("result_read", result_id=result["shortened"]["result_id"],
                                    page=9)["code"], "rejected")
+
+    def test_the_cursor_alone_leads_through_a_long_commit(self):
+        text, keys = "x" * 9_000, [f"k{n:02}" for n in range(12)]
+        page = self.call("changes")
+        for _ in range(2):
+            self.call("state_write", action="group",
+                      entries=[{"op": "put", "key": key, "value": text} for key in reversed(keys)])
+            page = self.call("changes", since=page["to"])
+            changes = page["changes"]
+            self.call("state_write", action="put", key="k00", value="later")
+            for _ in range(4):
+                page = self.call("changes", since=page["to"])
+                changes += page["changes"]
+            self.assertCountEqual([(one["key"], one["value"]) for one in changes],
+                                  [(key, text) for key in keys] + [("k00", "later")])
 
     def test_a_key_counts_as_received_with_its_page(self):
         def can_write():
