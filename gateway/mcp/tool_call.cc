@@ -118,13 +118,22 @@ Json relative_paths(const Json& given, const PathResolver& resolve) {
 void normalize_names(Arguments& arguments, const PathResolver& resolve) {
   if (const std::string glob = arguments.text("glob"); glob.ends_with('/'))
     arguments.set("glob", glob + '*');
-  for (const char* name : {"path", "paths"}) {
-    if (!arguments.has(name)) continue;
-    // Some clients send a list as its JSON text. "[1]" is a pattern.
-    const std::string text = arguments.text(name);
-    const Result<Json> list = parse_json(text);
-    const bool is_list = list && list->array() != nullptr && text.contains('"');
-    arguments.set(name, relative_paths(is_list ? *list : *arguments.find(name), resolve));
+  for (const char* name : {"path", "paths"})
+    if (const Json* given = arguments.find(name))
+      arguments.set(name, relative_paths(*given, resolve));
+}
+
+// Some clients send a union's value as its JSON text. "[1]" can be a name or a pattern.
+void unquote_lists(ToolCall& call) {
+  for (const Parameter& parameter : call.operation->parameters) {
+    const std::string_view name = parameter.name;
+    if (parameter.type != ParameterType::kNames && parameter.type != ParameterType::kFieldPath &&
+        name != "path" && name != "paths" && name != "vote")
+      continue;
+    const std::string text = call.arguments.text(name);
+    if (const Result<Json> list = parse_json(text);
+        list && list->array() != nullptr && text.contains('"'))
+      call.arguments.set(name, *list);
   }
 }
 
@@ -175,6 +184,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   if (call.describe) return call;
   read_waits_as_seconds(call.arguments);
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
+  unquote_lists(call);
   normalize_names(call.arguments, client.resolve_path);
   if (const Status valid = extract_path_list(call); !valid) return std::unexpected(valid.error());
   add_gateway_defaults(call);

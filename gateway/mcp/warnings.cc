@@ -33,6 +33,17 @@ bool is_empty_list(const Json& result, std::string_view name) {
   return list != nullptr && *list == Json(Json::Array());
 }
 
+// Some clients send a union's value as its JSON text, but a program can also mean that text.
+std::string quoted_value_warning(const ToolCall& call) {
+  if (call.operation->compares_value || is_given(call.arguments, "type")) return {};
+  for (const char* name : {"value", "body", "result", "checkpoint"}) {
+    const Json* const given = call.arguments.find(name);
+    if (given != nullptr && given->text() != nullptr && parse_json(*given->text()))
+      return fmt::format(R"("{}" arrived as a string, and the JSON in it was not parsed)", name);
+  }
+  return {};
+}
+
 }  // namespace
 
 bool claims_keys(const ToolCall& call) {
@@ -51,7 +62,7 @@ std::string warning_for(const ToolCall& call, const Json& result, const Json& fi
     return fmt::format(R"("glob" must match the whole key; for a prefix, pass '{}*')", glob);
   if (is_empty_list(result, "changes") && call.arguments.text("prefix").ends_with('*'))
     return R"("prefix" is plain text, in which * is no wildcard)";
-  return {};
+  return quoted_value_warning(call);
 }
 
 }  // namespace waggle::gateway::mcp

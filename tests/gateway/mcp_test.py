@@ -188,6 +188,18 @@ class McpTest(McpCase):
         self.assertIn("'spec/*'", warning("spec/"))
         self.assertIsNone(warning("plan/*"))
 
+    def test_a_union_that_arrives_as_a_string_is_parsed_or_reported(self):
+        self.call("state_write", action="put", key="m", field='["a","b"]', value=1)
+        self.assertEqual(self.call("state_read", action="get", key="m")["fields"][0]["name"], "a")
+        proposal = self.call("proposal_write", action="propose", title="t", options=["a", "b"])
+        self.assertTrue(self.call("proposal_write", action="vote", vote='["b","a"]',
+                                  proposal_id=proposal["proposal_id"])["ok"])
+        self.assertTrue(self.call("changes", since="1", wait="1")["ok"])
+        for value, warns in ('{"a":1}', True), ("3", True), ("north", False), ({"a": 1}, False):
+            result = self.call("state_write", action="put", key="k", value=value)
+            self.assertEqual("warning" in result, warns, value)
+            self.assertEqual(self.call("state_read", action="get", key="k")["value"], value)
+
     def test_a_prefix_is_listed_or_explained(self):
         self.call("state_write", action="put", key="spec/a", value=1)
         self.assertEqual(len(self.call("state_read", action="list", glob="spec/")["records"]), 1)
