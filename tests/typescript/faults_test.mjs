@@ -150,3 +150,12 @@ await scenario("a local copy never shows part of a group", async (swarm) => {
   await until(() => streamed.get("last") === 1 && polled.get("last") === 1);
   assert.deepEqual([...totals], [0]);
 });
+
+await scenario("subscriptions continue after a restart", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  for (const pattern of ["kept/*", "ended/*"]) await ada.subscribe({ pattern, ttl: "1h" });
+  await ada.unsubscribe("ended/*");
+  await swarm.restart();
+  const names = (await ada.subscriptions()).subscriptions.map(({ name }) => name);
+  assert.deepEqual(names.sort(), ["kept/*", "~proposals"]);
+});

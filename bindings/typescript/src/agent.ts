@@ -21,6 +21,7 @@ import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { encodeOffers, type Offers, type StateRequest } from "./offers.js";
+import { Subscriptions } from "./subscriptions.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
@@ -74,6 +75,7 @@ export class Agent extends Client {
   private readonly membership: Membership;
   private readonly hub = new EventHub();
   private readonly claims = new HeldClaims();
+  private readonly subscribed = new Subscriptions();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
@@ -90,7 +92,7 @@ export class Agent extends Client {
       (isFirst) => (isFirst ? encoded : { ...encoded, lost_claims: this.claims.tokens() }),
       (event, session) => this.onEvent(event as AgentEvent, session),
     );
-    this.calls = new MemberCalls(this.connection, this.membership, this.claims);
+    this.calls = new MemberCalls(this.connection, this.membership, this.claims, this.subscribed);
   }
 
   /** Joins a swarm. Throws Unavailable if no server answers within the timeout. */
@@ -332,7 +334,14 @@ export class Agent extends Client {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
+    if (event.event === "subscription_expired") this.subscribed.forget(event.name);
+    if (event.event === "rejoined") this.resubscribe(session.ended.signal);
     this.hub.emit(event);
+  }
+
+  private resubscribe(ended: AbortSignal): void {
+    const report = (error: unknown) => ended.aborted || this.connection.report(error);
+    for (const line of this.subscribed.lines()) this.calls.send(line, ended, true).catch(report);
   }
 
   private async answerRound(event: StateRequestEvent, session: Session): Promise<void> {

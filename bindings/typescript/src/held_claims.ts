@@ -30,12 +30,12 @@ export class HeldClaims {
   }
 
   /** Takes the outcome of any call. */
-  note(name: OperationName, args: () => JsonObject, outcome: JsonObject | WaggleError): void {
+  note(name: OperationName, args: JsonObject, outcome: JsonObject | WaggleError): void {
     const failed = outcome instanceof WaggleError;
     if (name === "claim" && !failed) this.add(outcome);
     const ends =
       name === "claim_release" ? !isTemporary(outcome) : name === "claim_handover" && !failed;
-    if (ends && this.find(args())) this.claims.delete(String(args().pattern));
+    if (ends && this.find(args)) this.claims.delete(String(args.pattern));
   }
 
   /** Returns true the first time that the arguments name a claim of this agent. */

@@ -20,6 +20,7 @@ import { type JsonObject, sizeOf } from "./json.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
 import { unknownOutcome } from "./retry.js";
+import type { Subscriptions } from "./subscriptions.js";
 import { uniqueId } from "./unique_id.js";
 import { millis } from "./values.js";
 
@@ -37,6 +38,7 @@ const REPEATABLE = new Set<OperationName>([
   "offer",
   "presence_release",
   "presence_set",
+  "subscribe",
   "sync",
   "vote",
   "withdraw",
@@ -67,6 +69,7 @@ export class MemberCalls implements Calls {
     private readonly connection: Connection,
     private readonly membership: Membership,
     private readonly claims: HeldClaims,
+    private readonly subscriptions: Subscriptions,
   ) {}
 
   async run(name: OperationName, args: JsonObject, options: RunOptions = {}): Promise<JsonObject> {
@@ -77,7 +80,7 @@ export class MemberCalls implements Calls {
     const limit = new Scope(this.connection.closed, options.signal);
     const pending: Pending = { name, number: ++this.lastNumber, limit, allowed };
     const waits = WAITING.has(name) && allowed > 0;
-    const result = waits ? this.wait(pending, args) : this.retry(pending, () => args, options);
+    const result = waits ? this.wait(pending, args) : this.retry(pending, args, options);
     if (!waits) this.blocking.set(pending, result);
     this.expireAfter(pending, this.connection.timeout + allowed);
     this.count++;
@@ -129,12 +132,12 @@ export class MemberCalls implements Calls {
   private wait(pending: Pending, args: JsonObject): Promise<JsonObject> {
     const wait = new Wait(pending.name, pending.allowed);
     let isLast = false;
-    const remaining = () => {
+    const current = () => {
       isLast = wait.left <= LONGEST_WAIT;
-      return { ...args, wait: wait.slice(LONGEST_WAIT) };
+      return { wait: wait.slice(LONGEST_WAIT) };
     };
     const send = () =>
-      this.retry(pending, remaining).catch((error) => {
+      this.retry(pending, args, { current }).catch((error) => {
         isLast ||= !(error instanceof Timeout);
         throw error;
       });
@@ -144,20 +147,23 @@ export class MemberCalls implements Calls {
   /** Repeats a call that the server could not run, unless that would put a write behind later calls. */
   private async retry(
     pending: Pending,
-    args: () => JsonObject,
-    { internal }: RunOptions = {},
+    args: JsonObject,
+    { internal, current }: RunOptions & { current?: () => JsonObject },
   ): Promise<JsonObject> {
     const { name, limit } = pending;
     const { reads } = OPERATIONS[name];
     const call: Call = {
-      line: () => ({ ...args(), op: name }),
-      settle: (outcome) => this.claims.note(name, args, outcome),
+      line: () => ({ ...args, ...current?.(), op: name }),
+      settle: (outcome) => {
+        this.claims.note(name, args, outcome);
+        if (!(outcome instanceof WaggleError)) this.subscriptions.note(name, args);
+      },
       repeatable: reads || REPEATABLE.has(name),
       internal,
     };
     const giveUp = (sent: Call) => {
       // A release is still delivered, because until then writes are refused or others wait.
-      const stays = name === "claim_release" && this.claims.beginRelease(args());
+      const stays = name === "claim_release" && this.claims.beginRelease(args);
       if (stays || this.membership.withdraw(sent)) pending.inDoubt = true;
     };
     for (let failures = 1; ; failures++) {
