@@ -32,6 +32,7 @@ Seeds seeds() {
           {"batch", R"({"seq":3,"events_after":0,"wait":"1s"}
 {"op":"group","entries":[{"op":"put","key":"k","value":1,"if_unchanged":"true"}]}
 {"op":"task_done","task_id":"t"}
+{"seen":[{"key":"k","version":2,"deleted":true}]}
 {"abandon":3}
 {"received":2}
 {"answer":{"request_id":1,"offers":[{"key":"k","value":1}]}})"},

@@ -281,3 +281,15 @@ await scenario(
     return ["--http-tokens", tokens];
   },
 );
+
+await scenario("a subscribed change counts as received once it is taken", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.subscribe({ pattern: "plan" });
+  await ada.put("plan", "north");
+  const events = ada.events("change");
+  await swarm.client().put("plan", "south");
+  await ada.delta();
+  await assert.rejects(ada.put("plan", "east", { if_unchanged: true }), waggle.Conflict);
+  for await (const { changes } of events) if (changes[0]?.value === "south") break;
+  await ada.put("plan", "east", { if_unchanged: true });
+});

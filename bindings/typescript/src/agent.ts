@@ -76,6 +76,7 @@ export class Agent extends Client {
   private readonly hub = new EventHub();
   private readonly claims = new HeldClaims();
   private readonly subscribed = new Subscriptions();
+  private readonly unseenChanges = new WeakMap<AgentEvent, Session>();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
@@ -208,7 +209,8 @@ export class Agent extends Client {
   /** Follows events such as "claim_lost" or "rejoined", or all of them. */
   events<Name extends AgentEvent["event"]>(...names: Name[]): Feed<AgentEvent & { event: Name }> {
     const wanted = ({ event }: AgentEvent) => names.length === 0 || names.includes(event as Name);
-    const feed = new Feed((stop) => this.hub.subscribe(wanted, stop), this.connection.closed);
+    const produce = (stop: AbortSignal) => this.handOver(this.hub.subscribe(wanted, stop));
+    const feed = new Feed(produce, this.connection.closed);
     return feed as Feed<AgentEvent & { event: Name }>;
   }
 
@@ -336,7 +338,23 @@ export class Agent extends Client {
     if (event.event === "state_request") void this.answerRound(event, session);
     if (event.event === "subscription_expired") this.subscribed.forget(event.name);
     if (event.event === "rejoined") this.resubscribe(session.ended.signal);
+    if (event.event === "change") this.unseenChanges.set(event, session);
     this.hub.emit(event);
+  }
+
+  /** A change counts as received only when the application takes it. */
+  private async *handOver(events: AsyncIterable<AgentEvent>): AsyncGenerator<AgentEvent> {
+    for await (const event of events) {
+      const session = this.unseenChanges.get(event);
+      if (session && event.event === "change") {
+        this.unseenChanges.delete(event);
+        const seen = (event.changes as JsonObject[])
+          .filter(({ ephemeral }) => !ephemeral)
+          .map(({ key, version, deleted }) => ({ key, version, deleted }) as JsonObject);
+        this.calls.send({ seen }, session.ended.signal).catch(ignore);
+      }
+      yield event;
+    }
   }
 
   private resubscribe(ended: AbortSignal): void {

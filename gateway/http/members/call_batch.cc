@@ -47,12 +47,14 @@ CallBatch::Line parse_control_line(const std::string& name, const Json& value,
     if (!answer) return answer.error();
     return *std::move(answer);
   }
+  if (name == "seen" && value.array() != nullptr) return versions_in(*value.array());
   if (std::uint64_t number = 0; value.natural(number)) {
     if (name == "received") return CallBatch::Received{number};
     if (name == "abandon") return CallBatch::Abandon{number};
   }
-  return Error{Code::kRejected,
-               R"(expected "op", "answer", or a whole number in "received" or "abandon")"};
+  return Error{
+      Code::kRejected,
+      R"(expected "op", "answer", a list in "seen", or a whole number in "received" or "abandon")"};
 }
 
 CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bool is_observer) {

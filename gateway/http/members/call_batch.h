@@ -21,7 +21,7 @@ struct CallBatch {
     MemberCall call;
     WriteSubject subject;
   };
-  // The application had the events up to this one when it made the calls that follow.
+  // The application had the replies up to this event when it made the calls that follow.
   struct Received {
     std::uint64_t event;
   };
@@ -30,7 +30,7 @@ struct CallBatch {
     std::uint64_t seq;
   };
   // An invalid line keeps its number, and gets the error as its reply.
-  using Line = std::variant<Error, Call, StateAnswer, Received, Abandon>;
+  using Line = std::variant<Error, Call, StateAnswer, ReceivedCommand, Received, Abandon>;
 
   std::uint64_t first_seq = 0;
   std::optional<std::uint64_t> events_after{};  // the response includes these events

@@ -12,11 +12,10 @@ namespace waggle::gateway::http {
 namespace {
 
 // Reads pause at the first limit, large replies are erased at the second, and the membership ends
-// at the others.
+// at the third.
 constexpr std::size_t kUnconfirmedBacklogBytes = std::size_t{16} << 20;
 constexpr std::size_t kUnconfirmedReplyBytesMax = std::size_t{128} << 20;
-constexpr std::size_t kUnconfirmedBytesMax = std::size_t{512} << 20;
-constexpr std::size_t kUnconfirmedEventsMax = 65'536;
+constexpr std::size_t kUnconfirmedRepliesMax = 65'536;
 constexpr std::size_t kSmallReplyBytes = 1'024;
 // For this long, a reply counts as being on its way.
 constexpr Millis kReplyDeliveryTime{4'000};
@@ -61,7 +60,12 @@ void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
 void CallSequence::run(std::uint64_t seq, StateAnswer answer) {
   const Status taken = agent_.answer(std::move(answer));
   if (!taken) return run(seq, taken.error());
-  reply(json_response(Json::object({{"ok", true}})), {.seq = seq});
+  reply(ok_response(), {.seq = seq});
+}
+
+void CallSequence::run(std::uint64_t seq, ReceivedCommand seen) {
+  agent_.note_received(std::move(seen));
+  reply(ok_response(), {.seq = seq});
 }
 
 void CallSequence::run(std::uint64_t seq, CallBatch::Received received) {
@@ -100,24 +104,12 @@ void CallSequence::reply(const Response& response, Unconfirmed kept) {
   kept.stamp = member_.copy_stamp();
   const std::uint64_t event = member_.events().append_reply(reply_event(kept.seq, response));
   reply_events_.emplace(kept.seq, event);
-  keep(event, std::move(kept));
-  member_.notify();
-}
-
-void CallSequence::note_sent(std::uint64_t event, ReceivedCommand changes) {
-  if (event <= confirmed_ || unconfirmed_.contains(event)) return;
-  std::size_t bytes = 0;
-  for (const ReceivedCommand::Item& item : changes.items)
-    bytes += sizeof item + item.key.value().size();
-  keep(event, {.reads = std::move(changes), .bytes = bytes});
-}
-
-void CallSequence::keep(std::uint64_t event, Unconfirmed kept) {
-  if (unconfirmed_.size() >= kUnconfirmedEventsMax || unconfirmed_bytes_ > kUnconfirmedBytesMax)
-    member_.close({Code::kOverloaded, R"(too many events were not confirmed with "received")"});
+  if (unconfirmed_.size() >= kUnconfirmedRepliesMax)
+    member_.close({Code::kOverloaded, R"(too many replies were not confirmed with "received")"});
   kept.at = monotonic_now();
   unconfirmed_bytes_ += kept.bytes;
   unconfirmed_.emplace(event, std::move(kept));
+  member_.notify();
 }
 
 void CallSequence::discard(Unconfirmed& kept) {

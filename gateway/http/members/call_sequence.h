@@ -20,8 +20,6 @@ class CallSequence {
   // Skips the lines that it has had, and returns the number of the last line so far. Fails without
   // running any if an earlier line is missing.
   [[nodiscard]] Result<std::uint64_t> accept(CallBatch batch);
-  // The changes count as received once the client confirms that event.
-  void note_sent(std::uint64_t event, ReceivedCommand changes);
 
   // True while so much is unconfirmed that further reads should wait.
   [[nodiscard]] bool is_backlogged() const;
@@ -31,7 +29,7 @@ class CallSequence {
 
  private:
   struct Unconfirmed {
-    std::uint64_t seq = 0;  // 0: the event is not a reply
+    std::uint64_t seq = 0;
     ReceivedCommand reads{};
     Json grant{};
     bool may_hold_value = false;
@@ -43,12 +41,12 @@ class CallSequence {
   void run(std::uint64_t seq, const Error& error);
   void run(std::uint64_t seq, CallBatch::Call line);
   void run(std::uint64_t seq, StateAnswer answer);
+  void run(std::uint64_t seq, ReceivedCommand seen);
   void run(std::uint64_t seq, CallBatch::Received received);
   void run(std::uint64_t seq, CallBatch::Abandon abandon);
   void on_result(std::uint64_t seq, const WriteSubject& subject, Json result,
                  const ObservedPtr& observed);
   void reply(const Response& response, Unconfirmed kept);
-  void keep(std::uint64_t event, Unconfirmed kept);
   // Releases its grant, and forgets what it read.
   void discard(Unconfirmed& kept);
 

@@ -4,11 +4,14 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "ops/call_queue.h"
 #include "protocol/calls/claims.h"
 
 namespace waggle::gateway::http {
 namespace {
+
+constexpr std::uint64_t kWireRevisionMax = std::uint64_t{1} << 62;
 
 // A client looks up the task or proposal that it changes, which an agent does not.
 Json lookup_call(const Request& request) {
@@ -73,6 +76,25 @@ Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
     answer.offers->push_back(get_as<OfferCommand>(*std::move(offer->command)));
   }
   return answer;
+}
+
+ReceivedCommand versions_in(const Json::Array& changes) {
+  ReceivedCommand command;
+  for (const Json& change : changes) {
+    const Json* const key = change.find("key");
+    const Json* const number = change.find("version");
+    std::uint64_t version = 0;
+    if (key != nullptr && key->text() != nullptr && check_key(*key->text()) &&
+        change.find("ephemeral") == nullptr && number != nullptr && number->natural(version) &&
+        version <= kWireRevisionMax)
+      command.items.push_back(
+          {Key(*key->text()), {{}, Revision(version)}, change.find("deleted") != nullptr});
+  }
+  return command;
+}
+
+Response ok_response() {
+  return json_response(Json::object({{"ok", true}}));
 }
 
 Code code_of_result(const Json& result) {

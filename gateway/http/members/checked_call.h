@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/namespace.h"
+#include "gateway/http/transport/message.h"
 #include "ops/operation.h"
 #include "protocol/calls/rounds.h"
 
@@ -43,7 +43,10 @@ struct StateAnswer {
                                                    bool is_observer);
 [[nodiscard]] const Operation& answer_operation();
 [[nodiscard]] Result<StateAnswer> check_answer(Json arguments, const AgentId& agent);
+// The versions in the "changes" of an event. Skips what is not a change of a stored key.
+[[nodiscard]] ReceivedCommand versions_in(const Json::Array& changes);
 
+[[nodiscard]] Response ok_response();
 [[nodiscard]] Code code_of_result(const Json& result);
 [[nodiscard]] Reply member_reply(Json result, const WriteSubject& subject);
 

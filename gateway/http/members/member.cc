@@ -152,13 +152,6 @@ void Member::note_received(ReceivedCommand command) {
   });
 }
 
-void Member::note_sent(std::uint64_t event, ReceivedCommand changes) {
-  if (!options_.sequenced) return note_received(std::move(changes));
-  post([this, event, changes = std::move(changes)](MemberAgent&) mutable {
-    sequence_->note_sent(event, std::move(changes));
-  });
-}
-
 void Member::on_event(const Json& event) {
   if (options_.on_event) {
     options_.on_event(event);

@@ -99,10 +99,8 @@ class Member {
   void abandon(CallId id);
   // Answers the event "state_request".
   void answer(StateAnswer answer, const ResultHandler& on_result);
-  // Takes the received_reads() of a call whose result the application got.
+  // Takes the received_reads() of a call, or the changes of an event, that the application got.
   void note_received(ReceivedCommand command);
-  // Takes the changes of an event that is being sent.
-  void note_sent(std::uint64_t event, ReceivedCommand changes);
 
   [[nodiscard]] EventLog& events() { return events_; }
   // Calls EventLog::begin_reading(), and wakes the previous reader.

@@ -207,6 +207,8 @@ void MemberAgent::note_received(ReceivedCommand command) {
 
 void MemberAgent::pass_received(std::list<WaitingCall>::iterator before, ReceivedCommand command) {
   if (before == waiting_.begin()) return calls_->note_received(std::move(command));
+  // Without it, a later write is checked against an older version.
+  if (waiting_bytes_ >= kMemberCallBytesMax) return;
   WaitingCall& last = *std::prev(before);
   const std::size_t bytes = append_without_records(last.received_after, std::move(command));
   last.bytes += bytes;

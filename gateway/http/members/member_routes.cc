@@ -73,10 +73,6 @@ Result<MemberOptions> check_member_options(Json settings) {
   return options;
 }
 
-Response member_ok() {
-  return json_response(Json::object({{"ok", true}}));
-}
-
 Response serve_answer(Connection& connection, Member& member, const Target& target) {
   OrResponse<Json> arguments = read_arguments(connection, answer_operation(), target.query);
   if (!arguments) return arguments.error();
@@ -97,7 +93,7 @@ Response serve_leave(Member& member) {
   const auto held = member.hold(&changed);
   member.close();
   while (!member.state().ended) changed.wait_for(std::chrono::seconds(1));
-  return member_ok();
+  return ok_response();
 }
 
 }  // namespace
@@ -133,7 +129,7 @@ std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller
   if (path == "/v1/members/calls") return serve_calls(caller, member, *body);
   if (path == "/v1/members/events")
     return open_member_stream(caller, *found, request.header("last-event-id"));
-  return path == "/v1/members" ? serve_leave(member) : member_ok();
+  return path == "/v1/members" ? serve_leave(member) : ok_response();
 }
 
 Response MemberRoutes::open(Connection& connection, const Caller& caller, const Target& target) {

@@ -22,34 +22,18 @@ std::string stream_notice(std::string_view name, Json data = Json::Object{}) {
 
 // The log keeps only the text of an event.
 ReceivedCommand changes_in_event(std::string_view data) {
-  ReceivedCommand command;
   const Json event = parse_json(data).value_or(Json());
   const Json* const changes = event.find("changes");
-  if (changes == nullptr || changes->array() == nullptr) return command;
-  for (const Json& change : *changes->array()) {
-    const Json* const key = change.find("key");
-    const Json* const number = change.find("version");
-    std::uint64_t version = 0;
-    if (key != nullptr && key->text() != nullptr && change.find("ephemeral") == nullptr &&
-        number != nullptr && number->natural(version))
-      command.items.push_back(
-          {Key(*key->text()), {{}, Revision(version)}, change.find("deleted") != nullptr});
-  }
-  return command;
-}
-
-std::vector<EventLog::Entry> take_member_events(Member& member, std::uint64_t last) {
-  std::vector<EventLog::Entry> page = member.events().read_after(last, member.copy_stamp());
-  for (const EventLog::Entry& event : page)
-    if (event.name == "change") member.note_sent(event.id, changes_in_event(event.data));
-  return page;
+  return changes != nullptr ? versions_in(*changes->array()) : ReceivedCommand();
 }
 
 // Formats the next events, and advances `last`.
 std::string next_member_events(Member& member, std::uint64_t& last) {
   std::string text;
-  for (const EventLog::Entry& event : take_member_events(member, last)) {
+  for (const EventLog::Entry& event : member.events().read_after(last, member.copy_stamp())) {
     last = event.id;
+    if (event.name == "change" && !member.options().sequenced)
+      member.note_received(changes_in_event(event.data));
     text += fmt::format("event: {}\nid: {}\ndata: {}\n\n", event.name, event.id, event.data);
   }
   return text;
@@ -92,7 +76,7 @@ std::string poll_member_events(const Caller& caller, Member& member, std::uint64
   std::string items;
   while (!caller.is_gone(Millis{0})) {
     const bool ended = member.state().ended;
-    for (const EventLog::Entry& event : take_member_events(member, last))
+    for (const EventLog::Entry& event : member.events().read_after(last, member.copy_stamp()))
       items +=
           fmt::format(R"({}{{"id":{},"data":{}}})", items.empty() ? "" : ",", event.id, event.data);
     const Millis left = deadline - monotonic_now();
