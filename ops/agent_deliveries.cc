@@ -207,8 +207,8 @@ void AgentExecutor::on(const OfferSettled& settled) {
 
 void AgentExecutor::on(const StateRequested& request) {
   handlers_->begin(request);
-  // The handler's calls may wait in a remote client behind held ones, as its update() does.
-  if (hosted_ && runtime_) scheduler_.release_rounds_before(runtime_->next_request());
+  // The handler's calls may wait in the client, behind held ones.
+  if (client_orders_calls_ && runtime_) scheduler_.release_rounds_before(runtime_->next_request());
 }
 
 void AgentExecutor::on(const SyncDone& done) {

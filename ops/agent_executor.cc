@@ -169,7 +169,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     // The command has a second copy of the values.
     const std::size_t bytes = 2 * json_bytes(request.arguments.json()) + json_bytes(open.id);
     scheduler_.hold(id, bytes, turn_of(id, std::move(request), direct));
-    if (during_handler && !from_handler) {
+    if (during_handler && !from_handler && callbacks_.handler_calls == HandlerCalls::kMarked) {
       unmarked_call_ = id;
       if (!unmarked_until_) unmarked_until_ = Clock::now() + kUnmarkedCallWait;
     }

@@ -42,9 +42,10 @@ namespace waggle::cli {
 
 // How to recognize the calls of the state-request handler, which must not wait for the round.
 enum class HandlerCalls : std::uint8_t {
-  kUnmarked,  // any call made while it runs may be one
-  kMarked,    // by Request::from_handler, unless it has passed the work to another thread
-  kNone,      // it cannot call this agent
+  kUnmarked,      // any call made while it runs may be one
+  kMarked,        // by Request::from_handler, unless it has passed the work to another thread
+  kAlwaysMarked,  // by Request::from_handler alone
+  kNone,          // it cannot call this agent
 };
 
 // All are optional.

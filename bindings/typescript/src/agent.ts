@@ -372,6 +372,7 @@ export class Agent extends Client {
         .catch((error) => {
           if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
         });
+    this.runningHandlers++;
     try {
       const answer = this.options.onStateRequest?.({ keys, remaining, signal }, this);
       await send({ offers: encodeOffers(await abortable(Promise.resolve(answer), signal)) });
@@ -381,6 +382,7 @@ export class Agent extends Client {
       this.connection.report(error);
       await answered;
     } finally {
+      this.runningHandlers--;
       round.detach();
     }
   }

@@ -43,6 +43,7 @@ function metadataAfter(
 export class Client extends Operations {
   protected readonly connection: Connection;
   protected calls: Calls;
+  protected runningHandlers = 0; // of state requests
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
 
   constructor(options: ClientOptions) {
@@ -86,8 +87,10 @@ export class Client extends Operations {
     options: UpdateOptions = {},
   ): Promise<T> {
     const run = () => this.updateUntilCommitted(key, change, options);
-    const result = this.lastUpdateByKey.get(key)?.then(run) ?? run();
-    const finished = result.catch(ignore).then(() => {
+    const earlier = this.lastUpdateByKey.get(key);
+    // An earlier update may be waiting for the round that a handler answers.
+    const result = earlier && this.runningHandlers === 0 ? earlier.then(run) : run();
+    const finished = Promise.allSettled([earlier, result]).then(() => {
       if (this.lastUpdateByKey.get(key) === finished) this.lastUpdateByKey.delete(key);
     });
     this.lastUpdateByKey.set(key, finished);

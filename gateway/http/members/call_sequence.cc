@@ -53,6 +53,7 @@ void CallSequence::run(std::uint64_t seq, const Error& error) {
 }
 
 void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
+  line.call.may_be_from_handler = agent_.awaits_answer(confirmed_);
   agent_.call(sequenced_call_id(seq), std::move(line.call),
               std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject)));
 }

@@ -176,7 +176,8 @@ void Member::start(MemberServices& services) {
   auto opened = MemberAgent::open(
       *this, client_, services,
       {wake_, [this](const Json& event) { on_event(event); },
-       [this] { return events_.is_backlogged(); }, [this] { return sequence_->is_backlogged(); }});
+       [this] { return events_.is_backlogged(); }, [this] { return sequence_->is_backlogged(); },
+       [this] { return events_.last_id(); }});
   if (opened) {
     running_ = *std::move(opened);
     sequence_ = std::make_unique<CallSequence>(*this, *running_);

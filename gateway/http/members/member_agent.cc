@@ -68,7 +68,8 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
       {.on_event = [self](const Json& event) { self->on_event(event); },
        .on_delivery = [self](const Delivery& delivery) { self->on_delivery(delivery); },
        .on_first_state = [self] { self->has_state_ = true; },
-       .is_backlogged = self->hooks_.is_backlogged},
+       .is_backlogged = self->hooks_.is_backlogged,
+       .handler_calls = HandlerCalls::kAlwaysMarked},
       {services.loop(), wake,
        services.call_runner(direct, member.who(), wake, self->hooks_.pauses_direct_calls),
        !member.options().sequenced});
@@ -146,15 +147,18 @@ void MemberAgent::start(WaitingCall waiting) {
   if (operation != nullptr && operation->subscribes)
     if (const Result<Request> request = make_request(json, agent_))
       proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
-  CallQueue::Amendment amend;
+  std::function<Result<Request>()> rebuild;
   if (!waiting.basis.empty())
-    amend = [this, json, basis = std::move(waiting.basis)](Request& request) {
-      request.rebuild = [this, call = json, basis]() mutable -> Result<Request> {
-        if (Status applied = versions_.apply(call, basis); !applied)
-          return std::unexpected(std::move(applied.error()));
-        return make_request(std::move(call), agent_);
-      };
+    rebuild = [this, call = json, basis = std::move(waiting.basis)]() mutable -> Result<Request> {
+      if (Status applied = versions_.apply(call, basis); !applied)
+        return std::unexpected(std::move(applied.error()));
+      return make_request(std::move(call), agent_);
     };
+  auto amend = [rebuild = std::move(rebuild),
+                from_handler = waiting.call.may_be_from_handler](Request& request) mutable {
+    request.rebuild = std::move(rebuild);
+    request.from_handler = from_handler;
+  };
   const auto observed = std::make_shared<ObservedPtr>();
   const auto observe = [this, observed](const ObservedPtr& seen) {
     versions_.note_writes(seen->written);
@@ -251,10 +255,17 @@ void MemberAgent::on_delivery(const Delivery& delivery) {
 
 void MemberAgent::on_state_request(const StateRequested& request) {
   if (rounds_.size() >= limits::kOpenRounds) rounds_.erase(rounds_.begin());
-  rounds_[++last_request_] = {request.round, monotonic_now() + Millis{request.remaining_millis}};
   Json event = event_json("state_request", {});
-  event.set("request_id", last_request_).set("keys", names_json(request.keys));
+  event.set("request_id", ++last_request_).set("keys", names_json(request.keys));
   hooks_.on_event(event.set("deadline_millis", request.remaining_millis));
+  rounds_[last_request_] = {request.round, monotonic_now() + Millis{request.remaining_millis},
+                            hooks_.last_event_id()};
+}
+
+bool MemberAgent::awaits_answer(std::uint64_t event_id) const {
+  return std::ranges::any_of(rounds_, [&](const auto& one) {
+    return one.second.event_id <= event_id && one.second.deadline > monotonic_now();
+  });
 }
 
 bool MemberAgent::holds_task() {

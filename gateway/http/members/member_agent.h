@@ -27,6 +27,7 @@ class MemberAgent {
     std::function<void(const Json&)> on_event;
     std::function<bool()> is_backlogged;
     std::function<bool()> pauses_direct_calls;
+    std::function<std::uint64_t()> last_event_id;
   };
 
   [[nodiscard]] static Result<std::unique_ptr<MemberAgent>> open(const Member& member,
@@ -50,10 +51,12 @@ class MemberAgent {
   void poll();
   // Abandons the waits for claims and tasks, which then fail with kUnavailable.
   void end_waits() { calls_->end_waits(); }
-  [[nodiscard]] bool holds_task();
   // Leaves the swarm, and gives every open call its result.
   void close(bool as_lost);
 
+  [[nodiscard]] bool holds_task();
+  // True if a state request among the events up to this id is still open.
+  [[nodiscard]] bool awaits_answer(std::uint64_t event_id) const;
   [[nodiscard]] bool joined() const { return joined_; }
   [[nodiscard]] bool connected() const { return joined_ && attached_; }
   [[nodiscard]] const std::optional<Error>& offline_reason() const { return offline_reason_; }
@@ -75,6 +78,7 @@ class MemberAgent {
   struct AskedRound {
     RoundId round;
     Instant deadline;
+    std::uint64_t event_id;
   };
 
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);

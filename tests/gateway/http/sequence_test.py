@@ -73,6 +73,17 @@ class Sequence(MemberCase):
         self.send(2, write, {"received": self.reply(1)["id"]}, write, write)
         self.assertEqual([self.reply(seq)["status"] for seq in (2, 4, 5)], [409, 200, 200])
 
+    def test_only_a_call_that_knew_of_a_state_request_passes_its_round(self):
+        self.ada = Member(self, sequenced=True, answers_state_requests=True).listen()
+        read = {"op": "get", "key": "k"}
+        self.send(1, {"op": "sync", "keys": ["k"], "timeout": "1m"})
+        asked = self.ada.wait_for("state_request")
+        self.send(2, read, {"received": int(asked["id"])}, read)
+        self.assertEqual(self.reply(4)["status"], 404)
+        offers = [{"key": "k", "value": 7}]
+        self.send(5, {"answer": {"request_id": asked["request_id"], "offers": offers}})
+        self.assertEqual(self.reply(2)["body"]["value"], 7)
+
     def test_an_abandoned_grant_is_released(self):
         self.send(1, *({"op": "claim", "pattern": f"k{n}"} for n in range(20)))
         self.reply(20)
