@@ -121,3 +121,13 @@ await scenario("an aborted wait for a task does not keep Node alive", async (swa
   const args = ["--input-type=module", "--eval", script];
   assert.equal((await run("node", args, { timeout: PATIENCE })).stdout, "TimeoutError\n");
 });
+
+await scenario("work saves a checkpoint after a restart", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job");
+  const work = async ({ pattern }) => {
+    await swarm.restart();
+    return (await ada.claimRenew(pattern, { checkpoint: "half" })).checkpoint.value;
+  };
+  assert.equal(await ada.nextTask(work), "half");
+});

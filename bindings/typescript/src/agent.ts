@@ -120,10 +120,12 @@ export class Agent extends Client {
     const { pattern, task_id, token } = (args ?? {}) as Partial<
       Arguments["claim_release"] & Arguments["task_done"]
     >;
-    const lease = outcome && this.openTasks.get(pattern ?? `~task/${task_id}`);
+    // A new membership does not know the token of an earlier task.
+    const lease =
+      (outcome || name === "claim_renew") && this.openTasks.get(pattern ?? `~task/${task_id}`);
     if (!lease) return super.call(name, args);
     const reply = super.call(name, { ...args, token: token ?? lease.grant.token } as typeof args);
-    lease.noteReport(reply, outcome);
+    if (outcome) lease.noteReport(reply, outcome);
     return reply;
   }
 
