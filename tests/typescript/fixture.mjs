@@ -47,6 +47,8 @@ export class Swarm {
   offline = false;
   /** Milliseconds that each request takes to reach the coordinator. */
   latency = 0;
+  /** Only requests without a membership pass, as at a node that lacks it. */
+  refusesMembers = false;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
   #clients = [];
@@ -152,6 +154,7 @@ export class Swarm {
     if (this.offline || this.#trapped || !this.directUrl || body === undefined)
       return outgoing.destroy();
     const { method, url } = incoming;
+    if (this.refusesMembers && url.startsWith("/v1/members")) return outgoing.destroy();
     const headers = { ...incoming.headers };
     delete headers["content-length"];
     const lines = url === "/v1/members/calls" && body ? body.split("\n") : [];

@@ -131,3 +131,15 @@ await scenario("work saves a checkpoint after a restart", async (swarm) => {
   };
   assert.equal(await ada.nextTask(work), "half");
 });
+
+await scenario("a task is renewed while its membership is out of reach", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job", { retries: 0 });
+  const work = async ({ signal }) => {
+    swarm.refusesMembers = true;
+    await sleep(11_000);
+    swarm.refusesMembers = false;
+    return signal.aborted;
+  };
+  assert.equal(await ada.nextTask(work, { ttl: "10s" }), false);
+});

@@ -133,9 +133,10 @@ export class Lease<Grant extends GrantReply = GrantReply> {
 
   /** Returns false if it got no answer. */
   private async renew(): Promise<boolean> {
-    const { pattern, token } = this.grant;
+    const [{ pattern, token }, { calls, outlivesMembership }] = [this.grant, this.context];
     try {
-      await this.context.calls.send({ op: "claim_renew", pattern, token }, this.held.signal, true);
+      if (outlivesMembership) await calls.renewAnywhere({ pattern, token }, this.held.signal);
+      else await calls.send({ op: "claim_renew", pattern, token }, this.held.signal, true);
     } catch (error) {
       if (isTemporary(error)) return false;
       await this.ownReport;

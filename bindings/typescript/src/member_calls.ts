@@ -10,7 +10,7 @@ import {
   Wait,
   WAITING,
 } from "./calls.js";
-import { backOff, ignore, onAbort, Scope } from "./cancellation.js";
+import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import { isTemporary, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
@@ -21,6 +21,7 @@ import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
 import { unknownOutcome } from "./retry.js";
 import type { Subscriptions } from "./subscriptions.js";
+import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { millis } from "./values.js";
 
@@ -109,6 +110,25 @@ export class MemberCalls implements Calls {
   send(line: JsonObject, signal: AbortSignal, urgent = false): Promise<JsonObject> {
     const call = { line: () => line, settle: ignore, repeatable: true, urgent };
     return this.attempt(call, signal, (sent) => this.membership.withdraw(sent));
+  }
+
+  /** Renews a claim that outlives the membership. Its node may be frozen, so others are asked too. */
+  renewAnywhere(body: JsonObject, signal: AbortSignal): Promise<JsonObject> {
+    const { servers } = this.connection;
+    const scope = new Scope(signal);
+    const request: Request = { method: "POST", path: "claim_renew", body };
+    const asClient = async () => {
+      for (;;) {
+        await pause(servers.patience, scope.signal);
+        scope.signal.throwIfAborted();
+        if (!this.membership.trouble) continue;
+        const attempt = servers.use((server, stop) => server.exchange(request, stop), scope.signal);
+        const reply = await attempt.catch(ignore);
+        if (reply) return reply;
+      }
+    };
+    const asMember = this.send({ ...body, op: "claim_renew" }, scope.signal, true);
+    return Promise.race([asMember, asClient()]).finally(() => scope.abort(null));
   }
 
   private get first(): Pending | undefined {

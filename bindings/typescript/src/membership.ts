@@ -229,6 +229,10 @@ export class Membership {
     const body = { ...this.settings(!earlier), sequenced: true, ...name };
     this.joinRequest ??= { method: "POST", path: "members", body, idempotencyKey: uniqueId() };
     const welcome = (await this.request(() => this.joinRequest!).catch((error) => {
+      if (earlier && error instanceof Unavailable && error.message.startsWith("id_in_use"))
+        throw new Unavailable(
+          `cannot rejoin yet: its earlier membership or another has the id '${earlier.agent}'`,
+        );
       const tooOld = error instanceof Rejected && error.message.includes('"sequenced"');
       throw tooOld ? new Unsupported("an Agent needs Waggle 0.3 or later on the server") : error;
     })) as Welcome;
