@@ -41,6 +41,7 @@ await scenario("failures have the types and reasons of their codes", async (swar
   await assert.rejects(ada.incr("plan"), { name: "Rejected", reason: "type_mismatch" });
   await assert.rejects(swarm.client().put("plan", "south", { if_unchanged: true }), /use update/);
   await assert.rejects(ada.put("plan", NaN), waggle.Rejected);
+  await assert.rejects(ada.append("log", "text"), /an object of options/);
   await assert.rejects(ada.call("putt", {}), waggle.Rejected);
   await assert.rejects(ada.taskShow("none"), waggle.NotFound);
   await assert.rejects(

@@ -58,6 +58,8 @@ export class Client extends Operations {
   ): Promise<Replies[Name]> {
     const { signal, ...others } = args ?? {};
     if (!Object.hasOwn(OPERATIONS, name)) throw new Rejected(`unknown operation '${name}'`);
+    if ("0" in others)
+      throw new Rejected(`${name} expected an object of options, not text or a list`);
     this.connection.closed.throwIfAborted();
     signal?.throwIfAborted();
     const encoded = encodeArguments(others, OPERATIONS[name].durations);

@@ -1,5 +1,6 @@
 // The request and the answer of a state-request handler.
 
+import { Rejected } from "./errors.js";
 import type { OfferInput } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
 import { encodeArguments, type Input } from "./values.js";
@@ -23,6 +24,10 @@ export type Offer = Omit<OfferInput, "value" | "timestamp"> & {
 export type Offers = readonly Offer[] | { readonly [key: string]: Input } | undefined;
 
 export function encodeOffers(offers: Offers): JsonObject[] {
+  if (offers && typeof offers !== "object")
+    throw new Rejected(
+      `onStateRequest must return offers or values by key, not a ${typeof offers}`,
+    );
   const list = Array.isArray(offers)
     ? offers
     : Object.entries(offers ?? {}).map(([key, value]) => ({ key, value }));
