@@ -80,8 +80,8 @@ void add_token_advice(const ToolCall& call, Arguments& result) {
     if (!call.takes_claim) return;
     append_text(
         result,
-        fmt::format(R"(pass "{}" with every write, report, renewal and release under this claim)",
-                    token_field(call)));
+        fmt::format(R"(pass "{}" with every {}, renewal and release under this claim)",
+                    token_field(call), call.paths.empty() ? "write, report" : "guard_check"));
     if (!call.arguments.flag("renew"))
       append_text(result, fmt::format("it expires in {} unless you call claim_renew",
                                       duration_text(call.arguments.millis("ttl"))));

@@ -35,7 +35,7 @@ Status normalize_paths(Request& request) {
 // Everything by which the caller can be recognized as the holder of a claim.
 struct CallerIdentity {
   std::string name;
-  FenceToken token;
+  Json::Array tokens;
   std::string key;  // fingerprint
   AgentId agent;    // the session's own name; empty for a command
 
@@ -49,7 +49,7 @@ struct CallerIdentity {
   }
 
   [[nodiscard]] bool holds(const Claim& claim) const {
-    if (claim.token == token) return true;
+    if (std::ranges::count(tokens, Json(claim.token.value())) > 0) return true;
     if (differs_from_holder(claim)) return false;
     if (!name.empty() && (claim.label == name || shown_name(claim.holder.agent) == name))
       return true;
@@ -61,9 +61,10 @@ CallerIdentity identify_caller(const ClientOptions& options, const Request& requ
   const AgentId& own = request.agent.empty() ? options.acts_for : request.agent;
   CallerIdentity caller{
       request.arguments.has("agent") ? request.arguments.text("agent") : own.value(),
-      FenceToken(request.arguments.natural("token")),
+      request.arguments.has("tokens") ? *request.arguments.find("tokens")->array() : Json::Array(),
       {},
       own};
+  caller.tokens.emplace_back(request.arguments.natural("token"));
   // Several instances of an agent share a key, and each knows its own name.
   if (own.empty() && !options.key.empty())
     if (const Result<PublicKey> key = read_public_key(options.key)) caller.key = key->fingerprint();
@@ -133,7 +134,8 @@ std::vector<Operation> guard_rows() {
                 .required()
                 .required_on_cli(false),
             Parameter{"staged", kFlag, "--staged", "Check the files of the next commit"}.cli_only(),
-            acting_parameter(), token_parameter()},
+            acting_parameter(), token_parameter(),
+            Parameter{"tokens", kNumbers, "", "Fencing tokens of several claims of yours"}},
        .example = R"({"paths":["src/main.c"]})",
        .cli_example = "src/main.c --as ada",
        .cli_help = "Exit codes: 0 all are free or your own, 4 another agent has claimed one,\n"

@@ -256,6 +256,8 @@ class WithoutSession(McpHttpCase):
         self.initialize("?id=bob")
         tokens = self.act("claim", "claim", path=["a", "b", "c", "d"])["tokens"]
         self.needs_token(tokens[0], "advanced", "guard_check", paths=["a"])
+        checked = self.act("advanced", "guard_check", paths=["a", "b", "c"], tokens=tokens[:2])
+        self.assertEqual([one["path"] for one in checked["blocked"]], ["c"])
         self.needs_token(tokens[0], "claim", "claim_renew", path="a")
         self.needs_token(tokens[0], "claim", "claim_release", path="a")
         self.needs_token(tokens[1], "claim", "claim_handover", path="b", to="bob")
