@@ -4,14 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "base/limits.h"
 #include "base/text.h"
 #include "ops/call_queue.h"
 #include "protocol/calls/claims.h"
 
 namespace waggle::gateway::http {
 namespace {
-
-constexpr std::uint64_t kWireRevisionMax = std::uint64_t{1} << 62;
 
 // A client looks up the task or proposal that it changes, which an agent does not.
 Json lookup_call(const Request& request) {
@@ -86,7 +85,7 @@ ReceivedCommand versions_in(const Json::Array& changes) {
     std::uint64_t version = 0;
     if (key != nullptr && key->text() != nullptr && check_key(*key->text()) &&
         change.find("ephemeral") == nullptr && number != nullptr && number->natural(version) &&
-        version <= kWireRevisionMax)
+        version <= limits::kNumberMax)
       command.items.push_back(
           {Key(*key->text()), {{}, Revision(version)}, change.find("deleted") != nullptr});
   }
