@@ -57,6 +57,8 @@ Json file_claims_call() {
 
 std::string warning_for(const ToolCall& call, const Json& result, const Json& file_claims) {
   if (claims_keys(call)) return key_claim_warning(call.arguments.text("pattern"), file_claims);
+  if (call.takes_claim && call.paths.empty() && call.arguments.text("path").contains(','))
+    return R"(this claims one path with a comma in it; for several, pass a list as "path")";
   const std::string glob = is_given(call.arguments, "glob") ? call.arguments.text("glob") : "";
   if (is_empty_list(result, "records") && !glob.empty() && is_plain_key(glob))
     return fmt::format(R"("glob" must match the whole key; for a prefix, pass '{}*')", glob);

@@ -200,6 +200,9 @@ class McpTest(McpCase):
             self.assertEqual("warning" in result, warns, value)
             self.assertEqual(self.call("state_read", action="get", key="k")["value"], value)
 
+    def test_paths_with_commas_get_a_warning(self):
+        self.assertIn("a list", self.call("claim", action="claim", path="a.c, b.c")["warning"])
+
     def test_a_prefix_is_listed_or_explained(self):
         self.call("state_write", action="put", key="spec/a", value=1)
         self.assertEqual(len(self.call("state_read", action="list", glob="spec/")["records"]), 1)
