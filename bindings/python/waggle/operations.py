@@ -432,6 +432,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.GuardReply)
     def guard_check(
         self, paths: Sequence[str], *, agent: str | None = None, token: int | None = None,
+        tokens: Sequence[float] | None = None,
     ) -> R:
         """Check that no other agent has claimed these files."""
         return self._call("guard_check", locals())

@@ -750,6 +750,8 @@ export type Arguments = {
     agent?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Fencing tokens of several claims of yours */
+    tokens?: readonly number[];
   };
   task_add: {
     /** Short description */
