@@ -70,8 +70,10 @@ export class Lease<Grant extends GrantReply = GrantReply> {
   ) {
     const { events, session, closed, outlivesMembership } = context;
     events.listen((event) => {
-      if (event.event === "claim_lost" && event.token === grant.token)
-        this.lose(event.text, event.cause);
+      if (event.event !== "claim_lost" || event.token !== grant.token) return;
+      // The server does not know of renewals through other nodes, so the coordinator decides.
+      if (outlivesMembership && event.cause === "lost") void this.renew();
+      else this.lose(event.text, event.cause);
     }, this.held.signal);
     const ended = outlivesMembership ? closed : session.ended.signal;
     const unsubscribe = onAbort(ended, () => this.lose("the membership ended"));
