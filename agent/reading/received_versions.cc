@@ -414,6 +414,14 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
           (writer.incarnation != derived.incarnation || writer.seq > derived.seq));
 }
 
+const ReceivedVersions::Received& ReceivedVersions::without_unanswered(
+    const Received& received) const {
+  if (!received.overwritten || !received.before) return received;
+  const Pending* const write =
+      view_.outbox().find(received.last_write.incarnation, received.last_write.seq);
+  return write != nullptr && !write->answered ? *received.before : received;
+}
+
 // Such a removal cannot refer to the received version, so the application knows more than that.
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
   if (!is_removal(entry.op)) return false;
@@ -465,9 +473,11 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const Received& received = *found;
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   if (unconditional && !is_edit(entry.op)) {
+    // This write keeps its basis if earlier ones are refused, so it must not rely on them.
+    const Received& certain = without_unanswered(received);
     // Writing a key again after it was deleted or has expired overwrites nothing.
-    const bool recreates = !held && received.overwritten;
-    if (recreates || removes_nothing(entry, received)) return current;
+    const bool recreates = !held && (certain.overwritten || certain.absent);
+    if (recreates || removes_nothing(entry, certain)) return current;
   }
   Basis basis{{current.seen.epoch, std::min(received.seen.revision, current.seen.revision)},
               !held && (received.absent || unconditional),

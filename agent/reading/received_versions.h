@@ -128,6 +128,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
   // True while the view shows this own put or deletion instead of the replica's value.
   [[nodiscard]] bool is_in_view(const Key& key, const OwnThrough& write) const;
+  // The state that counts if the unanswered own puts and deletions are refused.
+  [[nodiscard]] const Received& without_unanswered(const Received& received) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
   void note_edit(const Key& key, bool appends);

@@ -11,6 +11,7 @@
 #include "agent/reading/kept_values.h"
 #include "base/limits.h"
 #include "protocol/messages/writes.h"
+#include "resolver/apply.h"
 #include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
@@ -18,9 +19,9 @@ namespace {
 
 BOOST_AUTO_TEST_SUITE(received_versions)
 
-// An agent whose replica starts with x = "old" at revision 1.
-struct Receiver : BoundsBench {
-  Receiver() { attach(1, {change("x", 1, "old")}); }
+// An agent that has no state until load() gives it x = "old" at revision 1.
+struct Newcomer : BoundsBench {
+  void load() { attach(1, {change("x", 1, "old")}); }
 
   void get(const char* key) {
     feed(Command{ReadCommand{RequestId(++requests), {Key(key)}, {}, {}}});
@@ -59,8 +60,25 @@ struct Receiver : BoundsBench {
     receive(SubmitResult{
         SessionId(session), kEpoch, {{core.outbox().incarnation(), Seq(seq), outcome}}});
   }
+  void commit(std::uint64_t seq) {
+    Outcome outcome;
+    outcome.code = Code::kCommitted;
+    outcome.changed = true;
+    outcome.revision = Revision(cursor() + 1);
+    receive(SubmitResult{SessionId(1), kEpoch, {{core.outbox().incarnation(), Seq(seq), outcome}}});
+  }
+  void patch(const char* key) {
+    const auto make = [key](const Record*) -> Result<std::vector<Entry>> {
+      return std::vector{Entry{Key(key), {}, PutOp{ContentType::kText, "patched"}, {}}};
+    };
+    feed(Command{UpdateCommand{RequestId(++requests), Key(key), make}});
+  }
 
   std::uint64_t requests = 0;
+};
+
+struct Receiver : Newcomer {
+  Receiver() { load(); }
 };
 
 struct KeptBench {
@@ -94,6 +112,64 @@ BOOST_FIXTURE_TEST_CASE(refused_writes_do_not_hide_a_deletion, Receiver) {
   refuse(1);
   refuse(2);
   other_deletes("x");
+  BOOST_TEST(put("x", {}) == 1U);
+}
+
+// The application has received the map m with the field b at revision 2.
+struct MapReceiver : Receiver {
+  MapReceiver() {
+    other_sets("b");
+    get("m");
+  }
+
+  void other_sets(const char* field) {
+    const Revision next(cursor() + 1);
+    const Author other{AgentId("b"),      Incarnation(99),    Seq(next.value()),
+                       Hlc{next.value()}, Revision(cursor()), {}};
+    const Entry entry{
+        Key("m"), {}, field_op({field}, PutOp{ContentType::kText, std::to_string(cursor())}), {}};
+    auto record = std::make_shared<Record>();
+    record->value =
+        judge(entry, {core.replica().find(entry.key).get(), {}, next}, other, Policies()).value;
+    BOOST_REQUIRE(record->live());
+    record->version = next;
+    record->content = content_hash(*record->value);
+    hear(update(cursor(), next.value(), {{entry.key, record}}));
+  }
+  // The revision that the removal is checked against.
+  std::uint64_t remove(const char* field) {
+    write(++requests, field_op({field}, DeleteOp{}), "m");
+    BOOST_REQUIRE(up<Submit>() != nullptr);
+    return up<Submit>()->mutations.back().context.seen.value();
+  }
+};
+
+BOOST_FIXTURE_TEST_CASE(an_unanswered_deletion_does_not_change_what_a_removal_means, MapReceiver) {
+  other_sets("b");
+  other_sets("c");
+  write(++requests, DeleteOp{}, "m");
+  BOOST_TEST(remove("b") == 2U);
+  BOOST_TEST(remove("c") == 4U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_removal_spares_what_arrived_behind_an_unanswered_deletion, MapReceiver) {
+  write(++requests, DeleteOp{}, "m");
+  other_sets("b");
+  BOOST_TEST(remove("b") == 2U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_removal_after_a_committed_deletion_applies_to_the_view, MapReceiver) {
+  write(++requests, DeleteOp{}, "m");
+  commit(1);
+  other_deletes("m");
+  other_sets("b");
+  BOOST_TEST(remove("b") == 4U);
+}
+
+BOOST_FIXTURE_TEST_CASE(an_unanswered_put_does_not_hide_a_deletion, Receiver) {
+  get("x");
+  other_deletes("x");
+  put("x");
   BOOST_TEST(put("x", {}) == 1U);
 }
 
@@ -132,10 +208,7 @@ BOOST_FIXTURE_TEST_CASE(a_patch_does_not_stand_in_for_a_read_that_is_taken_back,
   get("x");
   other_writes("x");
   get("x");
-  const auto make = [](const Record*) -> Result<std::vector<Entry>> {
-    return std::vector{Entry{Key("x"), {}, PutOp{ContentType::kText, "patched"}, {}}};
-  };
-  feed(Command{UpdateCommand{RequestId(++requests), Key("x"), make}});
+  patch("x");
   take_back("x", 2);
   BOOST_TEST(put("x") == 1U);
   const std::vector<OwnThrough>& known = up<Submit>()->mutations.back().context.own_through;
