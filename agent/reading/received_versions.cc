@@ -228,6 +228,12 @@ void ReceivedVersions::note_read(const Key& key) {
 }
 
 void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
+  // Until the first state arrives, a read shows the own writes on top of an absent key.
+  if (!view_.replica().holds_state() && !is_own_key(key.value()) &&
+      !view_.outbox().overlay(key).empty()) {
+    remember(key, {}, true, nullptr, read_as);
+    read_without_state_ = true;
+  }
   if (!tracks(key)) return;
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
@@ -302,6 +308,17 @@ bool ReceivedVersions::filter(Delivery& delivery) {
   return true;
 }
 
+// An earlier read has missed nothing only if its key is really absent.
+void ReceivedVersions::on_state_loaded() {
+  if (!std::exchange(read_without_state_, false)) return;
+  for (auto& [key, received] : keys_) {
+    if (received.seen.epoch) continue;
+    const Basis first = replica_basis(key, view_.replica().find(key).get());
+    received.seen = {first.seen.epoch, first.absent ? first.seen.revision : Revision()};
+    received.read_at = received.seen.revision;
+  }
+}
+
 void ReceivedVersions::on_own_commit(Revision revision) {
   own_commits_.insert(revision);
   if (own_commits_.size() > kOwnCommitsKept) own_commits_.erase(own_commits_.begin());
@@ -309,7 +326,9 @@ void ReceivedVersions::on_own_commit(Revision revision) {
 
 // The key's `seen` stays what the write was based on. Later writes name this one as their own.
 void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, bool derived) {
-  if (!mutation.context.epoch || !tracks(entry.key)) return;
+  // A key outside the subscriptions is noted too, because it may be subscribed later.
+  if (!mutation.context.epoch || !view_.replica().holds_state() || is_own_key(entry.key.value()))
+    return;
   if (is_edit(entry.op)) note_edit(entry.key, mutation.kind == MutationKind::kAppend);
   if (!overwrites(entry.op)) return;
   auto found = keys_.find(entry.key);

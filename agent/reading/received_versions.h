@@ -85,6 +85,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void tick() override;
   // Takes back the own writes that had no effect.
   bool filter(Delivery& delivery) override;
+  void on_state_loaded() override;
   void on_own_commit(Revision revision) override;
   void on_rolled_back(Revision head) override;
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
@@ -164,6 +165,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   Instant prune_by_ = Instant::never();
   Instant sweep_at_;
   std::uint32_t generation_ = 0;
+  bool read_without_state_ = false;
 };
 
 }  // namespace waggle::agent_core

@@ -77,6 +77,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
   pending.call = call;
+  if (options.derived && !has_state) derived_without_state_.insert(call);
   pending.awaits_claim = awaits_claim;
   pending.stale_token = command.fence && claims_.has_stale_token(pending.mutation);
   if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
@@ -268,14 +269,17 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
   });
 }
 
-// Writes made before the first state get their context now.
+// Writes made before the first state get their context now, and can then count as received.
 void WriteClient::on_state_loaded() {
+  const std::set<std::uint64_t> derived = std::exchange(derived_without_state_, {});
   std::vector<OwnThrough> earlier;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
     if (!pending.answered && !pending.has_context) {
       pending.has_context = true;
       set_first_context(mutation, earlier);
+      for (const Entry& entry : mutation.entries)
+        received_.note_write(mutation, entry, derived.contains(pending.call));
       note_session(pending, link_.session(), follower_);
       outbox_.store_again(pending, step_.rows());
       step_.require_sync();

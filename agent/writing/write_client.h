@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "agent/claims/claim_client.h"
@@ -69,6 +70,7 @@ class WriteClient final : public Component {
   ClaimClient& claims_;
   Outbox& outbox_;
   Submitter& submitter_;
+  std::set<std::uint64_t> derived_without_state_;  // the calls of such writes in the outbox
   bool any_awaits_claim_ = false;
 };
 

@@ -98,6 +98,40 @@ struct KeptBench {
   agent_core::KeptValues values{replica};
 };
 
+BOOST_AUTO_TEST_CASE(a_put_or_deletion_before_the_first_state_counts) {
+  for (const Op& op : {Op(PutOp{ContentType::kText, "mine"}), Op(DeleteOp{})}) {
+    Newcomer agent;
+    agent.write(++agent.requests, op);
+    agent.load();
+    agent.commit(1);
+    agent.hear(Newcomer::update(1, 3, {Newcomer::change("x", 3, "new")}));
+    BOOST_TEST(agent.put("x") == 1U);
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_refused_put_or_a_patch_before_the_first_state_does_not_count, Newcomer) {
+  write(++requests, PutOp{ContentType::kText, "mine"});
+  patch("y");
+  load();
+  refuse(1);
+  commit(2);
+  hear(update(1, 4, {change("x", 3, "new"), change("y", 4, "new")}));
+  BOOST_TEST(put("x") == 4U);
+  BOOST_TEST(put("y") == 4U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_read_before_the_first_state_has_received_no_commit, Newcomer) {
+  for (const char* key : {"x", "y"}) {
+    patch(key);
+    get(key);
+    BOOST_REQUIRE(told<ReadDone>() != nullptr);
+  }
+  load();
+  other_writes("y");
+  BOOST_TEST(put("x") == 0U);
+  BOOST_TEST(put("y") == 1U);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_refused_write_does_not_count, Receiver) {
   put("x");
   refuse(1);

@@ -161,6 +161,20 @@ BOOST_AUTO_TEST_CASE(the_frequency_limit_coalesces_to_the_latest_value) {
   BOOST_TEST(swarm.held("k") == "99");
 }
 
+BOOST_AUTO_TEST_CASE(a_put_counts_as_received_if_its_key_is_subscribed_later) {
+  for (const bool overwritten : {false, true}) {
+    SmallSwarm swarm(only("other"));
+    swarm.command(SmallSwarm::puts({"k"}, "first"));
+    if (overwritten) swarm.put("k", "theirs");
+    swarm.command(SubscriptionCommand{{}, SubscriptionCommand::Verb::kSubscribe, on("k")});
+    WriteCommand guarded = SmallSwarm::puts({"k"}, "second");
+    guarded.entries.front().expect = ExpectUnchanged{};
+    swarm.command(guarded);
+    swarm.advance(100);
+    BOOST_TEST(swarm.held("k") == (overwritten ? "theirs" : "second"));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(in_interval_mode_subscribed_keys_move_only_in_syncs) {
   SmallSwarm swarm(only("plan/*"), nullptr, IntervalOptions{});
   for (int i = 0; i < 29; ++i) {
