@@ -8,6 +8,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/check.h"
+#include "coordinator/gauges.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "protocol/messages/ephemeral.h"
@@ -270,6 +271,24 @@ BOOST_AUTO_TEST_CASE(a_lost_agents_claim_ends_after_the_grace_and_a_goodbye_ends
   place.receive("b", Bye{place.sessions.at("b").session});
   place.close();
   BOOST_TEST(!place.held("slow/b"));
+}
+
+BOOST_AUTO_TEST_CASE(a_goodbye_for_a_vanished_program_ends_its_claims_and_keeps_it_listed) {
+  for (const bool lost : {false, true}) {
+    Place place;
+    place.enter("a");
+    ClaimRequest week;
+    week.pattern = "k";
+    week.ttl_millis = limits::kClaimMillisMax;
+    (void)place.ask("a", week);
+    BOOST_REQUIRE(place.held("k"));
+    place.receive("a", Bye{place.sessions.at("a").session, lost});
+    place.close();
+    BOOST_TEST(!place.held("k"));
+    const auto listed = place.core.gauges().swarms.at(0).agents;
+    BOOST_TEST(listed[std::to_underlying(Health::kHealthy)] == 0U);
+    BOOST_TEST(listed[std::to_underlying(Health::kDegraded)] == (lost ? 1U : 0U));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(

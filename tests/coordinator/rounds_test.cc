@@ -473,6 +473,28 @@ BOOST_AUTO_TEST_CASE(one_half_is_no_quorum_for_either_value) {
   BOOST_TEST(bench.value("q/x") == "(absent)");
 }
 
+BOOST_AUTO_TEST_CASE(a_member_whose_handler_failed_is_missing_but_not_awaited) {
+  RoundBench bench({"a", "b", "c"});
+  const RoundId round = bench.ask("a", 1, {"x"});
+  const auto fail = [&](const char* agent) {
+    StateResponse response{bench.session(agent), round, AnswerKind::kBehind, {}};
+    response.handler_failed = true;
+    bench.receive(agent, response);
+  };
+  // Each member counts once, however its failures and answers are repeated or reordered.
+  fail("b");
+  fail("b");
+  fail("c");
+  bench.say("c", round);
+  fail("c");
+  bench.close();
+  BOOST_TEST((bench.report("a") == nullptr));
+  bench.answer("a", round, {RoundBench::offers("x", "mine", 1)});
+  BOOST_REQUIRE(bench.report("a") != nullptr);
+  BOOST_TEST(RoundBench::names(bench.report("a")->missing) == "b");
+  BOOST_TEST(bench.value("x") == "mine");
+}
+
 // Safety R1: who goes away after the asking still counts in the roster, so the rest of a swarm
 // can't become a majority of itself.
 BOOST_AUTO_TEST_CASE(members_that_leave_during_a_round_still_count) {

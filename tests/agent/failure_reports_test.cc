@@ -1,0 +1,73 @@
+// What an agent tells the coordinator when its application fails or vanishes.
+
+#include <cstdint>
+
+#include <boost/test/unit_test.hpp>
+
+#include "protocol/calls/link.h"
+#include "protocol/messages/rounds.h"
+#include "tests/agent/bench_of_bounds.h"
+
+namespace waggle {
+
+BOOST_AUTO_TEST_SUITE(failure_reports)
+
+// An agent whose state-request handler has just failed.
+struct FailedHandler : BoundsBench {
+  explicit FailedHandler(std::uint64_t coordinator_features) : BoundsBench({}, with_handler()) {
+    features = coordinator_features;
+    attach();
+    ask();
+    BOOST_REQUIRE(told<StateRequested>() != nullptr);
+    feed(Command{StateReplyCommand{RoundId(7), failed(Code::kRejected, "no sensor")}});
+  }
+
+  static AgentOptions with_handler() {
+    AgentOptions given = options();
+    given.asks_application = true;
+    return given;
+  }
+  void ask() {
+    StateRequest request;
+    request.swarm = SwarmId("s");
+    request.start = kStart;
+    request.round = RoundId(7);
+    request.epoch = kEpoch;
+    request.all = true;
+    request.remaining_millis = 1'000;
+    receive(request);
+  }
+  [[nodiscard]] bool reported() const {
+    const auto* response = up<StateResponse>();
+    return response != nullptr && response->handler_failed && response->round == RoundId(7);
+  }
+};
+
+BOOST_AUTO_TEST_CASE(a_failed_handler_is_reported_whenever_its_round_asks) {
+  FailedHandler bench(kFeatures);
+  BOOST_TEST(bench.reported());
+  bench.ask();
+  BOOST_TEST(bench.reported());
+}
+
+// It would take the report for an answer.
+BOOST_AUTO_TEST_CASE(a_failed_handler_is_not_reported_to_an_older_coordinator) {
+  FailedHandler bench(kFeatures & ~kFeatureFailedHandlers);
+  BOOST_TEST(bench.ups<StateResponse>().empty());
+  bench.ask();
+  BOOST_TEST(bench.ups<StateResponse>().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_goodbye_says_whether_the_program_has_vanished) {
+  for (const bool lost : {false, true}) {
+    BoundsBench bench;
+    bench.attach();
+    bench.feed(Command{LeaveCommand{lost}});
+    BOOST_REQUIRE(bench.up<Bye>() != nullptr);
+    BOOST_TEST(bench.up<Bye>()->lost == lost);
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace waggle
