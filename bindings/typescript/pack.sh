@@ -9,9 +9,16 @@ cd "$build"
 [[ $(pwd -P) != "$source" ]] || { echo "pack.sh: choose another build directory" >&2 && exit 2; }
 
 rm -rf -- src dist waggle-swarm-*.tgz
-cp -r "$source"/{src,package.json,package-lock.json,tsconfig.json} .
+cp -r "$source"/{src,package.json,package-lock.json,tsconfig*.json} .
 cp "$source/../../docs/clients/typescript.md" README.md
 npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2
 node_modules/.bin/tsc >&2
+
+# Node 18 cannot require() an ES module, so Node gets a CommonJS build. An import leads to the same
+# files, because instanceof would fail between two copies. Browsers and bundlers get dist/index.js.
+node_modules/.bin/tsc --project tsconfig.commonjs.json >&2
+echo '{ "type": "commonjs" }' >dist/commonjs/package.json
+echo 'export * from "./index.js";' | tee dist/commonjs/index.d.mts >dist/commonjs/index.mjs
+
 tarball="$(npm pack --silent)"
 echo "$PWD/$tarball"

@@ -43,9 +43,10 @@ class InstalledPackage(Case):
         run(BUILT / "node_modules/.bin/tsc", "--strict", "--module", "nodenext",
             "--skipDefaultLibCheck", "manual.ts", "round.ts", "types.ts", cwd=cls.project)
 
-    def run_script(self, name, coordinator):
+    def run_script(self, name, coordinator, *flags):
         url = json.dumps(coordinator.ready["http"])
-        return run("node", "-e", f"globalThis.url = {url}; import('./{name}.js')", cwd=self.project)
+        return run("node", *flags, "-e", f"globalThis.url = {url}; import('./{name}.js')",
+                   cwd=self.project)
 
     def test_it_brings_no_other_package(self):
         self.assertEqual([path.name for path in self.project.glob("node_modules/[!.]*")],
@@ -56,6 +57,19 @@ class InstalledPackage(Case):
         self.assertGreater(len(expected), 4)
         output = self.run_script("manual", self.serve("--memory", "--http", "127.0.0.1:0"))
         self.assertEqual(output.splitlines(), expected)
+
+    def test_a_commonjs_project_gets_the_same_classes_from_require_and_import(self):
+        folder = self.project / "commonjs"
+        folder.mkdir()
+        (folder / "package.json").write_text("{}")
+        shutil.copy(HERE / "commonjs.ts", folder / "main.ts")
+        run(BUILT / "node_modules/.bin/tsc", "--strict", "--module", "node16",
+            "--skipDefaultLibCheck", "main.ts", cwd=folder)
+        # Like Node 18, it must do without require() of ES modules.
+        flags = re.findall("--no-experimental-require-module", run("node", "--help"))
+        coordinator = self.serve("--memory", "--http", "127.0.0.1:0")
+        self.assertEqual(json.loads(self.run_script("commonjs/main", coordinator, *flags)),
+                         {"state": "dead", "caught": True, "copies": []})
 
     def test_it_joins_a_crdt_round_beside_a_python_and_a_cpp_agent(self):
         if importlib.util.find_spec("waggle") is None:
