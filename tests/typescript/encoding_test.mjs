@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import test from "node:test";
+import { runInNewContext } from "node:vm";
 
 import { EventParser } from "../../bindings/typescript/dist/event_stream.js";
 import { matchesKey } from "../../bindings/typescript/dist/glob.js";
 import { Client, Rejected } from "../../bindings/typescript/dist/index.js";
 import { parseJson, toJson } from "../../bindings/typescript/dist/json.js";
+import { encodeOffers } from "../../bindings/typescript/dist/offers.js";
 import { millis } from "../../bindings/typescript/dist/values.js";
 
 /** A seeded generator of whole numbers below a limit. */
@@ -39,6 +41,45 @@ test("what JSON cannot hold is refused", () => {
   const others = [new Map(), new Set(), Buffer.from("a"), Promise.resolve(), () => 1, cycle];
   for (const value of [NaN, Infinity, 2n ** 64n, ...others])
     assert.throws(() => toJson({ value: [value] }), Rejected);
+});
+
+test("objects whose contents JSON would drop are refused", () => {
+  class Secret {
+    #text = "a";
+    get text() {
+      return this.#text;
+    }
+  }
+  const values = [
+    ...[new Error("a"), Object.assign(new TypeError("a"), { code: 1 }), new DOMException("a")],
+    ...[/a/, new WeakMap(), new WeakSet(), new WeakRef({}), new Blob(["a"]), new Date(NaN)],
+    ...[new Headers({ a: "b" }), new URLSearchParams("a=b"), new Response("a"), [1].values()],
+    ...[new SharedArrayBuffer(1), Object(NaN), new Secret(), { toJSON: () => new Map() }],
+    ...runInNewContext("[new Error('a'), new Map(), new Date(NaN)]"),
+  ];
+  for (const value of values) assert.throws(() => toJson({ value }), Rejected, String(value));
+  assert.throws(() => encodeOffers(new Map([["a", 1]])), Rejected);
+});
+
+test("objects that JSON keeps are written as JSON.stringify() writes them", () => {
+  class Empty {
+    method() {}
+  }
+  class Tagged {
+    name = "a";
+    [Symbol.toStringTag] = "Tagged";
+  }
+  const values = [
+    ...[new Date(0), new URL("http://a/"), Object.create(null), new Empty(), new Tagged(), "🐝"],
+    ...[Object(1), Object(""), Object.assign(new Error("a"), { toJSON: () => "a" })],
+    ...runInNewContext("[{}, [], new Date(0)]"),
+  ];
+  assert.equal(toJson(values), JSON.stringify(values));
+});
+
+test("half of a surrogate pair is refused in values and names", () => {
+  for (const value of ["a\ud83d", "\udc1da", { "\ud83d": 1 }, { toJSON: () => "\ud83d" }])
+    assert.throws(() => toJson({ value }), Rejected);
 });
 
 test("an event stream parses the same wherever it is cut", () => {

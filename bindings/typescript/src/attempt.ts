@@ -5,7 +5,7 @@ import type { Lease, Task } from "./claims.js";
 import { isTemporary, PermanentFailure, Rejected, Timeout, WaggleError } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
-import { type Input, valueOf } from "./values.js";
+import { type Input, keyedValues, valueOf } from "./values.js";
 
 export type Outcome =
   "done" | "failed" | "cancelled" | "timed out" | "lost" | "given back" | "unknown";
@@ -21,10 +21,20 @@ export interface AttemptOptions {
   closed: AbortSignal;
 }
 
+const REASON_LENGTH = 200; // in code points
 const STOP_OUTCOMES = { cancelled: "cancelled", deadline: "timed out", lost: "lost" } as const;
 
 function claimHasEnded(error: unknown): error is WaggleError {
   return error instanceof WaggleError && ["stale_token", "closed"].includes(error.reason ?? "");
+}
+
+/** The work can throw anything, including values that String() refuses. */
+function describe(error: unknown): string {
+  try {
+    return [...String(error).slice(0, 2 * REASON_LENGTH)].slice(0, REASON_LENGTH).join("");
+  } catch {
+    return "the work threw a value that cannot be converted to text";
+  }
 }
 
 export class Attempt {
@@ -94,9 +104,9 @@ export class Attempt {
     const own = await this.lease.ownReport;
     if (own) return { outcome: own, result };
     const { task_id: id, token } = this.grant;
-    const writes = Object.entries(task.writes).map(([key, value]) => ({ key, value }));
-    const report = { token, result: result ?? undefined, ...(writes.length > 0 && { writes }) };
     try {
+      const writes = keyedValues(task.writes);
+      const report = { token, result: result ?? undefined, ...(writes.length > 0 && { writes }) };
       await this.persist(() => this.agent.taskDone(id, report));
       return { outcome: "done", result };
     } catch (error) {
@@ -122,7 +132,7 @@ export class Attempt {
     const own = await this.lease.ownReport;
     if (own) return own;
     const { task_id: id, token } = this.grant;
-    const why = [...String(error).replace(/\p{Surrogate}/gu, "\ufffd")].slice(0, 200).join("");
+    const why = describe(error);
     try {
       await this.persist(() => this.agent.taskFail(id, { token, why, retry }));
       return "failed";

@@ -7,6 +7,11 @@ export type Json = null | boolean | number | bigint | string | Json[] | JsonObje
 export type JsonObject = { [name: string]: Json };
 
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const LONE_SURROGATE = /\p{Surrogate}/u;
+// These are as valid as the primitive that they wrap.
+const WRAPPERS = ["Boolean", "Date", "Number", "String"];
+// Even if these have properties, their contents are elsewhere.
+const OPAQUE = ["ArrayBuffer", "Blob", "Error", "File", "Map", "Promise", "RegExp", "Set"];
 
 function fits64Bits(integer: bigint): boolean {
   return integer >= -(2n ** 63n) && integer < 2n ** 64n;
@@ -29,12 +34,46 @@ export function parseJson(text: string): Json {
   );
 }
 
-/** Whether JSON.stringify() would silently turn the value into null, {} or nothing. */
+/** Unlike instanceof, this also recognizes the objects of another frame or VM context. */
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** Whether a class exposes data that is not in its instances' properties. */
+function hasAccessors(prototype: object | null): boolean {
+  const base = prototype && Object.getPrototypeOf(prototype);
+  if (!prototype || !base) return false;
+  const members = Object.values(Object.getOwnPropertyDescriptors(prototype));
+  return Symbol.iterator in prototype || members.some(({ get }) => get) || hasAccessors(base);
+}
+
+/** Whether JSON.stringify() would silently drop the value or its contents. */
 function wouldBeLost(value: unknown): boolean {
   if (typeof value === "number") return !Number.isFinite(value);
   if (typeof value !== "object") return typeof value === "function" || typeof value === "symbol";
-  const types = [Map, Set, Promise, ArrayBuffer];
-  return ArrayBuffer.isView(value) || types.some((type) => value instanceof type);
+  if (value === null || Array.isArray(value)) return false;
+  const prototype = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype || prototype === null) return false;
+  const tag = tagOf(value);
+  if (WRAPPERS.includes(tag)) return wouldBeLost(value.valueOf());
+  if (ArrayBuffer.isView(value)) return true;
+  if (typeof (value as { toJSON?: unknown }).toJSON === "function") return false;
+  if (value instanceof Error || OPAQUE.includes(tag)) return true;
+  return Object.keys(value).length === 0 && (tag !== "Object" || hasAccessors(prototype));
+}
+
+function checkEncodable(name: string, value: unknown): void {
+  if (typeof value === "string" && LONE_SURROGATE.test(value))
+    throw new TypeError(`"${wellFormed(name)}" has half of a surrogate pair, such as a cut emoji`);
+  if (!wouldBeLost(value)) return;
+  const isObject = typeof value === "object" && !WRAPPERS.includes(tagOf(value));
+  const what = isObject ? value?.constructor?.name || tagOf(value) : String(value);
+  throw new TypeError(`"${name}" holds ${what}, which is not JSON`);
+}
+
+/** Replaces each half of a surrogate pair, which UTF-8 cannot encode, with U+FFFD. */
+export function wellFormed(text: string): string {
+  return text.split(LONE_SURROGATE).join("\ufffd");
 }
 
 /** Throws Rejected for what JSON cannot hold. */
@@ -42,10 +81,9 @@ export function toJson(data: unknown): string {
   let mark: string | undefined;
   function replace(this: Record<string, unknown>, name: string, value: unknown): unknown {
     const original = this[name]; // before toJSON()
-    if (wouldBeLost(original)) {
-      const what = typeof original === "object" ? original?.constructor.name : String(original);
-      throw new TypeError(`"${name}" holds ${what}, which is not JSON`);
-    }
+    checkEncodable(name, name);
+    checkEncodable(name, original);
+    if (value !== original) checkEncodable(name, value);
     if (typeof original !== "bigint") return value;
     if (!fits64Bits(original)) throw new RangeError(`${original} does not fit in 64 bits`);
     mark ??= uniqueId();

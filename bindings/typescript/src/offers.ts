@@ -3,7 +3,7 @@
 import { Rejected } from "./errors.js";
 import type { OfferInput } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
-import { encodeArguments, type Input } from "./values.js";
+import { encodeArguments, type Input, keyedValues } from "./values.js";
 
 export interface StateRequest {
   /** Keys or globs. Offers for other keys are ignored. */
@@ -28,8 +28,6 @@ export function encodeOffers(offers: Offers): JsonObject[] {
     throw new Rejected(
       `onStateRequest must return offers or values by key, not a ${typeof offers}`,
     );
-  const list = Array.isArray(offers)
-    ? offers
-    : Object.entries(offers ?? {}).map(([key, value]) => ({ key, value }));
+  const list = Array.isArray(offers) ? offers : keyedValues(offers ?? {});
   return list.map((offer) => encodeArguments(offer));
 }

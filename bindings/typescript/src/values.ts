@@ -1,7 +1,7 @@
 // Conversions between JavaScript values and the JSON of the operation table.
 
 import { Denied, Rejected } from "./errors.js";
-import { type Json, type JsonObject, parseJson, toJson } from "./json.js";
+import { type Json, type JsonObject, parseJson, toJson, wellFormed } from "./json.js";
 
 /** Milliseconds, or text such as "5m". */
 export type Duration = number | `${number}${"ms" | "s" | "m" | "h" | "d"}`;
@@ -44,6 +44,9 @@ function convert(args: object, durations: readonly string[]): object {
   const converted = Object.entries(args).map(([name, value]) => {
     if (value === undefined || value === null) return [name, value];
     if (durations.includes(name)) return [name, durationText(value)];
+    // A failure must be reported even if its text was cut within a character.
+    if ((name === "why" || name === "output") && typeof value === "string")
+      return [name, wellFormed(value)];
     if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
     // A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3.
     if (name === "amount" && typeof value === "number" && !Number.isInteger(value))
@@ -63,6 +66,13 @@ function convert(args: object, durations: readonly string[]): object {
 /** Returns a deep copy, so that the caller may change its objects while the call is queued. */
 export function encodeArguments(args: object, durations: readonly string[] = []): JsonObject {
   return parseJson(toJson(convert(args, durations))) as JsonObject;
+}
+
+/** Turns values by key into a list. Throws Rejected for an object such as a Map. */
+export function keyedValues(values: object): { key: string; value: Input }[] {
+  const entries = Object.entries(values);
+  if (entries.length === 0) toJson({ values });
+  return entries.map(([key, value]) => ({ key, value }));
 }
 
 function elementOf(element: string | JsonObject): Value {
