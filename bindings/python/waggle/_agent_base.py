@@ -238,6 +238,8 @@ def lost_race(error: Conflict) -> int:
     """The revision to read before update() tries again. Raises any other conflict."""
     if error.reply.get("conflict") != "version_mismatch":
         raise error
+    if str(error).endswith("may not read it"):  # the key would look absent every time
+        raise Denied(str(error)) from None
     return int(error.reply["committed"].get("version") or error.reply["revision"])
 
 

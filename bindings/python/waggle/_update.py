@@ -65,6 +65,7 @@ class Replacement:
     def __init__(self, record: Reply) -> None:
         self._version = int(record["version"]) if record["exists"] else 0
         self._exact = _has_rounded_float(record.get("value"))
+        self._is_json = record.get("type") == "json"
         metadata: Mapping[str, str] = record.get("metadata", {})
         self._metadata = {name: text for name, text in metadata.items()
                           if name == _TTL_METADATA or not name.startswith("~")}
@@ -75,7 +76,9 @@ class Replacement:
                            "if it was changed in place, or use put() to store null")
         arguments = {"value": value, "if_version": self._version,
                      "metadata": self._metadata or None}
-        if self._exact and not isinstance(value, (str, bytes, bytearray)):
+        if self._is_json and isinstance(value, str):  # it would become text
+            arguments["type"] = "json"
+        elif self._exact and not isinstance(value, (str, bytes, bytearray)):
             to_json(value)  # refuses cycles and unknown types
             arguments.update(value=_exact_json(value).encode(), type="json")
         return arguments
