@@ -11,7 +11,7 @@ from .coordinator import SwarmCoordinator
 from .encoding import register_encoder
 from .errors import (ClaimTimeout, Conflict, Denied, NotFound, Overloaded, PermanentFailure,
                      Rejected, RoundFailed, Stale, TaskStopped, TaskTimeout, Timeout, Unavailable,
-                     Unsupported, WaggleError)
+                     UnknownId, Unsupported, WaggleError)
 from .interval import Interval
 from .memory import MemoryProvider
 from .offers import Offer, StateRequest
@@ -28,5 +28,5 @@ __all__ = [
     "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected", "Reply",
     "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest", "StateSynchronizer",
     "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped", "TaskTimeout", "Timeout",
-    "Unavailable", "Unsupported", "WaggleError", "register_encoder", "value_of",
+    "Unavailable", "UnknownId", "Unsupported", "WaggleError", "register_encoder", "value_of",
 ]

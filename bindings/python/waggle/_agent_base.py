@@ -17,7 +17,7 @@ from ._session import Session, in_handler, log
 from .changes import ChangeFeed, matches_key
 from .claims import Task
 from .coordinator import SwarmCoordinator
-from .errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, wait_ran_out
+from .errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable
 from .interval import Interval
 from .offers import Offers, StateRequest
 from .operations import Operations
@@ -132,15 +132,6 @@ class AgentBase(Operations[R]):
     def _no_answer(self) -> Timeout:
         return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "
                        "applies once the coordinator answers")
-
-    @contextlib.contextmanager
-    def _waiting(self, ran_out: type[Timeout]) -> Iterator[None]:
-        try:
-            yield
-        except Timeout as error:
-            if not wait_ran_out(error):
-                raise
-            raise ran_out(str(error), error.reply) from None
 
     @contextlib.contextmanager
     def _block(self, grant: Reply) -> Iterator[None]:

@@ -11,8 +11,7 @@ from typing import Protocol
 from ._ending import Ending
 from ._session import Results, Session, log
 from .claims import Task
-from .errors import (Conflict, NotFound, Rejected, Timeout, Unavailable, WaggleError,
-                     wait_ran_out)
+from .errors import Conflict, NotFound, Rejected, Timeout, Unavailable, WaggleError
 from .values import Call, Duration, checked, seconds
 
 STEP_SECONDS = 0.1  # the longest time between two steps
@@ -174,7 +173,7 @@ class Pool:
         return task
 
     def _refused(self, error: WaggleError) -> None:
-        if isinstance(error, (NotFound, Conflict)) or wait_ran_out(error):
+        if isinstance(error, (NotFound, Conflict)):
             if self._claim_is_last:
                 self._claims_left = 0
         elif isinstance(error, (Timeout, Unavailable)):

@@ -25,7 +25,7 @@ from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import ClaimTimeout, Conflict, Rejected, TaskTimeout, Unavailable, WaggleError
+from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import Stream
 from .values import Call, Duration, Reply, checked, make_call, value_of
@@ -100,8 +100,7 @@ class Agent(AgentBase[Reply]):
 
         Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.
         """
-        with self._waiting(ClaimTimeout):
-            grant = self.claim(pattern, path=path, ttl=ttl, wait=wait)
+        grant = self.claim(pattern, path=path, ttl=ttl, wait=wait)
         with self._block(grant), self._holding(Claim(self._session, grant)) as claim:
             yield claim
 
@@ -112,8 +111,7 @@ class Agent(AgentBase[Reply]):
 
         Raises NotFound if no task is ready. After a `wait`, that exception is also a Timeout.
         """
-        with self._waiting(TaskTimeout):
-            grant = self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
+        grant = self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
         with self._block(grant):
             task = Task(self._session, grant)
             try:

@@ -24,7 +24,7 @@ from ._update import Replacement, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
-from .errors import ClaimTimeout, Conflict, Rejected, TaskTimeout, Unavailable, WaggleError
+from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
 from .streams import AsyncStream
 from .values import Call, Duration, Reply, checked, make_call, value_of
@@ -141,8 +141,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
         Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.
         """
-        with self._waiting(ClaimTimeout):
-            grant = await self.claim(pattern, path=path, ttl=ttl, wait=wait)
+        grant = await self.claim(pattern, path=path, ttl=ttl, wait=wait)
         with self._block(grant):
             async with self._holding(Claim(self._session, grant)) as claim:
                 yield claim
@@ -155,8 +154,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         If the task has to stop, the block is cancelled and raises TaskStopped. Raises NotFound if
         no task is ready. After a `wait`, that exception is also a Timeout.
         """
-        with self._waiting(TaskTimeout):
-            grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
+        grant = await self.task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True)
         with self._block(grant):
             task = Task(self._session, grant)
             try:

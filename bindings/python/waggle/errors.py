@@ -65,13 +65,17 @@ class Timeout(WaggleError, TimeoutError):
 
 
 class ClaimTimeout(Conflict, Timeout):
-    """The claim was still taken when the wait of hold() ran out."""
+    """The claim was still taken when the wait ran out."""
     code = "timeout"
 
 
 class TaskTimeout(NotFound, Timeout):
-    """No task was ready when the wait of next_task() ran out."""
+    """No task was ready when the wait ran out."""
     code = "timeout"
+
+
+class UnknownId(Rejected, NotFound):
+    """A write names a task or proposal that does not exist."""
 
 
 class Unsupported(WaggleError):
@@ -95,10 +99,16 @@ def error_type(code: str) -> type[WaggleError]:
     return _TYPES.get(code, WaggleError)
 
 
-def wait_ran_out(error: WaggleError) -> bool:
-    """Tells a wait for a claim or task that ran out from a call that got no answer."""
-    return isinstance(error, Timeout) and (error.reason == "claimed"
-                                           or str(error).startswith("no task"))
+def _refined_type(reply: Mapping[str, Any], text: str) -> type[WaggleError]:
+    """Tells a wait that ran out from a missing answer, and an unknown id from an invalid call."""
+    kind = error_type(reply["code"])
+    if kind is Timeout and text.startswith("no task"):
+        return TaskTimeout
+    if kind is Timeout and reply.get("reason") == "claimed":
+        return ClaimTimeout
+    if kind is Rejected and text.startswith(("there is no task '", "there is no proposal '")):
+        return UnknownId
+    return kind
 
 
 def _first_cause(report: Mapping[str, Any]) -> str:
@@ -114,4 +124,4 @@ def error_from(reply: Mapping[str, Any]) -> WaggleError:
     text = reply.get("text") or reply.get("conflict") or reply["code"]
     if reply.get("outcome", "resolved") not in ("resolved", "unchanged"):
         return RoundFailed(f"the round failed: {text}{_first_cause(reply)}", reply)
-    return error_type(reply["code"])(text, reply)
+    return _refined_type(reply, text)(text, reply)
