@@ -344,6 +344,8 @@ void bind_agent(py::module_& module) {
       .def("abandon", &NativeAgent::abandon)
       .def("poll", &NativeAgent::poll)
       .def("peek", &NativeAgent::peek)
+      // A key that UTF-8 cannot encode misses the cache, and the full read refuses it.
+      .def("peek", [](const NativeAgent&, const py::str&) { return std::string(); })
       .def("received", &NativeAgent::received)
       .def("listed", &NativeAgent::listed)
       .def("check_subscribed", &NativeAgent::check_subscribed)

@@ -62,7 +62,7 @@ class Ending:
             self._fail(self.refusal, retry=not invalid and result.get("reason") != "too_large")
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
-        arguments = {"why": repr(error)[:200], "retry": retry}
+        arguments = {"why": _describe(error), "retry": retry}
 
         def without_delay() -> None:
             self._report("task_fail", "failed", self._report_refused, **arguments)
@@ -125,6 +125,13 @@ class Ending:
         self._task._stop_listening()
         self.changed_at = time.monotonic()
         self.outcome.set_result(outcome)
+
+
+def _describe(error: BaseException) -> str:
+    try:
+        return repr(error)[:200]
+    except Exception:
+        return type(error).__name__
 
 
 def _failure(error: WaggleError) -> dict[str, Any]:

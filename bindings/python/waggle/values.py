@@ -1,11 +1,12 @@
 """Conversions between Python values and the JSON of the operation table."""
 
 import json
+import re
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 from decimal import Decimal
-from math import ceil
+from math import ceil, isfinite
 from os import PathLike
 from typing import Any, TypeAlias
 
@@ -69,11 +70,14 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
             items = [call[name]] if _is_one_item(name, call[name]) else call[name]
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
         elif name == "entries":
-            call[name] = [make_call(entry.get("op"), entry) for entry in call[name]]
+            call[name] = [make_call(entry.get("op"), entry, ["ttl"]) for entry in call[name]]
         elif name == "not_before":
             call[name] = _start_time(call[name])
         elif name in ("privacy", "timetable"):
             call[name] = _with_times_as_text(call[name])
+        elif name in ("why", "output") and isinstance(call[name], str):
+            # A failure must be reported even if UTF-8 cannot encode its text.
+            call[name] = re.sub("[\ud800-\udfff]", "\ufffd", call[name])
     for name in durations:
         if name in call:
             call[name] = _duration_text(call[name])
@@ -107,7 +111,9 @@ def _without_rounding_error(amount: float) -> float:
 
 
 def _duration_text(duration: Duration) -> str:
-    return f"{ceil(round(seconds(duration) * 1000, 3))}ms"
+    if not isfinite(millis := seconds(duration) * 1000):
+        raise Rejected(f"{duration} is not a duration: expected seconds, or text like '5s'")
+    return f"{ceil(round(millis, 3))}ms"
 
 
 def _start_time(when: datetime | Duration) -> str:

@@ -40,7 +40,27 @@ function fromBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
+/**
+ * A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3. An amount that would round to zero
+ * stays as it is, so that the counter refuses it.
+ */
+function withoutRoundingError(amount: number): number {
+  if (Number.isInteger(amount)) return amount;
+  return Number(Number(amount.toPrecision(15)).toFixed(18)) || amount;
+}
+
+/** Converts the durations inside presence settings. */
+function withDurationsAsText(value: Json, name = ""): Json {
+  if (typeof value === "number" && ["every", "for", "retention"].includes(name))
+    return durationText(value);
+  if (typeof value !== "object" || value === null) return value;
+  if (Array.isArray(value)) return value.map((one) => withDurationsAsText(one));
+  const members = Object.entries(value).map(([key, one]) => [key, withDurationsAsText(one, key)]);
+  return Object.fromEntries(members);
+}
+
 function convert(args: object, durations: readonly string[]): object {
+  const isCounter = (args as JsonObject).crdt === "counter";
   const converted = Object.entries(args).map(([name, value]) => {
     if (value === undefined || value === null) return [name, value];
     if (durations.includes(name)) return [name, durationText(value)];
@@ -48,9 +68,11 @@ function convert(args: object, durations: readonly string[]): object {
     if ((name === "why" || name === "output") && typeof value === "string")
       return [name, wellFormed(value)];
     if (name === "value" && value instanceof Uint8Array) return ["base64", toBase64(value)];
-    // A number holds 15 decimal digits, so 0.1 + 0.2 counts as 0.3.
-    if (name === "amount" && typeof value === "number" && !Number.isInteger(value))
-      return [name, Number(Number(value.toPrecision(15)).toFixed(18))];
+    if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
+      return [name, withoutRoundingError(value)];
+    if (name === "not_before" && typeof value === "number") return [name, durationText(value)];
+    if (name === "privacy" || name === "timetable")
+      return [name, withDurationsAsText(parseJson(toJson(value)))];
     if (name === "entries" && Array.isArray(value))
       return [name, value.map((entry) => convert(Object(entry), ["ttl"]))];
     if (name === "elements" && Array.isArray(value))
