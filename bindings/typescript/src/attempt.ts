@@ -5,7 +5,7 @@ import type { Lease, Task } from "./claims.js";
 import { isTemporary, PermanentFailure, Rejected, Timeout, WaggleError } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
-import { type Input, keyedValues, valueOf } from "./values.js";
+import { type Duration, type Input, keyedValues, valueOf } from "./values.js";
 
 export type Outcome =
   "done" | "failed" | "cancelled" | "timed out" | "lost" | "given back" | "unknown";
@@ -63,7 +63,8 @@ export class Attempt {
     } catch (error) {
       const counts = task && !this.lease.signal.aborted && !interrupted?.aborted;
       const retry = !(error instanceof PermanentFailure);
-      return { outcome: await (counts ? this.fail(error, retry) : this.release()), error };
+      const ended = counts ? this.fail(error, retry, task?.retryAfter) : this.release();
+      return { outcome: await ended, error };
     } finally {
       scope.detach();
       this.lease.end();
@@ -99,7 +100,7 @@ export class Attempt {
   /** Also reports work that has outlasted its lease. The coordinator decides whether it counts. */
   private async complete<T extends Input | void>(
     result: T,
-    task: Pick<Task, "writes">,
+    task: Pick<Task, "writes" | "retryAfter">,
   ): Promise<Ending<T>> {
     const own = await this.lease.ownReport;
     if (own) return { outcome: own, result };
@@ -118,7 +119,7 @@ export class Attempt {
       // A report that is too large, or was never queued, would be refused again.
       const invalid =
         error instanceof Rejected && (error.reason === "too_large" || !("seq" in error.reply));
-      return { outcome: await this.fail(error, !invalid), error };
+      return { outcome: await this.fail(error, !invalid, task.retryAfter), error };
     }
   }
 
@@ -128,16 +129,17 @@ export class Attempt {
     return shown?.reported_under === this.grant.token;
   }
 
-  private async fail(error: unknown, retry: boolean): Promise<Outcome> {
+  private async fail(error: unknown, retry: boolean, delay?: Duration): Promise<Outcome> {
     const own = await this.lease.ownReport;
     if (own) return own;
     const { task_id: id, token } = this.grant;
-    const why = describe(error);
+    const report = { token, why: describe(error), retry, retry_after: retry ? delay : undefined };
     try {
-      await this.persist(() => this.agent.taskFail(id, { token, why, retry }));
+      await this.persist(() => this.agent.taskFail(id, report));
       return "failed";
     } catch (refusal) {
       if (isTemporary(refusal)) return "unknown";
+      if (refusal instanceof Rejected && delay !== undefined) return this.fail(error, retry);
       return (await this.wasReported()) ? "failed" : this.release(refusal);
     }
   }

@@ -8,7 +8,7 @@ import type { GrantReply } from "./generated/types.js";
 import type { Json } from "./json.js";
 import type { MemberCalls } from "./member_calls.js";
 import type { Session } from "./membership.js";
-import type { Input, Value } from "./values.js";
+import type { Duration, Input, Value } from "./values.js";
 
 export interface Claim {
   readonly pattern: string;
@@ -30,6 +30,8 @@ export interface Task<Body = Json> extends Claim {
   readonly traceparent: string | undefined;
   /** JSON values by key. They are committed together with the result. */
   writes: Record<string, Input>;
+  /** Replaces the task's backoff if the work throws. */
+  retryAfter?: Duration;
 }
 
 type Cause = "cancelled" | "deadline" | "lost";
