@@ -15,7 +15,7 @@ def replace_value(swarm, member, key, record):
         raise Refused("rejected")
     if value is not None or swarm.current(key).value is not None:
         swarm.commit(key, replace(record, value=value, stamp=swarm.now), member.name, anew=True)
-    if member.holds(key):
+    if member.holds(key) or not member.remembers:
         swarm.read(member, key)
         member.wrote_last.add(key)
 

@@ -160,6 +160,10 @@ def decide(swarm, call, key, offers, late):
     if not roster:
         outcomes.add("no_agents")
     claimed = any(fnmatchcase(key, pattern) for pattern in swarm.claims)
+    if claimed and decision.outcomes == ("parked",):
+        # Parking does not change the key, so the claim need not prevent it.
+        claimed = swarm.choose([True, False])
+        outcomes -= {"parked"} if claimed else set()
     if claimed:
         outcomes = {"moved"} | (set() if changed else outcomes)
     if call.get("dry_run"):

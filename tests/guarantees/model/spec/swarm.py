@@ -121,6 +121,9 @@ class Swarm:
             member.bases.pop(key, None)
             member.doubts.pop(key, None)
             member.wrote_last.discard(key)
+        elif not member.remembers:  # its writes act on the current value, but offers have a base
+            member.bases[key] = view
+            member.wrote_last.discard(key)
         return shown(key, view.value())
 
     def roster(self):
