@@ -30,7 +30,6 @@ set(run "${CMAKE_CURRENT_BINARY_DIR}/run_guarantees")
 foreach(fault IN ITEMS none delayed_broadcasts agent_restart coordinator_kill takeover)
   waggle_add_test(guarantees_fault_${fault} COMMAND "${run}" --pairwise --fault ${fault})
 endforeach()
-waggle_set_tests("^guarantees_fault_" FIXTURES_REQUIRED typescript)
 waggle_python_tests(guarantees ${environment})
 waggle_long_tests("^guarantees_")
 
@@ -38,6 +37,15 @@ waggle_long_tests("^guarantees_")
 foreach(part RANGE 3)
   math(EXPR from "${part} * 10 + 1")
   waggle_add_test(guarantees_model_${part}
-    COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 10 --seed ${from})
+    COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 10 --seed ${from}
+      --front-end json_lines python commands)
 endforeach()
+# These run behind a faulty proxy, and mostly wait.
+waggle_add_test(guarantees_model_typescript
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --front-end typescript)
+waggle_add_test(guarantees_model_remote
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --seed 4
+    --front-end mcp typescript mcp_http)
+waggle_set_tests("^guarantees_(fault_|model_typescript|model_remote|parity)"
+  FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

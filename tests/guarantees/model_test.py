@@ -72,6 +72,14 @@ class AllowedResultsTest(program.Case):
             ("bob", "insert", {"at": 0, "text": "XYZ"}), ("bob", "erase", {"at": 3, "count": 3}),
             ("bob", "resume", {})), ["defg"])
 
+    def test_an_aborted_write_applies_once_in_its_turn_or_never(self):
+        key = "app/open/text"
+        setup = Setup((key,), (Actor("ada", "typescript"),), network_seed=1)
+        step = Step(1, "ada", ({"op": "append", "key": key, "text": "a", "aborted": True},
+                               {"op": "append", "key": key, "text": "b"}))
+        swarms = successors(Swarm.start(setup), step, lambda id, fields: None)
+        self.assertEqual({swarm.state()[key] for swarm in swarms}, {"ab", "b"})
+
 
 class ReadsBeforeEachPut(LiveSwarm):
     """Checks a put against the newest version, as if the application had received it."""

@@ -3,6 +3,7 @@
 import argparse
 import functools
 import importlib.util
+import itertools
 import sys
 import time
 
@@ -10,7 +11,9 @@ from model.check import Mismatch, compare
 from model.plan import draw
 from model.shorten import shorten
 
-FRONT_ENDS = ("json_lines", "python", "commands", "mcp", "typescript")
+LOCAL = ("json_lines", "python", "commands")
+REMOTE = ("mcp", "typescript", "mcp_http")
+FRONT_ENDS = LOCAL + REMOTE
 
 
 def main():
@@ -19,25 +22,31 @@ def main():
                         help="run N seeds (default: 200, or 1 with --seed)")
     parser.add_argument("--seed", type=int, metavar="S", help="start with seed S (default: 1)")
     parser.add_argument("--front-end", nargs="+", metavar="NAME", choices=FRONT_ENDS,
-                        default=list(FRONT_ENDS[:3]),
-                        help=f"{', '.join(FRONT_ENDS)} (default: the first three)")
+                        help=f"{', '.join(FRONT_ENDS)} (default: each seed runs with the first "
+                             "three, and again with the others)")
+    parser.add_argument("--no-proxy", action="store_true",
+                        help="connect TypeScript and MCP without network faults")
     parser.add_argument("--keep-going", action="store_true", help="do not stop at a failure")
     parser.add_argument("--no-shorten", action="store_true", help="print all calls of a failure")
     options = parser.parse_args()
-    front_ends = [name for name in FRONT_ENDS if name in options.front_end]
-    if "python" in front_ends and importlib.util.find_spec("waggle") is None:
+    available = list(FRONT_ENDS)
+    if importlib.util.find_spec("waggle") is None:
         print("the Python package is not built, so it is left out")
-        front_ends.remove("python")
-    if not set(front_ends) - {"commands"}:
+        available.remove("python")
+    groups = [[name for name in available if name in wanted]
+              for wanted in ([options.front_end] if options.front_end else [LOCAL, REMOTE])]
+    if not set(groups[0]) - {"commands"}:
         parser.error("--front-end needs one that runs an agent")
 
     first = 1 if options.seed is None else options.seed
     count = options.seeds or (200 if options.seed is None else 1)
     failed = []
-    for seed in range(first, first + count):
+    for seed, front_ends in itertools.product(range(first, first + count), groups):
         started = time.monotonic()
-        run = compare(*draw(seed, front_ends))
-        print(f"seed {seed}: {'FAILED' if run.error else 'ok'}, {len(run.steps)} steps, "
+        faulty_network = not options.no_proxy and not set(front_ends).isdisjoint(REMOTE)
+        run = compare(*draw(seed, front_ends, faulty_network))
+        names = " ".join(front_ends)
+        print(f"seed {seed} ({names}): {'FAILED' if run.error else 'ok'}, {len(run.steps)} steps, "
               f"{time.monotonic() - started:.1f} s", flush=True)
         if not run.error:
             continue
@@ -45,8 +54,8 @@ def main():
         if isinstance(run.error, Mismatch) and not options.no_shorten:
             run = shorten(run, functools.partial(compare, finish=False))
         print(run)
-        print(f"  repeat it with: {parser.prog} --seed {seed} --front-end {' '.join(front_ends)}",
-              flush=True)
+        print(f"  repeat it with: {parser.prog} --seed {seed} --front-end {names}"
+              + " --no-proxy" * options.no_proxy, flush=True)
         if not options.keep_going:
             break
     print(f"failed seeds: {' '.join(map(str, failed))}" if failed else f"{count} seeds passed")

@@ -51,6 +51,13 @@ class Coordinator:
         proxy = Proxy(host, self._host, [self._port, self._broadcast_port])
         return proxy, f"tcp://{host}:{self._port}"
 
+    def endpoint_through(self, proxy):
+        """Lets one FaultyProxy forward to both of its sockets."""
+        host = private_address(0)
+        for port in (self._port, self._broadcast_port):
+            proxy.forward((self._host, port), (host, port))
+        return f"tcp://{host}:{self._port}"
+
 
 class ProxiedCoordinator(Coordinator):
     def __init__(self, case, policies, options):

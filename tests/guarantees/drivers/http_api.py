@@ -33,14 +33,14 @@ class Response(dict):
     headers = {}
 
 
-def send(address, path, body, headers={}):
+def send(address, path, body, headers={}, method="POST"):
     with contextlib.closing(http.client.HTTPConnection(address, timeout=PATIENCE)) as connection:
         try:
             connection.connect()
         except ConnectionError as error:
             return Response(code="unavailable", text=str(error), unreachable=True)
         try:
-            connection.request("POST", path, json.dumps(body),
+            connection.request(method, path, None if body is None else json.dumps(body),
                                {"Content-Type": "application/json", **headers})
             answer = connection.getresponse()
             response = Response(json.loads(answer.read() or "{}"))

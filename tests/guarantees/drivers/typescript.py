@@ -12,6 +12,7 @@ PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
 
 class TypeScriptDriver(MemberDriver):
     has_view = False  # it ends with each membership, so applications use if_version
+    ttl = MEMBER_TTL
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
@@ -21,7 +22,11 @@ class TypeScriptDriver(MemberDriver):
 
     def launch(self, endpoint):
         urls = [f"http://{address}" for address in self.service.http_addresses]
-        return self.case.start(SCRIPT, PACKAGE, self.name, MEMBER_TTL, *urls, program="node")
+        return self.case.start(SCRIPT, PACKAGE, self.name, self.ttl, self.report, *urls,
+                               program="node")
+
+    def abort_last_call(self):
+        self._channel.send([{"op": "abort"}])
 
     def encode(self, calls, caller):
         return [with_caller(call, caller or "main") for call in calls]

@@ -145,6 +145,8 @@ class Comparison:
         replies, refuted = {}, collections.defaultdict(list)
 
         def answer(id, expected):
+            if "aborted" in self._calls[id]:
+                return
             if id not in replies:
                 replies[id] = summary(self._calls[id], self._live.reply(id))
             if not agrees(expected, replies[id]):

@@ -4,27 +4,58 @@ import datetime
 import json
 import time
 
-from drivers import FRONT_ENDS
+from drivers import FRONT_ENDS, McpHttpDriver, TypeScriptDriver
 from drivers.commands import start_command
 from drivers.http_api import send
+from program import PATIENCE
 from replicas import REPLICAS
 from services import Coordinator
 
 from .keys import ACCESS_RULES, kind_of, policies
+from .network import LOSSY, SLOW, FaultyProxy
 from .steps import EVENTS, ConflictOf, RevisionAfter, TimeAfter, VersionAfter
 
 # No session ends by itself, however slow the machine is.
 HEARTBEAT = "10m"
 
 
+class LastingTypeScriptDriver(TypeScriptDriver):
+    ttl = "1h"
+
+
+class LastingMcpHttpDriver(McpHttpDriver):
+    ttl = "1h"
+
+
+DRIVERS = {**FRONT_ENDS, "typescript": LastingTypeScriptDriver, "mcp_http": LastingMcpHttpDriver}
+
+
+class Network:
+    """The addresses at which each front end reaches the coordinator."""
+
+    def __init__(self, case, coordinator, seed):
+        self.endpoints = dict.fromkeys(DRIVERS, coordinator.endpoint)
+        self.http_addresses = dict.fromkeys(DRIVERS, coordinator.http_addresses)
+        if seed is None:
+            return
+        self.lossy, slow = FaultyProxy(seed, LOSSY), FaultyProxy(seed, SLOW)
+        case.addCleanup(self.lossy.close)
+        case.addCleanup(slow.close)
+        server = coordinator.http_addresses[0].split(":")
+        # After a cut, the outcome of an MCP call may be unknown. Only TypeScript retries them all.
+        self.endpoints["mcp"] = coordinator.endpoint_through(slow)
+        self.http_addresses["mcp_http"] = [slow.forward(server)]
+        self.http_addresses["typescript"] = [self.lossy.forward(server)]
+
+
 class Participant:
     """An actor's process, and its link to the coordinator."""
 
-    def __init__(self, case, coordinator, actor, proxy_number):
+    def __init__(self, case, coordinator, network, actor, proxy_number):
         self.actor = actor
         self.link = "online"
-        self.http_addresses = coordinator.http_addresses
-        self.endpoint = coordinator.endpoint
+        self.http_addresses = network.http_addresses[actor.front_end]
+        self.endpoint = network.endpoints[actor.front_end]
         self._coordinator = coordinator
         self._proxy_number = proxy_number
         self._proxy = None
@@ -32,7 +63,7 @@ class Participant:
         self.report({"values": {}})
         self._replace_proxy()
         case.addCleanup(lambda: self._proxy and self._proxy.close())
-        self.driver = FRONT_ENDS[actor.front_end](
+        self.driver = DRIVERS[actor.front_end](
             case, self, actor.name, REPLICAS["partial" if actor.partial else "full"], durable=True,
             report=self._report if actor.handler else "")
 
@@ -91,9 +122,11 @@ class LiveSwarm:
         self._coordinator = Coordinator(
             case, '[coordinator]\ndurability = "written"\n' + policies(setup.keys),
             ["--access-rules", rules], HEARTBEAT)
+        self._network = Network(case, self._coordinator, setup.network_seed)
+        self._held = None  # the request of this step's aborted write
         proxied = [actor for actor in setup.actors if actor.proxied]
         self._members = {
-            actor.name: Participant(case, self._coordinator, actor,
+            actor.name: Participant(case, self._coordinator, self._network, actor,
                                     actor.proxied and proxied.index(actor))
             for actor in setup.actors if actor.front_end != "commands"}
         self._replies = {}  # functions that wait for them, by the id of the call
@@ -122,10 +155,20 @@ class LiveSwarm:
             replies = member.driver.start(calls)
             member.ask("status")()  # the writes have been queued
             return replies
+        if calls[0].pop("aborted", False):
+            self._abort(member, calls[0])
+            return [None, *member.driver.start(calls[1:])]
         if len(calls) > 1 or "min_offers" in calls[0]:
             return member.driver.start(calls)
         [reply] = member.driver.connect()(calls, None)
         return [lambda: reply]
+
+    def _abort(self, member, call):
+        self._held = self._network.lossy.hold(f'"key":"{call["key"]}"'.encode())
+        [reply] = member.driver.start([call])
+        self._case.assertTrue(self._held.caught.wait(PATIENCE), f"{call} is not sent")
+        member.driver.abort_last_call()
+        reply()
 
     def reply(self, id):
         return self._replies.pop(id)()
@@ -139,6 +182,9 @@ class LiveSwarm:
 
     def finish_step(self, number):
         """Lets the connected replicas catch up. Returns the committed records by key."""
+        if self._held:
+            self._held.deliver()
+            self._held = None
         for caught_up in [member.ask("delta") for member in self._online()]:
             caught_up()
         listing = self._query("list")

@@ -10,12 +10,12 @@ from .spec.calls import run
 from .spec.strategies import voter
 from .spec.swarm import Swarm
 from .spec.values import EDITS
-from .steps import (CLIENT, EVENTS, WRITES, Actor, ConflictOf, RevisionAfter, Setup,
+from .steps import (CLIENT, EVENTS, HTTP_MEMBERS, WRITES, Actor, ConflictOf, RevisionAfter, Setup,
                     Step, TimeAfter, VersionAfter, is_conditional, is_local)
 
 STEPS = 70
 QUEUED_MAX = 4  # the results that the model must follow multiply with each queued write
-LIBRARIES = ("json_lines", "python")  # these have data directories, subscriptions and handlers
+LIBRARIES = ("json_lines", "python")  # these have data directories and subscriptions
 TYPED_WRITES = {
     "register": ("put", "put", "put", "patch"),
     "counter": ("incr",),
@@ -65,6 +65,10 @@ def is_possible(setup, swarm, step):
             return False
         if op == "conflict_resolve" and call is not step.calls[0]:
             return False  # it names the version that the key has before the step
+        if "min_offers" in call and actor.front_end in ("mcp", "mcp_http"):
+            return False  # MCP ends a wait after 20 s
+        if "aborted" in call and not can_abort(setup, actor, step):
+            return False
         if op in QUERIES and call is not step.calls[-1]:
             return False
         if actor.front_end == "commands":
@@ -81,15 +85,21 @@ def is_possible(setup, swarm, step):
                 op == "resume" and member.link == "paused")
         needs = {"report": actor.handler, "pause": actor.proxied, "subscribe": actor.partial,
                  "go_offline": actor.front_end in LIBRARIES,
-                 "restart": actor.front_end != "typescript",
+                 "restart": actor.front_end not in HTTP_MEMBERS,
                  "restart_coordinator": not paused and all(
-                     one.front_end != "typescript" for one in setup.actors),
+                     one.front_end not in HTTP_MEMBERS for one in setup.actors),
                  "sync": not paused}  # the round would wait for that member
         if not possible or not needs.get(op, True):
             return False
         if swarm.waiting and not is_possible_while_waiting(swarm, member, op):
             return False
     return True
+
+
+def can_abort(setup, actor, step):
+    """An aborted write may apply at any time until a later write of its key is answered."""
+    return (setup.network_seed is not None and actor.front_end == "typescript"
+            and len(step.calls) == 2)
 
 
 def is_possible_while_waiting(swarm, member, op):
@@ -102,9 +112,9 @@ def is_possible_while_waiting(swarm, member, op):
 
 
 class Planner:
-    def __init__(self, seed, front_ends):
+    def __init__(self, seed, front_ends, faulty_network):
         self._random = random.Random(seed)
-        self.setup = self._draw_setup(front_ends)
+        self.setup = self._draw_setup(front_ends, seed if faulty_network else None)
         self._swarm = Swarm.start(self.setup)
         self._weights = {op: weight for op, weight in WEIGHTS.items()
                          if op in ALWAYS or self._chance(0.5)}
@@ -129,22 +139,23 @@ class Planner:
     def _pick(self, options):
         return self._random.choice(list(options))
 
-    def _draw_setup(self, front_ends):
+    def _draw_setup(self, front_ends, network_seed):
         names = ["ada", "eve", "bob"] + ["ada~2"] * self._chance(0.25)
         members = [one for one in front_ends if one != "commands"]
         actors = []
         for name in names:
             front_end = self._pick(members)
             library = front_end in LIBRARIES
+            reports = library or front_end == "typescript"
             actors.append(Actor(name, front_end, partial=library and self._chance(0.3),
-                                handler=library and self._chance(0.3),
+                                handler=reports and self._chance(0.3),
                                 proxied=library and name in ("eve", "bob")))
         if "commands" in front_ends:
             actors.append(Actor(CLIENT, "commands"))
         kinds = [*KINDS, *["merge", "quorum", "text"] * 3, "vector", "map", "list"]
         keys = {self._random.choices(ZONES, (6, 2, 1, 1))[0] + "/" + self._pick(kinds)
                 for _ in range(self._pick([1, 2, 2, 3]))}
-        return Setup(tuple(sorted(keys)), tuple(actors))
+        return Setup(tuple(sorted(keys)), tuple(actors), network_seed)
 
     def _draw_step(self):
         links = {name: member.link for name, member in self._swarm.members.items()}
@@ -152,6 +163,9 @@ class Planner:
                    for name, link in links.items()]
         [name] = self._random.choices(list(links), weights)
         member, key = self._swarm.members[name], self._pick(self.setup.keys)
+        if self.setup.actor(name).front_end == "typescript" and self._chance(0.04):
+            first, second = (self._draw_write(member, key) for _ in range(2))
+            return Step(self._number + 1, name, ({**first, "aborted": True}, second))
         calls = []
         for _ in range(self._pick([1, 1, 1, 2, 3, 4]) if name != CLIENT else 1):
             [op] = self._random.choices(list(self._weights), self._weights.values())
@@ -307,6 +321,6 @@ class Planner:
         return call
 
 
-def draw(seed, front_ends):
-    planner = Planner(seed, front_ends)
+def draw(seed, front_ends, faulty_network=False):
+    planner = Planner(seed, front_ends, faulty_network)
     return planner.setup, list(planner.steps())

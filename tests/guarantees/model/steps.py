@@ -2,6 +2,8 @@
 
 Calls are those of docs/reference/operations.md, or one of the EVENTS. They name revisions and
 times by the step after which they held, so they keep their meaning when other steps are removed.
+The application aborts a write that is marked "aborted" while the network holds its request, which
+reaches the server only at the end of the step.
 """
 
 import json
@@ -15,6 +17,7 @@ WRITES = ("put", "patch", "delete", "incr", "add", "remove", "max", "min", "once
 EVENTS = ("report", "pause", "resume", "restart", "leave", "join", "go_offline",
           "restart_coordinator")
 CLIENT = "~client"
+HTTP_MEMBERS = ("typescript", "mcp_http")
 
 
 @dataclass(frozen=True)
@@ -27,11 +30,11 @@ class Actor:
 
     @property
     def remembers(self):
-        return self.front_end not in ("commands", "typescript")
+        return self.front_end not in ("commands", *HTTP_MEMBERS)
 
     @property
     def subscriptions(self):
-        if self.front_end == "typescript":
+        if self.front_end in HTTP_MEMBERS:
             return set()
         return {SUBSCRIPTION} if self.partial else None
 
@@ -40,6 +43,7 @@ class Actor:
 class Setup:
     keys: tuple
     actors: tuple
+    network_seed: int = None  # of the faults on the links of TypeScript and MCP, if there are any
 
     def actor(self, name):
         return next(actor for actor in self.actors if actor.name == name)

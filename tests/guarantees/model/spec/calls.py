@@ -17,6 +17,8 @@ def run(swarm, step, choose, answer):
     member = swarm.members[step.actor]
     for position, call in enumerate(step.calls):
         swarm.now = (step.number, position)
+        if "aborted" in call and choose([False, True]):
+            continue  # it takes effect in its turn, or never
         start_call(swarm, member, call, step.calls[position + 1:])
     if member.link == "online":
         flush(swarm, member, len(member.outbox))
