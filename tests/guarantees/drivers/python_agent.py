@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import waggle
 
-METHODS = {"get": "get_record", "list": "list_records"}
+METHODS = {"get": "get_record", "list": "list_records", "changes": "delta_sync"}
 output_lock = threading.Lock()
 
 

@@ -1,0 +1,1 @@
+"""Makes the same calls through Python and TypeScript. See docs/internals/reliability.md."""

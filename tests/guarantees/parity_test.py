@@ -1,0 +1,55 @@
+"""The same call does the same in Python and TypeScript, whatever the agent's permissions."""
+
+import functools
+import importlib.util
+import sys
+
+import program
+
+if importlib.util.find_spec("waggle") is None:
+    print("skipped: the Python package is not built")
+    sys.exit()
+
+from parity.compare import check_same, fails_with
+from parity.sides import ACCESS, Testbed, run_in_python, run_in_typescript
+from parity.table import TOPICS, boss
+
+NOT_COMPARED = {
+    "Neither package has a method for them.": "watch unwatch leave",
+    "They describe or change the replica, which only Python has.":
+        "delta status subscribe subscriptions unsubscribe",
+    "They show sessions, timings or other swarms.":
+        "agent_list agent_page agent_show coordinator_status health round_list round_show "
+        "swarm_summary why",
+    "It ends the agent.": "swarm_delete",
+}
+
+
+class ParityTest(program.Case):
+    def test_every_operation_is_compared_or_has_a_reason(self):
+        rows = [row["name"] for row in self.json("reference", "operations")["operations"]]
+        compared = {row.op for topic in TOPICS.values() for row in topic.rows("admin")
+                    if row.op and not row.by_boss}
+        self.assertCountEqual([*compared, *" ".join(NOT_COMPARED.values()).split()], rows)
+
+    def compare(self, topic):
+        testbed = Testbed(self)
+        for name in ACCESS:
+            if rows := list(topic.rows(name)):
+                self.compare_as(testbed, name, topic, [*rows, boss("list")])
+
+    def compare_as(self, testbed, name, topic, rows):
+        for row, python, typescript in zip(rows, run_in_python(testbed, name, topic, rows),
+                                           run_in_typescript(testbed, name, topic, rows)):
+            with self.subTest(agent=name, call=row.typescript[:200]):
+                check_same(self, row, python, typescript)
+                if name == "admin":
+                    self.assertTrue(fails_with(python, row.fails), python)
+
+
+for title, one in TOPICS.items():
+    setattr(ParityTest, f"test_the_calls_for_{title}_have_the_same_outcomes",
+            functools.partialmethod(ParityTest.compare, one))
+
+if __name__ == "__main__":
+    program.main()
