@@ -75,7 +75,7 @@ class AllowedResultsTest(program.Case):
     def test_an_aborted_write_applies_once_in_its_turn_or_never(self):
         key = "app/open/text"
         setup = Setup((key,), (Actor("ada", "typescript"),), network_seed=1)
-        step = Step(1, "ada", ({"op": "append", "key": key, "text": "a", "aborted": True},
+        step = Step(1, "ada", ({"op": "append", "key": key, "text": "a", "aborted": "cut"},
                                {"op": "append", "key": key, "text": "b"}))
         swarms = successors(Swarm.start(setup), step, lambda id, fields: None)
         self.assertEqual({swarm.state()[key] for swarm in swarms}, {"ab", "b"})

@@ -155,8 +155,10 @@ class LiveSwarm:
             replies = member.driver.start(calls)
             member.ask("status")()  # the writes have been queued
             return replies
-        if calls[0].pop("aborted", False):
+        if connection := calls[0].pop("aborted", None):
             self._abort(member, calls[0])
+            if connection == "cut":
+                self._held.cut()
             return [None, *member.driver.start(calls[1:])]
         if len(calls) > 1 or "min_offers" in calls[0]:
             return member.driver.start(calls)

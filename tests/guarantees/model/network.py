@@ -24,7 +24,11 @@ class HeldRequest:
         self.caught = threading.Event()
         self.released = asyncio.Event()
         self.answered = threading.Event()
+        self.client = None  # the transport on which it came
         self._loop = loop
+
+    def cut(self):
+        self._loop.call_soon_threadsafe(self.client.abort)
 
     def deliver(self):
         self._loop.call_soon_threadsafe(self.released.set)
@@ -48,7 +52,7 @@ class Connection:
 
     async def _pass_requests(self):
         while data := await self._from_client.read(PIECE_BYTES):
-            if held := self._proxy.catch(data):
+            if held := self._proxy.catch(data, self._to_client.transport):
                 await held.released.wait()
                 await self._deliver_unheard(data)
                 return held.answered.set()
@@ -111,10 +115,11 @@ class FaultyProxy:
             listener.close()
         self._runner.close()
 
-    def catch(self, data):
+    def catch(self, data, client):
         if self._held is None or self._held.marker not in data:
             return None
         held, self._held = self._held, None
+        held.client = client
         held.caught.set()
         return held
 

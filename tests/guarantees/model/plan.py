@@ -165,7 +165,8 @@ class Planner:
         member, key = self._swarm.members[name], self._pick(self.setup.keys)
         if self.setup.actor(name).front_end == "typescript" and self._chance(0.04):
             first, second = (self._draw_write(member, key) for _ in range(2))
-            return Step(self._number + 1, name, ({**first, "aborted": True}, second))
+            first["aborted"] = "stalled" if self._chance(0.2) else "cut"  # a stall costs seconds
+            return Step(self._number + 1, name, (first, second))
         calls = []
         for _ in range(self._pick([1, 1, 1, 2, 3, 4]) if name != CLIENT else 1):
             [op] = self._random.choices(list(self._weights), self._weights.values())
