@@ -46,6 +46,6 @@ waggle_add_test(guarantees_model_typescript
 waggle_add_test(guarantees_model_remote
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --seed 4
     --front-end mcp typescript mcp_http)
-waggle_set_tests("^guarantees_(fault_|model_typescript|model_remote|parity)"
+waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity)"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

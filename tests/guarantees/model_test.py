@@ -81,6 +81,19 @@ class AllowedResultsTest(program.Case):
         self.assertEqual({swarm.state()[key] for swarm in swarms}, {"ab", "b"})
 
 
+class ScenarioTest(program.Case):
+    def test_a_typescript_offer_is_not_based_on_a_read_that_was_not_awaited(self):
+        key = "app/open/merge"
+        get, put = {"op": "get", "key": key}, {"op": "put", "key": key}
+        script = [("ada", {**put, "value": {"a": 0, "b": 0}}), ("bob", get),
+                  ("ada", {**put, "value": {"a": 1, "b": 0}}),
+                  ("bob", get, {"op": "offer", "key": key, "value": {"a": 0, "b": 1}}),
+                  ("ada", {"op": "sync", "keys": [key], "timeout": "10m"})]
+        steps = [Step(number, one[0], one[1:]) for number, one in enumerate(script, 1)]
+        actors = (Actor("ada", "json_lines"), Actor("bob", "typescript"))
+        self.assertIsNone(compare(Setup((key,), actors, network_seed=1), steps).error)
+
+
 class ReadsBeforeEachPut(LiveSwarm):
     """Checks a put against the newest version, as if the application had received it."""
 

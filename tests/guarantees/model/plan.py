@@ -60,6 +60,9 @@ def is_possible(setup, swarm, step):
         if op in ("get", "list") and any(
                 one["op"] in EDITS and is_conditional(one) for one in earlier):
             return False
+        if op == "sync" and member.confirms_reads and any(
+                one["op"] in ("get", "list") for one in earlier):
+            return False  # the read may count as received before or after the round
         earlier.append(call)
         if (op in EVENTS or "min_offers" in call or swarm.waiting) and len(step.calls) > 1:
             return False

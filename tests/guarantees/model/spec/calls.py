@@ -22,6 +22,8 @@ def run(swarm, step, choose, answer):
         start_call(swarm, member, call, step.calls[position + 1:])
     if member.link == "online":
         flush(swarm, member, len(member.outbox))
+    for key in swarm.history:
+        member.confirm_read(key)
     if swarm.waiting:
         rounds.continue_waiting(swarm)
     member.received = {key: seen.simplified() for key, seen in member.received.items()}
@@ -130,7 +132,8 @@ def do_restart(swarm, member, call):
                     if claim[0] != member.name}
     partial = member.subscriptions
     swarm.members[member.name] = successor = Member(
-        member.name, member.remembers, partial and {SUBSCRIPTION}, report=member.report)
+        member.name, member.remembers, partial and {SUBSCRIPTION}, member.confirms_reads,
+        report=member.report)
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer

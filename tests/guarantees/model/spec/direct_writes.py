@@ -17,6 +17,7 @@ def replace_value(swarm, member, key, record):
         swarm.commit(key, replace(record, value=value, stamp=swarm.now), member.name, anew=True)
     if member.holds(key) or not member.remembers:
         swarm.read(member, key)
+        member.confirm_read(key)
         member.wrote_last.add(key)
 
 

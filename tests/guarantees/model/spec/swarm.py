@@ -16,6 +16,8 @@ class Member:
     name: str
     remembers: bool  # whether its front end has a view, and tracks what the application received
     subscriptions: set  # None for a full replica
+    confirms_reads: bool = False  # a read counts as received only for calls made after its answer
+    unconfirmed: dict = field(default_factory=dict)  # such reads of this step
     link: str = "online"  # or paused, offline or gone
     replica: dict = None  # None while it follows the coordinator
     received: dict = field(default_factory=dict)
@@ -34,6 +36,12 @@ class Member:
     def holds(self, key):
         return self.subscriptions is None or any(
             fnmatchcase(key, pattern) for pattern in self.subscriptions)
+
+    def confirm_read(self, key):
+        """Without a view, writes act on the current value, so only offers use what was read."""
+        if key in self.unconfirmed:
+            self.bases[key] = self.unconfirmed.pop(key)
+            self.wrote_last.discard(key)
 
     def knows_own_write(self, key, seen):
         return key in self.wrote_last or any(one.call["op"] in OVERWRITES for one in seen.own)
@@ -58,7 +66,8 @@ class Swarm:
     @classmethod
     def start(cls, setup):
         return cls({key: [Record()] for key in setup.keys}, {
-            actor.name: Member(actor.name, actor.remembers, actor.subscriptions)
+            actor.name: Member(actor.name, actor.remembers, actor.subscriptions,
+                               actor.front_end == "typescript")
             for actor in setup.actors})
 
     def current(self, key):
@@ -121,9 +130,10 @@ class Swarm:
             member.bases.pop(key, None)
             member.doubts.pop(key, None)
             member.wrote_last.discard(key)
-        elif not member.remembers:  # its writes act on the current value, but offers have a base
-            member.bases[key] = view
-            member.wrote_last.discard(key)
+        elif not member.remembers:
+            member.unconfirmed[key] = view
+            if not member.confirms_reads:
+                member.confirm_read(key)
         return shown(key, view.value())
 
     def roster(self):

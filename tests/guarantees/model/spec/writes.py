@@ -105,6 +105,7 @@ def note_outcome(member, entry):
         member.stored[key] = Seen(entry.record) if committed else entry.seen.then(entry)
     if op in OVERWRITES:
         member.bases.pop(key, None)
+        member.unconfirmed.pop(key, None)
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
         if not member.holds(key):
