@@ -8,12 +8,14 @@ from .swarm import DONE
 from .values import Record, Refused, rewritten, shown
 
 
-def replace_value(swarm, member, key, record):
+def replace_value(swarm, member, key, record, may_keep_version=False):
     swarm.check_gate(member, key, swarm.claim_on(member, key))
     value = rewritten(key, record.value, swarm.current(key).version + 1, swarm.now)
     if value is not None and not kind_of(key).allows(shown(key, value)):
         raise Refused("rejected")
-    if value is not None or swarm.current(key).value is not None:
+    kept = value == swarm.current(key).value and (
+        value is None or (may_keep_version and swarm.choose([False, True])))
+    if not kept:
         swarm.commit(key, replace(record, value=value, stamp=swarm.now), member.name, anew=True)
     if member.holds(key) or not member.remembers:
         swarm.read(member, key)
@@ -89,6 +91,6 @@ def do_conflict_resolve(swarm, member, call):
     key = call["conflict"].key
     if key not in swarm.parked:
         raise Refused("not_found")
-    replace_value(swarm, member, key, Record(call["value"]))
+    replace_value(swarm, member, key, Record(call["value"]), may_keep_version=True)
     swarm.parked.remove(key)
     return DONE

@@ -116,11 +116,11 @@ def run_round(swarm, call, started):
                     if (offer := answer_of(swarm, member, key, started))] for key in keys}
     offering = {name for name, member in roster.items()
                 if any(key in member.offers and may_read(name, key) for key in keys)}
-    late = set()
     # These strategies can decide before everyone has answered. A late offer stays.
-    if all(kind_of(key).strategies[0] in ("quorum", "fww", "keep") or not offers[key]
-           for key in keys):
-        late = {name for name in sorted(offering) if swarm.choose([False, True])}
+    awaited = [key for key in keys
+               if offers[key] and kind_of(key).strategies[0] not in ("quorum", "fww", "keep")]
+    late = {name for name in sorted(offering)
+            if not any(may_read(name, key) for key in awaited) and swarm.choose([False, True])}
     outcomes = {key: decide(swarm, call, key, offers[key], late) for key in keys}
     return {"outcomes": outcomes, "late": late, "in_time": offering - late}
 
