@@ -124,6 +124,8 @@ class Comparison:
     def take(self, step):
         if not all(is_possible(self._setup, swarm, step) for swarm in self._swarms):
             return
+        if self._leaves_round_in_doubt(step):
+            return
         self.taken.append(step)
         self._calls |= {(step.number, at): call for at, call in enumerate(step.calls)}
         self._live.start_step(step)
@@ -139,6 +141,13 @@ class Comparison:
         self._versions = versions
         self._swarms = swarms if len(swarms) == 1 else list(
             {repr(swarm): swarm for swarm in swarms}.values())
+
+    def _leaves_round_in_doubt(self, step):
+        """Whether a round may or may not wait afterwards. Only a timeout could tell which."""
+        if not self._swarms[0].waiting and "min_offers" not in step.calls[0]:
+            return False
+        return len({after.waiting is None for before in self._swarms
+                    for after in successors(before, step, lambda id, fields: None)}) > 1
 
     def _follow(self, step):
         """The successors that give the same answers as the real swarm. There must be one."""
