@@ -4,7 +4,7 @@ import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { Closed, isTemporary, NotFound, Rejected } from "./errors.js";
+import { Closed, isTemporary, Rejected } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
 import type { CallOptions } from "./generated/operations.js";
@@ -20,7 +20,7 @@ import { stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
-import { encodeOffers, type Offers, type StateRequest } from "./offers.js";
+import { answerStateRequest, type Offers, type StateRequest } from "./offers.js";
 import { Subscriptions } from "./subscriptions.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -33,7 +33,7 @@ export interface AgentOptions extends ClientOptions {
   id?: string;
   /** Only read. */
   observer?: boolean;
-  /** The membership ends if the program stops running or has no contact for this long. The default is 30 s. */
+  /** The membership ends if the program is frozen or cut off for this long; 30 s by default. */
   ttl?: Duration;
   /** Answers sync rounds. */
   onStateRequest?: (request: StateRequest, agent: Agent) => Offers | Promise<Offers>;
@@ -308,10 +308,8 @@ export class Agent extends Client {
   }
 
   private async claimTask(options: TaskOptions): Promise<TaskLease> {
-    const [scope, requestedAt] = [
-      new Scope(options.signal, this.claiming.signal),
-      performance.now(),
-    ];
+    const scope = new Scope(options.signal, this.claiming.signal);
+    const requestedAt = performance.now();
     const wanted = { ...options, renew: false, survive_rejoin: true, signal: scope.signal };
     this.hasRequestedTask = true;
     try {
@@ -365,27 +363,14 @@ export class Agent extends Client {
   }
 
   private async answerRound(event: StateRequestEvent, session: Session): Promise<void> {
-    const { keys, deadline_millis: remaining } = event;
-    const round = new Scope(session.ended.signal).abortAfter(remaining);
-    const { signal } = round;
-    const send = (fields: JsonObject) =>
-      this.calls
-        .send({ answer: { request_id: event.request_id, ...fields } }, signal)
-        .catch((error) => {
-          if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
-        });
+    const handler = (request: StateRequest) => this.options.onStateRequest?.(request, this);
     this.runningHandlers++;
     try {
-      const answer = this.options.onStateRequest?.({ keys, remaining, signal }, this);
-      await send({ offers: encodeOffers(await abortable(Promise.resolve(answer), signal)) });
+      await answerStateRequest(event, handler, this.calls, session.ended.signal);
     } catch (error) {
-      if (signal.aborted) return;
-      const answered = send({ failed: true }).catch(ignore);
       this.connection.report(error);
-      await answered;
     } finally {
       this.runningHandlers--;
-      round.detach();
     }
   }
 }

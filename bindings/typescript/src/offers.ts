@@ -1,8 +1,10 @@
 // The request and the answer of a state-request handler.
 
-import { Rejected } from "./errors.js";
-import type { OfferInput } from "./generated/types.js";
+import { abortable, ignore, Scope } from "./cancellation.js";
+import { NotFound, Rejected } from "./errors.js";
+import type { OfferInput, StateRequestEvent } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
+import type { MemberCalls } from "./member_calls.js";
 import { encodeArguments, type Input, keyedValues } from "./values.js";
 
 export interface StateRequest {
@@ -30,4 +32,29 @@ export function encodeOffers(offers: Offers): JsonObject[] {
     );
   const list = Array.isArray(offers) ? offers : keyedValues(offers ?? {});
   return list.map((offer) => encodeArguments(offer));
+}
+
+/** If the handler fails or its offers are invalid, this tells the round not to wait, and throws. */
+export async function answerStateRequest(
+  { request_id, keys, deadline_millis: remaining }: StateRequestEvent,
+  handler: (request: StateRequest) => Offers | Promise<Offers>,
+  calls: MemberCalls,
+  ended: AbortSignal,
+): Promise<void> {
+  const round = new Scope(ended).abortAfter(remaining);
+  const { signal } = round;
+  try {
+    const offers = encodeOffers(
+      await abortable(Promise.resolve(handler({ keys, remaining, signal })), signal),
+    );
+    await calls.send({ answer: { request_id, offers } }, signal).catch((error) => {
+      if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
+    });
+  } catch (error) {
+    if (signal.aborted) return;
+    calls.send({ answer: { request_id, failed: true } }, ended).catch(ignore);
+    throw error;
+  } finally {
+    round.detach();
+  }
 }
