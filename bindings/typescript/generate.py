@@ -85,6 +85,8 @@ class TypeWriter:
             return " | ".join(map(json.dumps, schema["enum"]))
         if choices:
             return " | ".join(dict.fromkeys(self.type_of(one, field, indent) for one in choices))
+        if self.arguments and field == "not_before":
+            return "string | number | Date"
         if self.arguments and is_duration(schema):
             return "Duration"
         if self.arguments and field == "amount":

@@ -775,7 +775,7 @@ export type Arguments = {
     /** An attempt fails after this time */
     deadline?: Duration;
     /** Earliest start: a delay or a timestamp */
-    not_before?: string;
+    not_before?: string | number | Date;
     /** Group that shares a concurrency limit */
     group?: string;
     /** Tasks of the group that run at once */
