@@ -239,9 +239,29 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
   // The application got its own pending value, and nothing that it did not know.
   if (const auto found = keys_.find(key); basis.behind && found != keys_.end()) {
     found->second.is_first = false;  // so the view does not count if that write is refused
-    return;
+    return note_overlay(key, found->second);
   }
-  remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as);
+  note_overlay(key, remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as));
+}
+
+// A restore can undo the own writes that a read has shown, and keep the record underneath them.
+void ReceivedVersions::note_overlay(const Key& key, Received& received) const {
+  for (const Pending* write : view_.outbox().overlay(key)) {
+    if (view_.in_replica(*write, key)) continue;
+    if (overwrites(std::ranges::find(write->mutation.entries, key, &Entry::key)->op))
+      received.hidden = true;
+    if (write->committed)
+      received.own_commit = std::max(received.own_commit, write->decided_at.value_or(Revision()));
+  }
+}
+
+void ReceivedVersions::note_commit(const Mutation& mutation, Revision at) {
+  for (const Entry& entry : mutation.entries) {
+    const auto found = keys_.find(entry.key);
+    if (found == keys_.end()) continue;
+    for (Received* state = &found->second; state != nullptr; state = state->before.get())
+      state->own_commit = std::max(state->own_commit, at);
+  }
 }
 
 void ReceivedVersions::note(const ReceivedCommand& command) {
@@ -283,6 +303,8 @@ bool ReceivedVersions::filter(Delivery& delivery) {
       settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
   if (write == nullptr) return true;
   const Outcome& outcome = settled->outcome;
+  if (write->committed && (outcome.changed || outcome.code == Code::kDuplicate))
+    note_commit(write->mutation, outcome.revision);
   const bool lost = outcome.code == Code::kCommitted
                         ? !outcome.changed && outcome.conflict != ConflictKind::kNone
                         : outcome.final();
@@ -357,7 +379,7 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, 
     std::shared_ptr<Received> before = follows_write ? received.before : earlier_state(received);
     const bool was_first = follows_write && received.is_first;
     if (is_current(received, view_.replica().find(entry.key).get()))
-      received = {.seen = {}, .read_at = received.read_at};
+      received = {.seen = {}, .read_at = received.read_at, .own_commit = received.own_commit};
     received.before = std::move(before);
     received.is_first = was_first;
   }
@@ -524,8 +546,10 @@ KnownVersion ReceivedVersions::known_version(const Key& key) const {
 // The history now ends at `end`. Whatever follows it is new to the application.
 void ReceivedVersions::go_back(Received& received, Revision end) const {
   const bool version_survives =
-      received.version && received.version <= end && !received.overwritten;
-  if (received.seen.revision > end && !version_survives) received.undone = true;
+      received.version && received.version <= end && !received.overwritten && !received.hidden;
+  if (received.own_commit > end || (received.seen.revision > end && !version_survives))
+    received.undone = true;
+  received.own_commit = std::min(received.own_commit, end);
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
   if (received.read_at) received.read_at = std::min(*received.read_at, end);
   if (received.before) go_back(*received.before, end);

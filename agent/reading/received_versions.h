@@ -95,6 +95,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     Cursor seen;
     Revision version = {};                 // of the record; 0 if it is absent or unknown
     std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
+    Revision own_commit = {};              // the last own write on top of that record
     // The value, if the effect of a removal depends on it. It expires; see KeptValues.
     std::weak_ptr<const Record> collection = {};
     OwnThrough first_derived = {};
@@ -104,6 +105,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     bool overwritten = false;  // the application's own write came last
     bool deleted = false;      // and was a deletion
     bool undone = false;
+    bool hidden = false;     // the read showed an own put or deletion instead of the record
     bool has_units = false;  // it is a text or list, and not empty
     bool appended = false;   // to it since
     // For take_back(): the earlier states, newest first, which reads or pending writes replaced.
@@ -138,6 +140,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record,
                      Revision read_as);
   void remember_view(const Key& key, Revision read_as);
+  void note_overlay(const Key& key, Received& received) const;
+  void note_commit(const Mutation& mutation, Revision at);
   [[nodiscard]] static std::shared_ptr<Received> earlier_state(Received known);
   static void mark_derived(Received& received, const OwnThrough& write);
   void apply_note(ReceivedNote note, Revision at);

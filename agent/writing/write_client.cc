@@ -11,6 +11,7 @@
 #include "features/claims/claim_record.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
+#include "resolver/own_view.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -22,6 +23,12 @@ bool needs_current_value(const Entry& entry) {
 bool is_blind(const Entry& entry, const Follower& follower) {
   return !follower.covers(entry.key) && !is_edit(entry.op) &&
          std::holds_alternative<std::monostate>(entry.expect);
+}
+
+// Such a write is sent again after a restore.
+bool is_unanswered(const Writer& writer, const Outbox& outbox) {
+  const Pending* const write = outbox.find(writer.incarnation, writer.seq);
+  return write != nullptr && !write->answered;
 }
 
 // Decided once, so that later changes of the subscriptions do not alter what the write means.
@@ -246,7 +253,8 @@ bool WriteClient::release_writes() {
 }
 
 // The positions of a queued edit are wrong if the restore has undone a version of its key. With a
-// condition, the coordinator refuses the edit for that reason.
+// condition, the coordinator refuses the edit for that reason. It likewise refuses an
+// `if_unchanged` that counted on an undone own write, once that names an undone revision.
 void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
   std::set<Key> lost_own_writes;
   outbox_.for_each([&](Pending& pending) {
@@ -255,14 +263,20 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
     bool changed = false;
     for (Entry& entry : mutation.entries) {
       if (pending.committed && pending.decided_at > end) lost_own_writes.insert(entry.key);
-      if (pending.answered || !pending.has_context || !is_edit(entry.op) ||
-          !std::holds_alternative<std::monostate>(entry.expect))
+      if (pending.answered || !pending.has_context || !needs_current_value(entry) ||
+          is_one_of<ExpectVersion, ExpectMine>(entry.expect))
         continue;
       const RecordPtr held = follower_.replica().find(entry.key);
-      const bool undone = held && held->version > end && revision_seen(mutation, entry) > end;
+      const Author author = own_author(step_.options().agent, mutation, entry);
+      const bool undone = held && held->version > end &&
+                          (author.seen > end ||
+                           (author.own(held->writer) && !is_unanswered(held->writer, outbox_)));
       if (!undone && !lost_own_writes.contains(entry.key)) continue;
+      if (std::holds_alternative<std::monostate>(entry.expect))
+        entry.seen = kSeenEverything;
+      else if (author.seen <= end && end != kSeenEverything)
+        entry.seen = end.next();
       entry.expect = ExpectUnchanged{};
-      entry.seen = kSeenEverything;
       changed = true;
     }
     if (changed) outbox_.store_again(pending, step_.rows());

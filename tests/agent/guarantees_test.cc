@@ -511,6 +511,85 @@ BOOST_AUTO_TEST_CASE(a_restore_takes_back_what_the_application_has_received) {
   BOOST_CHECK(context.epoch == Epoch(9) && context.seen == Revision(1));
 }
 
+// The agent joins a store that was restored to revision `end`, and finds this version of x.
+void join_restored(BoundsBench& agent, std::uint64_t end,
+                   Change x = BoundsBench::change("x", 1, "old")) {
+  agent.receive(NoSession{SessionId(1)});
+  Welcome welcome = agent.welcome_to(2, 5);
+  welcome.epoch = Epoch(9);
+  welcome.lineage = {{BoundsBench::kEpoch, Revision(end)}};
+  agent.receive(welcome);
+  agent.receive(Attached{SessionId(2), Revision(5), {}});
+  BOOST_REQUIRE(agent.up<DeltaRequest>() != nullptr);
+  DeltaChunk state = agent.chunk(agent.cursor(), 5, true, 2);
+  state.epoch = Epoch(9);
+  state.changes = {std::move(x)};
+  agent.receive(state);
+  BOOST_REQUIRE(agent.core.replica().cursor().epoch == Epoch(9));
+}
+
+bool refuses_if_unchanged(BoundsBench& agent) {
+  agent.feed(Command{WriteCommand{
+      RequestId(99), {Entry{Key("x"), ExpectUnchanged{}, PutOp{ContentType::kText, "next"}, {}}}}});
+  const auto* failure = agent.told<CommandFailed>();
+  return failure != nullptr && failure->error.code == Code::kConflict;
+}
+
+Change first_own_put(const BoundsBench& agent, std::uint64_t version) {
+  auto record = std::make_shared<Record>(*BoundsBench::change("x", version, "mine").record);
+  record->writer = {BoundsBench::options().agent, agent.core.outbox().incarnation(), Seq(1)};
+  return {Key("x"), record};
+}
+
+BOOST_AUTO_TEST_CASE(a_restore_takes_back_a_read_of_an_earlier_process_s_put) {
+  for (const auto& [acknowledged, end] : {std::pair{true, 1U}, {true, 2U}, {false, 1U}}) {
+    Application app;
+    app.commit_of_another("y", "new");
+    app.put("x", ExpectUnchanged{});
+    if (acknowledged) app.settle(1, Code::kCommitted, 3);
+    AgentOptions options = BoundsBench::options();
+    ++options.seed;  // for another incarnation
+    BoundsBench restarted(app.stored(), options);
+    restarted.feed(Tick{});
+    restarted.feed(Command{ReadCommand{RequestId(1), {Key("x")}, {}, {}}});
+    BOOST_REQUIRE(restarted.told<ReadDone>() != nullptr);
+    join_restored(restarted, end);
+    BOOST_TEST(refuses_if_unchanged(restarted), acknowledged << " " << end);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_restore_takes_back_an_own_put_only_if_it_undoes_it) {
+  for (const bool reads : {false, true}) {
+    Application app;
+    app.put("x");
+    if (reads) app.get("x");
+    app.settle(1, Code::kCommitted, 2);
+    BoundsBench kept(app);
+    join_restored(kept, 2, first_own_put(app, 2));
+    BOOST_TEST(!refuses_if_unchanged(kept));
+
+    join_restored(app, 1);
+    BOOST_TEST(refuses_if_unchanged(app));
+    app.get("x");
+    BOOST_TEST(!refuses_if_unchanged(app));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_condition_queued_behind_an_undone_put_names_an_undone_revision) {
+  for (const bool in_replica : {false, true}) {
+    Application app;
+    app.put("x");
+    app.settle(1, Code::kCommitted, 2);
+    app.put("x", ExpectUnchanged{});
+    if (in_replica) app.hear(Application::update(1, 2, {first_own_put(app, 2)}));
+    join_restored(app, 1);
+    BOOST_REQUIRE(app.up<Submit>() != nullptr);
+    const Mutation& sent = app.up<Submit>()->mutations.back();
+    BOOST_CHECK(sent.context.epoch == Application::kEpoch);
+    BOOST_TEST(revision_seen(sent, sent.entries.front()).value() == 2U);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_condition_set_before_the_first_state_does_not_cover_that_state) {
   BoundsBench bench;
   bench.feed(Command{WriteCommand{
