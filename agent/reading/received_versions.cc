@@ -38,6 +38,27 @@ bool has_units(const RecordPtr& record) {
   return sequence != nullptr && sequence->size() > 0;
 }
 
+// An addition to a set, and any write to a map's field, replaces the dots that its writer has seen.
+// True if one of those that `op` can replace is `wanted`.
+bool replaces_dot(const Op& op, const Value& value, const auto& wanted) {
+  const auto* add = std::get_if<SetAddOp>(&op_at_path(op));
+  // An old basis can get any addition to a remove-wins set refused.
+  if (add != nullptr && add->type == ValueType::kRemoveWinsSet) return false;
+  if (const auto* nested = std::get_if<FieldOp>(&op)) {
+    const auto* map = std::get_if<Map>(&value);
+    const auto type = nested->path.size() > 1 ? ValueType::kMap : type_needed(nested->op->op);
+    if (map == nullptr || !type) return false;
+    const Field* const field = map->fields.find(FieldId{nested->path.front(), *type});
+    return field != nullptr && std::ranges::any_of(field->updates, wanted);
+  }
+  const auto* set = std::get_if<OrSet>(&value);
+  if (add == nullptr || set == nullptr) return false;
+  return std::ranges::any_of(add->elements, [&](const std::string& element) {
+    const Dots* const dots = set->elements.find(element);
+    return dots != nullptr && std::ranges::any_of(*dots, wanted);
+  });
+}
+
 }  // namespace
 
 bool depends_on_version(const Entry& entry) {
@@ -474,6 +495,16 @@ bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& recei
   return after && content_hash(*after) == collection->content;
 }
 
+// Based on the replica, such a write would let a later removal drop an unreceived change with it.
+bool ReceivedVersions::absorbs_unreceived(const Entry& entry, const Record* held) const {
+  if (held == nullptr || !held->live()) return false;
+  return replaces_dot(entry.op, *held->value, [&](const Dot& dot) {
+    if (dot.writer.incarnation == view_.outbox().incarnation()) return false;
+    const Received* const received = find(entry);
+    return received != nullptr && dot.revision > received->seen.revision;
+  });
+}
+
 Basis ReceivedVersions::replica_basis(const Key& key, const Record* held) const {
   const Cursor& cursor = view_.replica().cursor();
   const std::optional<Revision> at = follower_.cursor_of(key);
@@ -508,7 +539,7 @@ std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
 Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const RecordPtr held = view_.replica().find(entry.key);
   const Basis current = replica_basis(entry.key, held.get());
-  if (!depends_on_version(entry)) return current;
+  if (!depends_on_version(entry) && !absorbs_unreceived(entry, held.get())) return current;
   const Received* const found = find(entry);
   if (found == nullptr || !tracks(entry.key) || is_current(*found, held.get())) return current;
   const Received& received = *found;

@@ -134,6 +134,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // The state that counts if the unanswered own puts and deletions are refused.
   [[nodiscard]] const Received& without_unanswered(const Received& received) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
+  [[nodiscard]] bool absorbs_unreceived(const Entry& entry, const Record* held) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
   void note_edit(const Key& key, bool appends);
   [[nodiscard]] bool tracks(const Key& key) const;

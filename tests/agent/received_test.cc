@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "protocol/messages/writes.h"
 #include "resolver/apply.h"
+#include "resolver/own_view.h"
 #include "tests/agent/bench_of_bounds.h"
 
 namespace waggle {
@@ -149,26 +150,72 @@ BOOST_FIXTURE_TEST_CASE(refused_writes_do_not_hide_a_deletion, Receiver) {
   BOOST_TEST(put("x", {}) == 1U);
 }
 
+// Commits writes to the key m as the coordinator would.
+struct CollectionReceiver : Receiver {
+  void other_applies(const Op& op) {
+    const std::uint64_t next = cursor() + 1;
+    apply({Key("m"), {}, op, {}},
+          {AgentId("b"), Incarnation(99), Seq(next), Hlc{next}, Revision(cursor()), {}});
+  }
+  // Returns the revision that the write was checked against.
+  std::uint64_t applies(const Op& op) {
+    write(++requests, op, "m");
+    BOOST_REQUIRE(up<Submit>() != nullptr);
+    const Mutation sent = up<Submit>()->mutations.back();
+    commit(sent.seq.value());
+    apply(sent.entries.front(), own_author(options().agent, sent, sent.entries.front()));
+    return sent.context.seen.value();
+  }
+  void apply(const Entry& entry, const Author& author) {
+    const Revision next(cursor() + 1);
+    auto record = std::make_shared<Record>();
+    record->value =
+        judge(entry, {core.replica().find(entry.key).get(), {}, next}, author, Policies()).value;
+    BOOST_REQUIRE(record->live());
+    record->version = next;
+    record->writer = author.writer();
+    record->content = content_hash(*record->value);
+    hear(update(cursor(), next.value(), {{entry.key, record}}));
+  }
+};
+
+BOOST_AUTO_TEST_CASE(an_own_addition_does_not_let_a_removal_drop_an_unreceived_one) {
+  const Op add = SetAddOp{{"q"}};
+  const Op remove_field = field_op({"f"}, DeleteOp{});
+  const std::vector<std::pair<Op, Op>> cases = {{add, SetRemoveOp{{"q"}}},
+                                                {field_op({"f"}, add), remove_field},
+                                                {field_op({"f"}, IncrOp{1}), remove_field},
+                                                {field_op({"f", "g"}, IncrOp{1}), remove_field}};
+  for (const auto& [addition, removal] : cases) {
+    for (const bool received : {false, true}) {
+      CollectionReceiver agent;
+      agent.applies(addition);
+      agent.get("m");
+      agent.other_applies(addition);
+      if (received) agent.get("m");
+      agent.applies(addition);
+      agent.applies(removal);
+      BOOST_TEST((count_of(*agent.core.view(Key("m"))->value) == 0) == received);
+    }
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(adding_another_element_applies_to_the_view, CollectionReceiver) {
+  get("m");
+  other_applies(SetAddOp{{"q"}});
+  BOOST_TEST(applies(SetAddOp{{"p"}}) == 2U);
+  BOOST_TEST(applies(SetAddOp{{"p"}}) == 3U);
+}
+
 // The application has received the map m with the field b at revision 2.
-struct MapReceiver : Receiver {
+struct MapReceiver : CollectionReceiver {
   MapReceiver() {
     other_sets("b");
     get("m");
   }
 
   void other_sets(const char* field) {
-    const Revision next(cursor() + 1);
-    const Author other{AgentId("b"),      Incarnation(99),    Seq(next.value()),
-                       Hlc{next.value()}, Revision(cursor()), {}};
-    const Entry entry{
-        Key("m"), {}, field_op({field}, PutOp{ContentType::kText, std::to_string(cursor())}), {}};
-    auto record = std::make_shared<Record>();
-    record->value =
-        judge(entry, {core.replica().find(entry.key).get(), {}, next}, other, Policies()).value;
-    BOOST_REQUIRE(record->live());
-    record->version = next;
-    record->content = content_hash(*record->value);
-    hear(update(cursor(), next.value(), {{entry.key, record}}));
+    other_applies(field_op({field}, PutOp{ContentType::kText, std::to_string(cursor())}));
   }
   // The revision that the removal is checked against.
   std::uint64_t remove(const char* field) {
