@@ -296,6 +296,23 @@ BOOST_FIXTURE_TEST_CASE(a_patch_does_not_stand_in_for_a_read_that_is_taken_back,
   BOOST_TEST((known == std::vector<OwnThrough>{{core.outbox().incarnation(), Seq(0)}}));
 }
 
+// If the first put is refused, a listed patch would become the ancestor of the second one's merge.
+BOOST_FIXTURE_TEST_CASE(a_patch_stays_unreceived_until_a_later_put_has_committed, Receiver) {
+  const auto own_writes_known_to_a_put = [this] {
+    put("x", {});
+    return up<Submit>()->mutations.back().context.own_through.at(0).seq.value();
+  };
+  get("x");
+  other_writes("x");
+  patch("x");
+  commit(1);
+  hear(update(2, 4, {change("x", 4, "newer")}));
+  put("x", {});
+  BOOST_TEST(own_writes_known_to_a_put() == 0U);
+  commit(2);
+  BOOST_TEST(own_writes_known_to_a_put() == 3U);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_renumbered_write_that_is_refused_does_not_count, Receiver) {
   put("y");
   receive(NoSession{SessionId(1)});
