@@ -30,10 +30,10 @@ export class MemberStream {
   async run(until: AbortSignal): Promise<void> {
     for (let failures = 1; !until.aborted; failures++) {
       const release = await this.connection.longRequests.tryAcquire();
-      // The membership's next request reveals the cause of a failure.
-      if (release) await (this.drained = this.read(until).catch(ignore).finally(release));
-      if (this.isOpen) {
-        [this.isOpen, failures] = [false, 1];
+      if (release) {
+        // The membership's next request reveals the cause of a failure.
+        await (this.drained = this.read(until).catch(ignore).finally(release));
+        if (this.isOpen) [this.isOpen, failures] = [false, 1];
         this.receiver.onBreak();
       }
       await backOff(failures, until);

@@ -53,6 +53,8 @@ export class Membership {
   private server: Transport;
   private stream: MemberStream | undefined;
   private joinRequest: Request | undefined; // repeated unchanged until it is answered
+  private streamBroke = false; // since the last request
+  private hasProbed = false; // the last request held back calls because of that
   private expectsEvents = false;
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
@@ -138,7 +140,7 @@ export class Membership {
 
   private async idle(): Promise<void> {
     const polls = !this.stream!.isOpen;
-    if (this.outbox.hasUnsent || (polls && this.expectsEvents)) return;
+    if (this.outbox.hasUnsent || this.streamBroke || (polls && this.expectsEvents)) return;
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) return;
     const heartbeat = Math.min(this.latest!.ttl_millis / 4, LONGEST_IDLE);
     const check = this.outbox.hasUnanswered ? this.patience : Infinity;
@@ -191,8 +193,11 @@ export class Membership {
     const { outbox } = this;
     const wait =
       outbox.hasUnsent || (this.expectsEvents && outbox.hasUnanswered) ? POLL_WAIT : "0s";
-    // During an outage, no further call is sent, so that none is left in doubt.
-    if (!this.trouble) outbox.fill();
+    // If the server may be down, no further call is sent, so that none is left in doubt.
+    // A stream that keeps failing delays the calls by only one request.
+    const probes = this.streamBroke && !this.hasProbed;
+    if (!this.trouble && !probes) outbox.fill();
+    [this.streamBroke, this.hasProbed] = [false, probes && outbox.hasUnsent];
     this.unconfirmedBytes = 0;
     const poll: JsonObject = this.stream!.isOpen ? {} : { events_after: outbox.received, wait };
     const request: Request = { method: "POST", path: "members/calls", headers: session.headers };
@@ -244,7 +249,10 @@ export class Membership {
     this.stream = new MemberStream(this.connection, session, {
       position: () => this.outbox.received,
       receive: (id, event) => this.receive(session, id, event),
-      onBreak: () => this.wake(),
+      onBreak: () => {
+        this.streamBroke = true;
+        this.wake();
+      },
     });
     void this.stream.run(ended.signal);
     if (earlier) this.onEvent({ event: "rejoined", agent: session.agent }, session);
