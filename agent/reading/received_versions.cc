@@ -476,12 +476,11 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
           (writer.incarnation != derived.incarnation || writer.seq > derived.seq));
 }
 
-const ReceivedVersions::Received& ReceivedVersions::without_unanswered(
-    const Received& received) const {
-  if (!received.overwritten || !received.before) return received;
+bool ReceivedVersions::may_be_refused(const Received& received) const {
+  if (!received.overwritten || !received.before) return false;
   const Pending* const write =
       view_.outbox().find(received.last_write.incarnation, received.last_write.seq);
-  return write != nullptr && !write->answered ? *received.before : received;
+  return write != nullptr && !write->answered;
 }
 
 // Such a removal cannot refer to the received version, so the application knows more than that.
@@ -546,7 +545,7 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   if (unconditional && !is_edit(entry.op)) {
     // This write keeps its basis if earlier ones are refused, so it must not rely on them.
-    const Received& certain = without_unanswered(received);
+    const Received& certain = may_be_refused(received) ? *received.before : received;
     // Writing a key again after it was deleted or has expired overwrites nothing.
     const bool recreates = !held && (certain.overwritten || certain.absent);
     if (recreates || removes_nothing(entry, certain)) return current;

@@ -131,8 +131,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
   // True while the view shows this own put or deletion instead of the replica's value.
   [[nodiscard]] bool is_in_view(const Key& key, const OwnThrough& write) const;
-  // The state that counts if the unanswered own puts and deletions are refused.
-  [[nodiscard]] const Received& without_unanswered(const Received& received) const;
+  // True if an unanswered own put or deletion made this state, so that `before` may count again.
+  [[nodiscard]] bool may_be_refused(const Received& received) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
   [[nodiscard]] bool absorbs_unreceived(const Entry& entry, const Record* held) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;

@@ -88,8 +88,8 @@ export class Swarm {
     await this.serve();
   }
 
-  file(name, text) {
-    writeFileSync(join(this.directory, name), text, { mode: 0o600 });
+  file(name, contents) {
+    writeFileSync(join(this.directory, name), contents, { mode: 0o600 });
     return join(this.directory, name);
   }
 
