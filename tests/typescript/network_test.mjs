@@ -211,3 +211,15 @@ await scenario(
     assert.equal((await ada.getRecord("plan", { at_least: revision })).value, 1);
   },
 );
+
+await scenario("a slow upload does not cost a claim", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  const work = async () => {
+    const delayed = swarm.delay("put");
+    const written = ada.put("plan", "x".repeat(500_000));
+    await sleep(7000);
+    await delayed.then((deliver) => deliver());
+    await written;
+  };
+  await ada.hold("plan", work, { ttl: "6s" });
+});

@@ -64,6 +64,7 @@ export class Lease<Grant extends GrantReply = GrantReply> {
   ownReport: Promise<Outcome | void> = Promise.resolve();
   /** Resolves when the work may start, or the claim is lost. */
   readonly confirmed: Promise<void>;
+  private readonly duration: number;
   private readonly held = new Scope();
 
   constructor(
@@ -71,6 +72,7 @@ export class Lease<Grant extends GrantReply = GrantReply> {
     private readonly context: LeaseContext,
   ) {
     const { events, session, closed, outlivesMembership } = context;
+    this.duration = Math.min(grant.ttl_ms, outlivesMembership ? Infinity : session.ttl_millis);
     events.listen((event) => {
       if (event.event !== "claim_lost" || event.token !== grant.token) return;
       // The server does not know of renewals through other nodes, so the coordinator decides.
@@ -106,11 +108,7 @@ export class Lease<Grant extends GrantReply = GrantReply> {
 
   /** Each term counts from its request, because the answer may have been delayed. */
   private async renewRegularly(confirm: () => void): Promise<void> {
-    const { session, outlivesMembership } = this.context;
-    const duration = Math.min(
-      this.grant.ttl_ms,
-      outlivesMembership ? Infinity : session.ttl_millis,
-    );
+    const [{ duration }, { outlivesMembership }] = [this, this.context];
     const interval = Math.min(duration / 3, outlivesMembership ? TASK_RENEWAL_INTERVAL : Infinity);
     const expired = () => this.lose("it could not be renewed before it expired");
     const { signal } = this.held;
@@ -139,8 +137,12 @@ export class Lease<Grant extends GrantReply = GrantReply> {
   private async renew(): Promise<boolean> {
     const [{ pattern, token }, { calls, outlivesMembership }] = [this.grant, this.context];
     try {
-      if (outlivesMembership) await calls.renewAnywhere({ pattern, token }, this.held.signal);
-      else await calls.send({ op: "claim_renew", pattern, token }, this.held.signal, true);
+      await calls.renew(
+        { pattern, token },
+        this.duration / 6,
+        outlivesMembership,
+        this.held.signal,
+      );
     } catch (error) {
       if (isTemporary(error)) return false;
       await this.ownReport;

@@ -112,23 +112,35 @@ export class MemberCalls implements Calls {
     return this.attempt(call, signal, (sent) => this.membership.withdraw(sent));
   }
 
-  /** Renews a claim that outlives the membership. Its node may be frozen, so others are asked too. */
-  renewAnywhere(body: JsonObject, signal: AbortSignal): Promise<JsonObject> {
+  /**
+   * Renews a claim. After `overdue` milliseconds it also uses requests of their own, because the
+   * batches may be behind a slow upload. With `anyNode`, those can avoid a frozen node too.
+   */
+  renew(
+    body: JsonObject,
+    overdue: number,
+    anyNode: boolean,
+    signal: AbortSignal,
+  ): Promise<JsonObject> {
     const { servers } = this.connection;
     const scope = new Scope(signal);
     const request: Request = { method: "POST", path: "claim_renew", body };
-    const asClient = async () => {
+    const sendAlone = () => {
+      if (anyNode && this.membership.trouble)
+        return servers.use((node, stop) => node.exchange(request, stop), scope.signal);
+      const { server, headers } = this.membership.latest!;
+      return server.exchange({ ...request, headers, patience: servers.silenceMax }, scope.signal);
+    };
+    const repeatAlone = async () => {
       for (;;) {
-        await pause(servers.patience, scope.signal);
+        await pause(Math.min(overdue, servers.patience), scope.signal);
         scope.signal.throwIfAborted();
-        if (!this.membership.trouble) continue;
-        const attempt = servers.use((server, stop) => server.exchange(request, stop), scope.signal);
-        const reply = await attempt.catch(ignore);
+        const reply = await sendAlone().catch(ignore);
         if (reply) return reply;
       }
     };
-    const asMember = this.send({ ...body, op: "claim_renew" }, scope.signal, true);
-    return Promise.race([asMember, asClient()]).finally(() => scope.abort(null));
+    const numbered = this.send({ ...body, op: "claim_renew" }, scope.signal, true);
+    return Promise.race([numbered, repeatAlone()]).finally(() => scope.abort(null));
   }
 
   private get first(): Pending | undefined {
