@@ -1,6 +1,6 @@
 // Helpers for AbortSignal.
 
-const LONGEST_TIMER = 2 ** 31 - 1;
+export const LONGEST_TIMER = 2 ** 31 - 1;
 // One listener per signal serves all callbacks, because Node warns about more than ten.
 const callbacksBySignal = new WeakMap<AbortSignal, Set<() => void>>();
 

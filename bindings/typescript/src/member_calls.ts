@@ -10,7 +10,7 @@ import {
   Wait,
   WAITING,
 } from "./calls.js";
-import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
+import { backOff, ignore, LONGEST_TIMER, onAbort, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import { isTemporary, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
@@ -26,7 +26,6 @@ import { uniqueId } from "./unique_id.js";
 import { millis } from "./values.js";
 
 const LONGEST_WAIT = millis("7d"); // that a server accepts
-const LONGEST_TIMER = millis("20d");
 const TIMED_OUT = Symbol();
 
 // Running them again does no harm.
@@ -52,6 +51,8 @@ interface Pending {
   readonly limit: Scope;
   /** See allowance(). */
   readonly allowed: number;
+  /** For a claim, task or message. */
+  readonly waits: boolean;
   timer?: ReturnType<typeof setTimeout>;
   /** An attempt without a definite result may have taken effect. */
   inDoubt?: boolean;
@@ -79,8 +80,8 @@ export class MemberCalls implements Calls {
     if (ACQUIRING.has(name)) args.caller ??= `~caller-${uniqueId()}`;
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
     const limit = new Scope(this.connection.closed, options.signal);
-    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed };
     const waits = WAITING.has(name) && allowed > 0;
+    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, waits };
     const result = waits ? this.wait(pending, args) : this.retry(pending, args, options);
     if (!waits) this.blocking.set(pending, result);
     this.expireAfter(pending, this.connection.timeout + allowed);
@@ -182,7 +183,7 @@ export class MemberCalls implements Calls {
     args: JsonObject,
     { internal, current }: RunOptions & { current?: () => JsonObject },
   ): Promise<JsonObject> {
-    const { name, limit } = pending;
+    const { name, limit, waits } = pending;
     const { reads } = OPERATIONS[name];
     const call: Call = {
       line: () => ({ ...args, ...current?.(), op: name }),
@@ -210,7 +211,6 @@ export class MemberCalls implements Calls {
         pending.lastError = error;
         await backOff(failures, limit.signal);
         limit.signal.throwIfAborted();
-        const waits = WAITING.has(name) && pending.allowed > 0;
         if (!reads && !waits && this.lastNumber !== pending.number)
           throw pending.inDoubt ? unknownOutcome(error.message) : error;
       }
