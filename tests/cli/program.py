@@ -131,6 +131,7 @@ class Process:
 
     def ask(self, **call):
         """Sends an operation with a unique "id" and returns its final reply."""
+        call.setdefault("id", f"call-{time.monotonic_ns()}")
         self.send(call)
         deadline = time.monotonic() + PATIENCE
         while True:
