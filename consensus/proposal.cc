@@ -236,6 +236,22 @@ Status read_options(const DocumentFields& fields, Proposal& proposal) {
   return {};
 }
 
+Status read_dependencies(const DocumentFields& fields, std::vector<Dependency>& dependencies) {
+  const Json* const given = fields.find("depends_on");
+  if (given == nullptr) return {};
+  if (given->object() == nullptr || given->object()->size() > limits::kDependencies)
+    return fields.wrong("depends_on",
+                        fmt::format("versions for at most {} keys", limits::kDependencies), *given);
+  for (const auto& [key, version] : *given->object()) {
+    std::uint64_t number = 0;
+    if (!check_key(key)) return fields.wrong("depends_on", "a key", json_text(key));
+    if (!version.natural(number) || number > limits::kNumberMax)
+      return fields.wrong("depends_on", "a version, 0 or more", version);
+    dependencies.push_back({Key(key), Revision(number)});
+  }
+  return {};
+}
+
 Result<Proposal> read_given_proposal(std::string_view id, const DocumentFields& fields) {
   Proposal proposal;
   proposal.id = id;
@@ -246,6 +262,7 @@ Result<Proposal> read_given_proposal(std::string_view id, const DocumentFields& 
   for (const auto& read :
        {read_rule(fields, proposal.rule), read_electorate(fields, proposal),
         read_writes(fields, proposal.writes), read_options(fields, proposal),
+        read_dependencies(fields, proposal.dependencies),
         fields.read_names("roles", 1, limits::kRoles, check_role, proposal.roles),
         fields.read_text("supersedes", limits::kIdBytes, proposal.supersedes),
         fields.read_text("area", limits::kClaimBytes, proposal.area),
@@ -273,7 +290,7 @@ Result<Proposal> read_proposal(std::string_view id, std::string_view json) {
   static const std::set<std::string, std::less<>> kGiven = {
       "title",   "body",       "threshold",  "of",        "participation", "groups", "cap",
       "changes", "timeout_ms", "electorate", "weights",   "labels",        "writes", "supersedes",
-      "options", "method",     "roles",      "byzantine", "algorithm",     "area"};
+      "options", "method",     "roles",      "byzantine", "algorithm",     "area",   "depends_on"};
   if (Status shape = check_proposal_id(id); !shape)
     return std::unexpected(std::move(shape.error()));
   const Result<Object> object = document_object(kProposal, json);
@@ -516,6 +533,8 @@ std::string to_json(const Proposal& proposal) {
     out["options"] = {std::move(options)};
     out["method"] = json_text(std::string(to_text(proposal.method)));
   }
+  for (const auto& [key, version] : proposal.dependencies)
+    out["depends_on"].set(key.value(), version.value());
   if (!proposal.supersedes.empty()) out["supersedes"] = json_text(proposal.supersedes);
   if (!proposal.area.empty()) out["area"] = json_text(proposal.area);
   out["by"] = json_text(proposal.by.value());

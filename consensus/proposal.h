@@ -8,7 +8,7 @@
 //
 //   given    title, body, threshold, of, participation, groups, cap, changes, timeout_ms,
 //            electorate, roles, weights, labels, writes, supersedes; options, method; byzantine;
-//            algorithm
+//            algorithm; depends_on
 //   added    by, opened_at, electorate (each with weight and label), state; equivocators;
 //            closed_at, tally, votes, reasons, chosen, refused, applied, not_applied, signed_votes
 
@@ -28,6 +28,7 @@
 #include "consensus/choice.h"
 #include "consensus/proposed_write.h"
 #include "protocol/decision_keys.h"
+#include "protocol/mutation.h"
 #include "protocol/signature.h"
 
 namespace waggle {
@@ -70,7 +71,8 @@ struct Proposal {
   std::vector<std::string> roles;  // or whoever has one of these
   std::string area;                // only voters in this region (features/presence/region.h)
   std::vector<ProposedWrite> writes;
-  std::vector<ProposalOption> options;  // none: for or against
+  std::vector<Dependency> dependencies;  // must hold when it opens, and when it is approved
+  std::vector<ProposalOption> options;   // none: for or against
   ChoiceMethod method = ChoiceMethod::kApproval;
   std::string supersedes;  // an open one of the same agent, which this one closes
   std::int64_t timeout_millis = 30'000;
@@ -88,7 +90,7 @@ struct Proposal {
   // different ones both, which count for nobody.
   std::map<AgentId, SignedVote> signed_votes;
   std::map<AgentId, std::pair<SignedVote, SignedVote>> equivocators;
-  std::optional<bool> applied;  // of an approved one with writes
+  std::optional<bool> applied;  // of an approved one with writes or a changed dependency
   std::string not_applied;      // why
 
   friend bool operator==(const Proposal&, const Proposal&) = default;

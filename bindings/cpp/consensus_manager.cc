@@ -85,6 +85,7 @@ Result<std::string> document_of(const ProposalDraft& draft, const VotingRule& ru
   }
   if (!draft.supersedes.empty()) out["supersedes"] = draft.supersedes;
   if (!draft.area.empty()) out["area"] = draft.area;
+  for (const auto& [key, version] : draft.depends_on) out["depends_on"].set(key, version);
   if (!draft.electorate.empty()) out["electorate"] = json_texts(draft.electorate);
   if (!draft.roles.empty()) out["roles"] = json_texts(draft.roles);
   for (const auto& [agent, weight] : draft.weights) {

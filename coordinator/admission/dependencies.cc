@@ -42,16 +42,14 @@ std::optional<Outcome> check_dependency_key(const StepContext& step, const Ledge
 std::optional<Outcome> check_dependency_version(const Ledger& ledger, Epoch written_in,
                                                 const Dependency& dependency) {
   const auto& [key, expected] = dependency;
-  RecordPtr current = ledger.find(key);
-  if (current && !current->live()) current = nullptr;
-  const Revision found = current ? current->version : Revision();
+  const Revision found = live_version(ledger, key);
   const bool undone = ledger.was_undone({written_in, expected});
   if (found == expected && !undone) return std::nullopt;
   Outcome outcome = ledger.unchanged();
   outcome.code = Code::kConflict;
   outcome.conflict = ConflictKind::kDependencyChanged;
   outcome.key = key;
-  outcome.committed = std::move(current);
+  if (found) outcome.committed = ledger.find(key);
   outcome.text = fmt::format(
       "the write depends on '{}' being {}, but {}", key.value(), dependency_state(expected),
       undone ? "a restore has undone that revision" : "it is " + dependency_state(found));
@@ -62,16 +60,19 @@ std::optional<Outcome> check_dependency_version(const Ledger& ledger, Epoch writ
 
 std::optional<Outcome> check_dependencies(const StepContext& step, const Ledger& ledger,
                                           const ReadFilter& filter, const Session& session,
-                                          const Mutation& mutation) {
-  for (const Entry& entry : mutation.entries) {
-    for (const Dependency& dependency : entry.dependencies) {
-      if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency))
-        return refusal;
-      if (auto refusal = check_dependency_version(ledger, mutation.context.epoch, dependency))
-        return refusal;
-    }
+                                          Epoch written_in,
+                                          std::span<const Dependency> dependencies) {
+  for (const Dependency& dependency : dependencies) {
+    if (auto refusal = check_dependency_key(step, ledger, filter, session, dependency))
+      return refusal;
+    if (auto refusal = check_dependency_version(ledger, written_in, dependency)) return refusal;
   }
   return std::nullopt;
+}
+
+Revision live_version(const Ledger& ledger, const Key& key) {
+  const RecordPtr current = ledger.find(key);
+  return current && current->live() ? current->version : Revision();
 }
 
 }  // namespace waggle::coord

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "coordinator/admission/commit_gate.h"
+#include "coordinator/admission/dependencies.h"
 
 namespace waggle::coord {
 
@@ -44,6 +45,19 @@ std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal,
     return refused(Code::kRejected, Reason::kInvalid, *std::move(unknown));
   if (Violation problem = check_policy(proposal))
     return refused(Code::kDenied, Reason::kNeedsProposal, *std::move(problem));
+  return std::nullopt;
+}
+
+std::optional<Outcome> ProposalRules::admit_dependencies(const Session& proposer, Epoch written_in,
+                                                         const Proposal& proposal) const {
+  return check_dependencies(step_, ledger_, filter_, proposer, written_in, proposal.dependencies);
+}
+
+Violation ProposalRules::recheck_dependencies(const Proposal& proposal) const {
+  for (const auto& [key, version] : proposal.dependencies)
+    if (live_version(ledger_, key) != version)
+      return fmt::format("the proposal depends on '{}', which changed during the vote",
+                         key.value());
   return std::nullopt;
 }
 

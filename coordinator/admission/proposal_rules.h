@@ -20,6 +20,11 @@ class ProposalRules {
   // Fills in the electorate. Returns a refusal if the proposal cannot open.
   [[nodiscard]] std::optional<Outcome> admit(const Key& key, Proposal& proposal,
                                              const std::set<AgentId>& in_area) const;
+  // Returns a refusal if the proposer may not read a dependency, or if one does not hold.
+  [[nodiscard]] std::optional<Outcome> admit_dependencies(const Session& proposer, Epoch written_in,
+                                                          const Proposal& proposal) const;
+  // Whether they still hold. The text reveals no version, because everybody may read it.
+  [[nodiscard]] Violation recheck_dependencies(const Proposal& proposal) const;
   // Whether the proposal's terms are those that the policies of its keys require.
   [[nodiscard]] Violation check_policy(const Proposal& proposal) const;
 

@@ -89,11 +89,12 @@ Outcome ProposalService::apply(const Session& session, const Mutation& mutation,
   if (key.starts_with(kVoteKeys)) return vote(session, entry, author);
   const std::string_view id = std::string_view(key).substr(kProposalKeys.size());
   if (std::holds_alternative<DeleteOp>(entry.op)) return cancel(session, entry, id, author);
-  return propose(session, entry, id, author);
+  return propose(session, mutation, id, author);
 }
 
-Outcome ProposalService::propose(const Session& session, const Entry& entry, std::string_view id,
-                                 const Author& author) {
+Outcome ProposalService::propose(const Session& session, const Mutation& mutation,
+                                 std::string_view id, const Author& author) {
+  const Entry& entry = mutation.entries.front();
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
@@ -128,6 +129,9 @@ Outcome ProposalService::propose(const Session& session, const Entry& entry, std
         fmt::format("{} proposals are open in this swarm, which is the limit; wait until "
                     "some are decided",
                     open_.size()));
+  if (std::optional<Outcome> refusal =
+          checks_.admit_dependencies(session, mutation.context.epoch, *read))
+    return *std::move(refusal);
   Proposal proposal = *std::move(read);
   proposal.by = actor_of(session);
   proposal.opened_wall_millis = step_.wall_millis();
@@ -428,7 +432,11 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
   proposal.closed_wall_millis = step_.wall_millis();
   const std::vector<ProposedWrite> writes = writes_of(proposal, proposal.chosen);
   std::expected<Permit, WriteRefusal> permit;
-  if (state == BallotState::kApproved && !writes.empty()) {
+  const bool approved = state == BallotState::kApproved;
+  if (Violation changed = approved ? checks_.recheck_dependencies(proposal) : std::nullopt) {
+    proposal.applied = false;
+    proposal.not_applied = *std::move(changed);
+  } else if (approved && !writes.empty()) {
     const Session* const proposer = step_.sessions().holder(ledger_.id(), proposal.by);
     permit = rules_.admit_attached(
         {Origin::kProposal, {}, proposer != nullptr ? payer_of(*proposer) : &proposal.by}, writes);

@@ -62,8 +62,8 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
   };
   using Proposals = std::map<std::string, OpenProposal>;
 
-  [[nodiscard]] Outcome propose(const Session& session, const Entry& entry, std::string_view id,
-                                const Author& author);
+  [[nodiscard]] Outcome propose(const Session& session, const Mutation& mutation,
+                                std::string_view id, const Author& author);
   [[nodiscard]] Outcome cancel(const Session& session, const Entry& entry, std::string_view id,
                                const Author& author);
   [[nodiscard]] Outcome vote(const Session& session, const Entry& entry, const Author& author);

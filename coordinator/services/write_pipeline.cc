@@ -357,8 +357,10 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
   if (dry_run_tally(mutation)) return dry_runs_.answer(session, mutation);
-  if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation))
-    return *std::move(refusal);
+  for (const Entry& entry : mutation.entries)
+    if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation.context.epoch,
+                                          entry.dependencies))
+      return *std::move(refusal);
 
   // The checks above ensure that a clear or a reserved key is the only entry.
   const Entry& first = mutation.entries.front();

@@ -101,6 +101,8 @@ struct ProposalDraft {
   std::string supersedes = {};  // an open proposal of the same agent
   std::string id = {};          // empty: drawn at random
   std::string area = {};        // only voters in this region; see presence::region_name()
+  // The versions that these keys must have when it opens and when it is approved; 0 means absent.
+  std::map<std::string, std::uint64_t> depends_on = {};
 };
 
 // As its record says.

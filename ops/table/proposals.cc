@@ -29,10 +29,10 @@ Json proposal_options(const Arguments& arguments) {
 
 Status build_propose(Request& request) {
   Arguments& arguments = request.arguments;
-  Result<Json> proposal =
-      draft_document(arguments, "proposal",
-                     {"threshold", "participation", "electorate", "roles", "weights", "labels",
-                      "byzantine", "algorithm", "cap", "writes", "method", "supersedes"});
+  Result<Json> proposal = draft_document(
+      arguments, "proposal",
+      {"threshold", "participation", "electorate", "roles", "weights", "labels", "byzantine",
+       "algorithm", "cap", "writes", "method", "supersedes", "depends_on"});
   if (!proposal) return std::unexpected(proposal.error());
   if (arguments.has("write_choice") && !arguments.has("options"))
     return wrong(R"("write_choice" needs at least two values for "options")");
@@ -136,6 +136,7 @@ std::vector<Operation> proposal_rows() {
              "Custom voting algorithm registered with the coordinator"},
             {"cap", kNumber, "--cap SHARE", "Maximum share of the vote for one group"},
             {"writes", kWrites, "--write KEY=VALUE", "Values to write on approval"},
+            dependencies_parameter(),
             {"options", kStrings, "--option NAME", "Options to choose between"},
             Parameter{"method", kString, "--method", "How to choose between options [approval]"}
                 .one_of({"approval", "runoff"}),

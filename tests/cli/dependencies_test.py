@@ -39,6 +39,33 @@ class Dependencies(program.Case):
                 self.assertEqual(self.json("status")["swarms"][0]["revision"], head)
                 self.assertTrue(self.json("state", *write, "--depends-on", f"a=b={new}")["changed"])
 
+    def propose(self, name, dependency, code=0):
+        return self.json("propose", "go", "--id", name, "--electorate", "ada", "--for", "10m",
+                         "--write", f"open/{name}=north", "--depends-on", dependency, code=code)
+
+    def test_a_proposal_is_checked_when_it_opens_and_when_it_is_approved(self):
+        coordinator = self.serve()
+        version = self.put("map", "clear")
+        self.assertEqual(self.propose("stale", "map=0", code=4)["conflict"], "dependency_changed")
+        self.expect(3, "proposal", "show", "stale")
+        for name in "early", "late":
+            self.propose(name, f"map={version}")
+        coordinator.end()
+        self.serve()
+        self.out("vote", "early", "for", "--id", "ada")
+        self.put("map", "blocked")
+        self.out("vote", "late", "for", "--id", "ada")
+        self.assertEqual(self.out("state", "get", "open/early").strip(), "north")
+        self.expect(3, "state", "get", "open/late")
+        self.assertIn("'map', which changed", self.out("proposal", "show", "late"))
+
+    def test_a_proposer_must_be_able_to_read_a_dependency(self):
+        (self.directory / "rules.toml").write_text(
+            RULES + '[[rule]]\nagents = ["*"]\nkeys = ["~proposal/*"]\nallow = ["propose"]\n')
+        self.serve("--access-rules", "rules.toml")
+        self.assertIn("secret/a", self.propose("p", "secret/a=0", code=7)["text"])
+        self.propose("p", "open/a=0")
+
     def test_zero_means_absent_or_deleted(self):
         self.serve()
         self.put("route", "a", "--depends-on", "alarm=0")
