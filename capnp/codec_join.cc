@@ -5,6 +5,18 @@
 #include "capnp/parts.h"
 
 namespace waggle::codec {
+namespace {
+
+// The size of the frame bounds their number.
+std::map<std::string, std::string> read_tree_merges(capnp::List<wire::Pair>::Reader list) {
+  std::map<std::string, std::string> rules;
+  for (const wire::Pair::Reader pair : list)
+    rules.emplace(read_text(pair.getName(), "prefix", limits::kKeyBytes),
+                  read_text(pair.getText(), "merge rule"));
+  return rules;
+}
+
+}  // namespace
 
 void write(wire::Hello::Builder to, const Hello& from) {
   to.setProtocol(from.protocol);
@@ -49,6 +61,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setFeatures(from.features);
   to.setLevel(number_of(from.level));
   to.setLongestRoundMillis(from.longest_round_millis);
+  write_list(from.tree_merges, [&](unsigned size) { return to.initTreeMerges(size); }, write);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
   if (!from.channel.empty()) to.setChannel(text_of(from.channel));
 }
@@ -69,7 +82,8 @@ Welcome read(wire::Welcome::Reader from) {
           .view = from.getView(),
           .features = from.getFeatures(),
           .level = read_enum<Level>(from.getLevel()),
-          .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration")};
+          .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration"),
+          .tree_merges = read_tree_merges(from.getTreeMerges())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

@@ -283,6 +283,7 @@ struct Welcome {
   features @13 :UInt64;
   level @14 :UInt8;
   longestRoundMillis @15 :Int64;
+  treeMerges @16 :List(Pair);
 }
 
 struct Refused {

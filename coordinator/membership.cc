@@ -289,6 +289,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.longest_round_millis =
       std::min(kRoundMillisMax, std::max(step_.options().round_timeout_millis,
                                          step_.options().policies.longest_timeout_millis()));
+  welcome.tree_merges = step_.options().policies.tree_merges();
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
     welcome.lineage = ended_epochs(*row);

@@ -72,6 +72,7 @@ void describe_command(Footprint& touched, const EphemeralCommand& write) {
 
 void describe_command(Footprint& touched, const TreeCommand& call) {
   touched.add_prefix(tree::key_prefix(call.call->tree)).changes = call.is_edit;
+  for (const Dependency& dependency : call.call->dependencies) touched.add_key(dependency.key);
   if (call.is_edit) touched.kind = Footprint::Kind::kWrite;
 }
 

@@ -90,7 +90,7 @@ Result<Register> register_of(const Json& object) {
   return Register{ContentType::kJson, value->canonical()};
 }
 
-Status add_dependencies(const Arguments& arguments, Entry& entry) {
+Status add_dependencies(const Arguments& arguments, std::vector<Dependency>& dependencies) {
   const Json* const given = arguments.find("depends_on");
   if (given == nullptr) return {};
   for (const auto& [key, version] : given->members()) {
@@ -98,7 +98,7 @@ Status add_dependencies(const Arguments& arguments, Entry& entry) {
     if (!version.natural(number))
       return wrong(fmt::format(R"("depends_on": expected the version of '{}', 0 or more, got {})",
                                printable(key, 128), printable(version.dump(), 32)));
-    entry.dependencies.push_back({Key(key), Revision(number)});
+    dependencies.push_back({Key(key), Revision(number)});
   }
   return {};
 }

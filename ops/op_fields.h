@@ -28,6 +28,7 @@ namespace waggle::cli {
 [[nodiscard]] Result<Register> register_of(const Json& object);
 
 // Reads the argument "depends_on" of a write. Does nothing if it is absent.
-[[nodiscard]] Status add_dependencies(const Arguments& arguments, Entry& entry);
+[[nodiscard]] Status add_dependencies(const Arguments& arguments,
+                                      std::vector<Dependency>& dependencies);
 
 }  // namespace waggle::cli

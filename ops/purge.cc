@@ -91,7 +91,7 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   Entry entry{key, {}, DeleteOp{true}, {}};
   if (arguments.has("if_version"))
     entry.expect = ExpectVersion{Revision(arguments.natural("if_version"))};
-  if (Status added = add_dependencies(arguments, entry); !added)
+  if (Status added = add_dependencies(arguments, entry.dependencies); !added)
     return std::unexpected(added.error());
   Result<Reply> reply = commit_overwrite(executor, std::move(entry));
   if (!reply || !reply->ok()) return reply;

@@ -257,6 +257,17 @@ std::int64_t Policies::longest_timeout_millis() const {
   return longest;
 }
 
+std::map<std::string, std::string> Policies::tree_merges() const {
+  std::map<std::string, std::string> rules;
+  for (const auto& [prefix, policy] : by_prefix_) {
+    if (!prefix.starts_with(tree::kKeyPrefix)) continue;
+    const TextUnit unit = policy.uses(Strategy::kMerge) ? policy.merging.unit : TextUnit::kLine;
+    // A prefix sorts before its extensions, so a leading rule by line overrides no other.
+    if (unit != TextUnit::kLine || !rules.empty()) rules[prefix] = to_text(MergeRule{unit});
+  }
+  return rules;
+}
+
 std::vector<std::string> Policies::mortal() const {
   std::vector<std::string> prefixes;
   for (const auto& [prefix, policy] : by_prefix_)

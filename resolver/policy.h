@@ -144,6 +144,8 @@ class Policies {
   [[nodiscard]] std::vector<std::string> mortal() const;
   // The longest round timeout that a policy sets; 0 if none does.
   [[nodiscard]] std::int64_t longest_timeout_millis() const;
+  // See Welcome::tree_merges.
+  [[nodiscard]] std::map<std::string, std::string> tree_merges() const;
 
  private:
   std::map<std::string, VotingRole, std::less<>> roles_;

@@ -69,7 +69,8 @@ Status TreeService::edit(const TreeCommand& command) {
       trees_.invalidate(tree::make_key(command.call->tree, field, change->id));
   }
   auto plan = tree::plan_edit(trees_.refresh(command.call->tree, view_), *command.call,
-                              tree::Coverage::kWholeTree, step_.options().agent.value());
+                              tree::Coverage::kWholeTree, step_.options().agent.value(),
+                              link_.welcome().tree_merges);
   if (!plan) return std::unexpected(std::move(plan.error()));
   // Either all writes of an edit enter the outbox or none does.
   if (Status room = writes_.check_all(plan->writes, command.fence); !room) return room;
@@ -86,7 +87,7 @@ Status TreeService::edit(const TreeCommand& command) {
   }
   trees_.begin_edit(command.request, plan->writes.size(), std::move(outcome));
   for (std::vector<Entry>& entries : plan->writes) {
-    const WriteOptions options = write_options(*command.call, entries.front().key);
+    const WriteOptions options = write_options(*command.call, entries);
     writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence}, options);
   }
   if (const auto* node = std::get_if<tree::NewNode>(&command.call->action))
@@ -101,9 +102,16 @@ void TreeService::note_received(const std::string& name, const std::string& node
 
 // The plan is derived from the view, except for what the application has chosen: a text that the
 // planner has not merged already, a place, or the deletion of the subtree as it last saw it.
-WriteOptions TreeService::write_options(const tree::Call& call, const Key& key) const {
+WriteOptions TreeService::write_options(const tree::Call& call,
+                                        const std::vector<Entry>& entries) const {
+  const Key& key = entries.front().key;
   const auto* update = std::get_if<tree::NodeUpdate>(&call.action);
   if (update != nullptr && !update->base && tree::is_field(key, tree::Field::kText)) return {};
+  // A patch that shares its mutation with other fields is handed back rather than rebuilt.
+  if (update != nullptr && tree::is_field(key, tree::Field::kMeta) && entries.size() > 1)
+    return {.derived = !update->content || update->base,
+            .basis = received_.view_basis(key),
+            .kind = MutationKind::kComputed};
   if (update != nullptr && tree::is_field(key, tree::Field::kMeta))
     return {.derived = true,
             .kind = MutationKind::kComputed,

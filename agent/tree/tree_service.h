@@ -30,7 +30,8 @@ class TreeService final : public Service, private DeliveryFilter {
   [[nodiscard]] Status read(const TreeCommand& command);
   [[nodiscard]] Status edit(const TreeCommand& command);
   void note_received(const std::string& name, const std::string& node);
-  [[nodiscard]] WriteOptions write_options(const tree::Call& call, const Key& key) const;
+  [[nodiscard]] WriteOptions write_options(const tree::Call& call,
+                                           const std::vector<Entry>& entries) const;
   bool filter(Delivery& delivery) override;
 
   Step& step_;

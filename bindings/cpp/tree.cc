@@ -7,32 +7,44 @@
 
 namespace waggle {
 
+NodeTree NodeTree::depends_on(std::string key, std::uint64_t version) const {
+  NodeTree conditional = *this;
+  conditional.dependencies_[std::move(key)] = version;
+  return conditional;
+}
+
+Expected<WriteTicket> NodeTree::edit(tree::Call call) {
+  for (const auto& [key, version] : dependencies_)
+    call.dependencies.push_back({Key(key), Revision(version)});
+  return agent_.edit_tree(std::move(call));
+}
+
 Expected<WriteTicket> NodeTree::create(tree::NewNode node) {
-  return agent_.edit_tree({name_, std::move(node)});
+  return edit({name_, std::move(node)});
 }
 
 Expected<WriteTicket> NodeTree::update(tree::NodeUpdate change) {
-  return agent_.edit_tree({name_, std::move(change)});
+  return edit({name_, std::move(change)});
 }
 
 Expected<WriteTicket> NodeTree::move(std::string id, tree::Placement place) {
-  return agent_.edit_tree({name_, tree::MoveNode{std::move(id), std::move(place)}});
+  return edit({name_, tree::MoveNode{std::move(id), std::move(place)}});
 }
 
 Expected<WriteTicket> NodeTree::soft_delete(std::string id) {
-  return agent_.edit_tree({name_, tree::SoftDelete{std::move(id)}});
+  return edit({name_, tree::SoftDelete{std::move(id)}});
 }
 
 Expected<WriteTicket> NodeTree::undelete(std::string id) {
-  return agent_.edit_tree({name_, tree::Undelete{std::move(id)}});
+  return edit({name_, tree::Undelete{std::move(id)}});
 }
 
 Expected<WriteTicket> NodeTree::hard_delete(std::string id) {
-  return agent_.edit_tree({name_, tree::HardDelete{std::move(id)}});
+  return edit({name_, tree::HardDelete{std::move(id)}});
 }
 
 Expected<WriteTicket> NodeTree::embed(tree::Embeddings vectors, tree::EmbeddingOptions options) {
-  return agent_.edit_tree({name_, tree::EmbedNodes{std::move(vectors), std::move(options)}});
+  return edit({name_, tree::EmbedNodes{std::move(vectors), std::move(options)}});
 }
 
 Expected<tree::Node> NodeTree::get(std::string id) {

@@ -10,6 +10,7 @@
 #include <waggle/tree_types.h>
 
 #include "base/status.h"
+#include "protocol/mutation.h"
 
 namespace waggle::tree {
 
@@ -36,6 +37,7 @@ struct Call {
   std::variant<NewNode, NodeUpdate, MoveNode, SoftDelete, HardDelete, Undelete, EmbedNodes, Listing,
                Search>
       action;
+  std::vector<Dependency> dependencies{};  // of an edit
 
   [[nodiscard]] bool is_edit() const {
     return !std::holds_alternative<Listing>(action) && !std::holds_alternative<Search>(action);

@@ -17,11 +17,19 @@
 namespace waggle::tree {
 namespace {
 
-Result<std::string> rebased_content(const NodeUpdate& update, std::string_view current) {
+MergeRule text_merge_rule(const TextMerges& merges, const Key& key) {
+  MergeRule rule;
+  for (const auto& [prefix, words] : merges)
+    if (key.value().starts_with(prefix)) rule = merge_rule_of(words).value_or(MergeRule{});
+  return rule;
+}
+
+Result<std::string> rebased_content(const NodeUpdate& update, std::string_view current,
+                                    const MergeRule& rule) {
   if (!update.base || *update.base == current) return *update.content;
   constexpr ContentType kText = ContentType::kText;
   const std::optional<ThreeWay> merged = merge_three_way(
-      {kText, *update.base}, {kText, std::string(current)}, {kText, *update.content});
+      {kText, *update.base}, {kText, std::string(current)}, {kText, *update.content}, rule);
   if (merged && merged->conflicts.empty()) return merged->value.bytes;
   return failed(Code::kConflict,
                 fmt::format("the edit overlaps a change made to '{}' since its base; read it again",
@@ -30,8 +38,13 @@ Result<std::string> rebased_content(const NodeUpdate& update, std::string_view c
 
 class Planner {
  public:
-  Planner(const Index& index, Coverage coverage, std::string_view author)
-      : index_(index), coverage_(coverage), author_(author) {}
+  Planner(const Index& index, Coverage coverage, std::string_view author, const TextMerges& merges,
+          bool conditional)
+      : index_(index),
+        coverage_(coverage),
+        author_(author),
+        merges_(merges),
+        conditional_(conditional) {}
 
   Status operator()(const NewNode& node);
   Status operator()(const NodeUpdate& update);
@@ -53,7 +66,7 @@ class Planner {
   }
   void add(Entry entry) { plan_.writes.emplace_back().push_back(std::move(entry)); }
   void set_field(const Slot& node, Field field, const std::string& bytes) {
-    if (node.bytes(field) != bytes) add(put(field, node.id, bytes));
+    if (conditional_ || node.bytes(field) != bytes) add(put(field, node.id, bytes));
   }
   // Keeps the entries together, in the same mutation as the previous batch if they fit.
   void add_batched(std::vector<Entry> entries);
@@ -71,6 +84,9 @@ class Planner {
   const Index& index_;
   Coverage coverage_;
   std::string_view author_;
+  const TextMerges& merges_;
+  // Only the coordinator can check dependencies, so such an edit skips no write as unnecessary.
+  bool conditional_;
   Plan plan_;
   std::size_t batch_bytes_ = 0;  // 0: no batch is open
   std::optional<Model> model_;
@@ -86,7 +102,8 @@ Status Planner::operator()(const NewNode& node) {
   std::string metadata;
   if (!node.metadata.empty()) metadata = to_json(*parse_json_document(node.metadata));
   // A group holds less than a single value may, so large fields follow on their own.
-  const bool large = node.content.size() + metadata.size() > limits::kGroupBytes / 2;
+  const bool large =
+      !conditional_ && node.content.size() + metadata.size() > limits::kGroupBytes / 2;
   // The coordinator recognizes a creation by this order: text first, place last.
   std::vector<Entry>& group = plan_.writes.emplace_back();
   group.push_back(put(Field::kText, node.id, large ? std::string() : node.content));
@@ -103,7 +120,9 @@ Status Planner::operator()(const NodeUpdate& update) {
   if (!found) return std::unexpected(found.error());
   const Slot& node = **found;
   if (update.content) {
-    const Result<std::string> content = rebased_content(update, node.bytes(Field::kText));
+    const Result<std::string> content =
+        rebased_content(update, node.bytes(Field::kText),
+                        text_merge_rule(merges_, index_.key(Field::kText, node.id)));
     if (!content) return std::unexpected(content.error());
     set_field(node, Field::kText, *content);
   }
@@ -159,7 +178,7 @@ Status Planner::operator()(const Undelete& undelete) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is inside the deleted node '{}'; undelete that or move it out",
                               printable(node->id, 64), printable(above->id, 64)));
-  if (node->has(Field::kTrash)) add(erase(Field::kTrash, node->id));
+  if (conditional_ || node->has(Field::kTrash)) add(erase(Field::kTrash, node->id));
   return {};
 }
 
@@ -167,7 +186,8 @@ Status Planner::operator()(const EmbedNodes& embed) {
   for (const auto& [id, values] : embed.vectors) {
     const Slot* const node = index_.find(id);
     if (node == nullptr) return no_such_node(index_.name(), id);
-    if (values.empty() && node->has(Field::kVector)) add_batched({erase(Field::kVector, id)});
+    if (values.empty() && (conditional_ || node->has(Field::kVector)))
+      add_batched({erase(Field::kVector, id)});
     if (Status set = set_embedding(id, values, embed.options); !set) return set;
   }
   return {};
@@ -246,7 +266,7 @@ Status Planner::set_embedding(std::string_view id, const std::vector<float>& val
   // A skipped vector is stored nowhere, so small changes add up until they cross the threshold.
   const Slot* const node = index_.find(id);
   const std::string_view sent = node != nullptr ? index_.vector_of(*node) : std::string_view();
-  if (!sent.empty() && cosine_similarity(values, sent) >= options.threshold) {
+  if (!conditional_ && !sent.empty() && cosine_similarity(values, sent) >= options.threshold) {
     ++plan_.embeddings_skipped;
     return {};
   }
@@ -255,14 +275,40 @@ Status Planner::set_embedding(std::string_view id, const std::vector<float>& val
   return {};
 }
 
+// A later mutation could find its dependencies changed, even by an earlier part of the same edit.
+Status join_writes(Plan& plan, const Call& call) {
+  std::vector<Entry> group;
+  for (std::vector<Entry>& entries : plan.writes)
+    std::ranges::move(entries, std::back_inserter(group));
+  if (group.empty())
+    return failed(Code::kRejected, R"(an edit with "depends_on" must write something)");
+  // A creation ends with its place. An update starts with its metadata, which has its own basis.
+  if (std::holds_alternative<NewNode>(call.action))
+    std::ranges::stable_partition(
+        group, [](const Entry& one) { return !is_field(one.key, Field::kPlace); });
+  if (std::holds_alternative<NodeUpdate>(call.action))
+    std::ranges::stable_partition(group,
+                                  [](const Entry& one) { return is_field(one.key, Field::kMeta); });
+  group.front().dependencies = call.dependencies;
+  if (const Status valid = check_entries(group); !valid)
+    return failed(Code::kRejected,
+                  R"(an edit with "depends_on" is one atomic write: )" + valid.error().text);
+  plan.writes = {std::move(group)};
+  return {};
+}
+
 }  // namespace
 
 Result<Plan> plan_edit(const Index& index, const Call& call, Coverage coverage,
-                       std::string_view author) {
-  Planner planner(index, coverage, author);
+                       std::string_view author, const TextMerges& merges) {
+  const bool conditional = !call.dependencies.empty();
+  Planner planner(index, coverage, author, merges, conditional);
   if (Status planned = std::visit(planner, call.action); !planned)
     return std::unexpected(std::move(planned.error()));
-  return planner.take();
+  Plan plan = planner.take();
+  if (Status joined = conditional ? join_writes(plan, call) : Status(); !joined)
+    return std::unexpected(std::move(joined.error()));
+  return plan;
 }
 
 Outcome initial_outcome(const Plan& plan, Revision seen) {

@@ -3,6 +3,8 @@
 // Translates an edit of a tree into ordinary writes.
 
 #include <cstddef>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "features/tree/calls.h"
@@ -13,7 +15,8 @@ namespace waggle::tree {
 
 struct Plan {
   // Each is one atomic mutation. An update has one per field, so that a conflict in one field does
-  // not hold back the others. There are none if the edit changes nothing.
+  // not hold back the others. There are none if the edit changes nothing. An edit with
+  // dependencies is always one mutation.
   std::vector<std::vector<Entry>> writes;
   std::size_t embeddings_sent = 0;
   std::size_t embeddings_skipped = 0;
@@ -24,11 +27,13 @@ enum class Coverage : std::uint8_t {
   kNamedNodes,  // the index lacks siblings, so the coordinator must choose a last child's position
 };
 
+using TextMerges = std::map<std::string, std::string>;  // Welcome::tree_merges
+
 // `author` keeps the nodes that one agent places next to each other together; a one-shot client has
 // none. REQUIRES: the call is an edit that check_call() accepts.
 [[nodiscard]] Result<Plan> plan_edit(const Index& index, const Call& call,
                                      Coverage coverage = Coverage::kWholeTree,
-                                     std::string_view author = {});
+                                     std::string_view author = {}, const TextMerges& merges = {});
 
 // An edit has one outcome: its first failure, if any. Start with initial_outcome(), and add the
 // outcome of each write.

@@ -12,6 +12,8 @@
 // Reads use the replica, and cannot be made from a callback. A new agent has no replica until
 // SwarmAgent::wait_attached() succeeds.
 
+#include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +27,10 @@ class NodeTree {
  public:
   // The agent must outlive this object. A tree exists as soon as it has a node.
   NodeTree(SwarmAgent& agent, std::string name) : agent_(agent), name_(std::move(name)) {}
+
+  // Returns a copy whose edits commit only if that key has this version, where 0 means absent. Such
+  // an edit is atomic, and reads include it only once it has committed.
+  [[nodiscard]] NodeTree depends_on(std::string key, std::uint64_t version) const;
 
   Expected<WriteTicket> create(tree::NewNode node);
   Expected<WriteTicket> update(tree::NodeUpdate change);
@@ -44,8 +50,11 @@ class NodeTree {
   [[nodiscard]] Expected<std::vector<tree::Node>> similar(tree::Search search);
 
  private:
+  Expected<WriteTicket> edit(tree::Call call);
+
   SwarmAgent& agent_;
   std::string name_;
+  std::map<std::string, std::uint64_t> dependencies_;
 };
 
 }  // namespace waggle

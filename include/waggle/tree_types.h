@@ -43,7 +43,8 @@ struct NodeUpdate {
   std::vector<float> embedding = {};
   EmbeddingOptions embedding_options = {};
   // The text that `content` was edited from. Changes that have arrived since are then merged in
-  // rather than overwritten, and an overlap fails with kConflict.
+  // rather than overwritten, and an overlap fails with kConflict unless the policy merges by
+  // character.
   std::optional<std::string> base = {};
 };
 

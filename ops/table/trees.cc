@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "features/tree/calls.h"
+#include "ops/op_fields.h"
 #include "ops/presence/values.h"
 #include "ops/table/rows.h"
 #include "ops/tree/client_calls.h"
@@ -17,6 +18,7 @@ namespace {
 
 Status set_tree_command(Request& request, decltype(tree::Call::action) action) {
   tree::Call call{request.arguments.text("tree"), std::move(action)};
+  if (Status added = add_dependencies(request.arguments, call.dependencies); !added) return added;
   if (Status valid = tree::check_call(call); !valid) return valid;
   const bool is_edit = call.is_edit();
   request.command = TreeCommand{{},
@@ -284,6 +286,7 @@ std::vector<Operation> tree_rows() {
   for (Operation& row : node_edit_rows(shared)) {
     row.effect = Effect::kWrite;
     row.parameters.push_back(token_parameter());
+    row.parameters.push_back(dependencies_parameter());
     row.call = call_tree;
     rows.push_back(std::move(row));
   }

@@ -59,7 +59,7 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
   }
   Entry entry{Key(arguments.text("key")), *condition,
               within(arguments.texts("field"), std::move(op)), std::move(metadata)};
-  if (Status added = add_dependencies(arguments, entry); !added)
+  if (Status added = add_dependencies(arguments, entry.dependencies); !added)
     return std::unexpected(added.error());
   return entry;
 }
@@ -294,7 +294,8 @@ Status build_group(Request& request) {
     write.entries.push_back(*std::move(entry));
   }
   if (write.entries.empty()) return wrong(R"("entries": expected one or more writes)");
-  if (Status added = add_dependencies(request.arguments, write.entries.front()); !added)
+  if (Status added = add_dependencies(request.arguments, write.entries.front().dependencies);
+      !added)
     return added;
   request.command = std::move(write);
   return {};

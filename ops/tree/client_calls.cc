@@ -126,7 +126,8 @@ Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
       !loaded && !(call.is_edit() && loaded.error().code == Code::kNotFound))
     return std::unexpected(std::move(loaded.error()));
   if (call.is_edit()) {
-    Result<tree::Plan> plan = tree::plan_edit(index, call, tree::Coverage::kNamedNodes);
+    Result<tree::Plan> plan = tree::plan_edit(index, call, tree::Coverage::kNamedNodes, {},
+                                              executor.client().welcome().tree_merges);
     if (!plan) return std::unexpected(plan.error());
     return commit_tree_plan(executor, *std::move(plan), loader.seen());
   }

@@ -3,6 +3,7 @@
 // Joining, heartbeats and leaving.
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -52,6 +53,9 @@ struct Welcome {
   Level level = Level::kNone;          // the durability of its store; kNone: not stated
   // The longest duration of a round whose caller gives no timeout; 0: not stated.
   std::int64_t longest_round_millis = 0;
+  // How the policies merge the texts of trees, as rules of resolver/merge_rule.h by prefix. The
+  // longest prefix of a key applies. Empty if all merge by line.
+  std::map<std::string, std::string> tree_merges{};
 };
 // The answer to a hello that can't be accepted. With `retry_millis` it may be repeated then.
 struct Refused {

@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 11;
 template <>
-inline constexpr int kFields<Welcome> = 16;
+inline constexpr int kFields<Welcome> = 17;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
