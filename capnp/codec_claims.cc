@@ -21,6 +21,12 @@ std::vector<std::string> read_capabilities(capnp::List<capnp::Text>::Reader list
   });
 }
 
+std::vector<std::string> read_claimed_paths(capnp::List<capnp::Text>::Reader list) {
+  return read_list(list, limits::kGroupEntries, "paths", [](capnp::Text::Reader path) {
+    return std::string(read_text(path, "path", limits::kKeyBytes));
+  });
+}
+
 std::string read_task_id(capnp::Text::Reader id) {
   return read_text(id, "task id", limits::kIdBytes);
 }
@@ -51,6 +57,7 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   to.setOutlivesSession(from.outlives_session);
   to.setKeepsCheckpoint(from.keeps_checkpoint);
   write_texts(from.can, [&](unsigned size) { return to.initCan(size); });
+  write_texts(from.paths, [&](unsigned size) { return to.initPaths(size); });
 }
 
 ClaimRequest read(wire::ClaimRequest::Reader from) {
@@ -68,7 +75,8 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .order = from.getOrder(),
           .attended = from.getAttended(),
           .outlives_session = from.getOutlivesSession(),
-          .keeps_checkpoint = from.getKeepsCheckpoint()};
+          .keeps_checkpoint = from.getKeepsCheckpoint(),
+          .paths = read_claimed_paths(from.getPaths())};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {

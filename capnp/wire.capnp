@@ -507,6 +507,7 @@ struct ClaimRequest {
   attended @12 :Bool;
   outlivesSession @13 :Bool;
   keepsCheckpoint @14 :Bool;
+  paths @15 :List(Text);
 }
 
 struct ClaimResult {

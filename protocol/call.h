@@ -13,7 +13,7 @@
 namespace waggle {
 
 struct CommandFamily {
-  static constexpr std::size_t kBytes = 272;
+  static constexpr std::size_t kBytes = 304;
 };
 using Command = OpenVariant<CommandFamily>;
 using CommandKind = VariantKind<CommandFamily>;

@@ -45,12 +45,13 @@ inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
 inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
+inline constexpr std::uint64_t kFeaturePathLists = std::uint64_t{1} << 59;  // ClaimRequest::paths
 inline constexpr std::uint64_t kFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
     kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen |
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
-    kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers;
+    kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists;
 
 }  // namespace waggle

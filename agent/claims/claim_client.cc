@@ -11,6 +11,7 @@
 #include "base/glob.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "protocol/calls/waits.h"
 #include "protocol/presence_keys.h"
@@ -35,7 +36,12 @@ class Patterns {
  public:
   void add(std::string_view pattern) { (is_single_key(pattern) ? keys_ : others_).insert(pattern); }
   [[nodiscard]] bool overlaps(std::string_view pattern) const {
-    const auto overlaps_it = [&](std::string_view one) { return claims_overlap(one, pattern); };
+    const auto overlaps_it = [&](std::string_view one) {
+      // The name of a list does not tell its paths.
+      if (is_path_list(one) || is_path_list(pattern))
+        return is_path_claim(one) && is_path_claim(pattern);
+      return claims_overlap(one, pattern);
+    };
     return std::ranges::any_of(others_, overlaps_it) ||
            (is_single_key(pattern) ? keys_.contains(pattern)
                                    : std::ranges::any_of(keys_, overlaps_it));
@@ -78,6 +84,9 @@ bool ClaimClient::has_room_for(const std::optional<Register>& checkpoint) const 
 void ClaimClient::request(const ClaimCommand& command) {
   Status valid = link_.check_can_write();
   if (valid) valid = own_.check(command);
+  if (valid && is_path_list(command.pattern) && link_.lacks(kFeaturePathLists))
+    valid = failed(Code::kUnsupported,
+                   "the coordinator is too old for claims on several paths; upgrade it");
   if (valid && (calls_.size() >= limits::kClaims || !has_room_for(command.checkpoint)))
     valid = failed(Code::kOverloaded, "too many pending claim requests; retry later");
   if (!valid) return step_.fail(command.request, std::move(valid.error()));

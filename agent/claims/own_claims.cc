@@ -1,6 +1,7 @@
 #include "agent/claims/own_claims.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +10,8 @@
 #include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/claims/path_list.h"
+#include "features/claims/path_pattern.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "protocol/claim_end.h"
@@ -107,7 +110,11 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   if (!takes && !asking.request.token) {
     if (own == held_.end())
       return failed(Code::kDenied,
-                    fmt::format("this agent does not hold '{}'; take it first", command.pattern));
+                    fmt::format("this agent does not hold '{}'; {}", command.pattern,
+                                is_path_claim(command.pattern) &&
+                                        std::ranges::any_of(std::views::keys(held_), is_path_list)
+                                    ? "of paths that were claimed together, give the whole list"
+                                    : "take it first"));
     asking.request.token = own->second.token;
   }
   if (own != held_.end() && own->second.token == asking.request.token &&

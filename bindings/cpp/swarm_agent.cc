@@ -15,6 +15,7 @@
 #include "bindings/cpp/proposal_view.h"
 #include "bindings/cpp/subscription_options.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
@@ -610,9 +611,9 @@ Expected<SyncResult> SwarmAgent::synchronize_all(SyncOptions options) {
 Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_view pattern,
                                              std::optional<std::string> checkpoint,
                                              std::string_view what, const std::stop_token& stop) {
-  Result<std::string> name = normalize_claim_name(pattern);
-  if (!name) return failure_of(name);
-  command.pattern = *std::move(name);
+  if (const Status named = command.paths.empty() ? set_claimed_name(command, pattern) : Status();
+      !named)
+    return failure_of(named);
   if (checkpoint) command.checkpoint = Register{ContentType::kText, *std::move(checkpoint)};
   const auto done = ask_for<ClaimDone>(std::move(command), what, stop);
   if (!done) return std::unexpected(done.error());
@@ -621,15 +622,30 @@ Expected<HeldClaim> SwarmAgent::Parts::claim(ClaimCommand command, std::string_v
   return held;
 }
 
-Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions options) {
+namespace {
+
+ClaimCommand take_command(const ClaimOptions& options) {
   ClaimCommand command;
   command.ttl_millis = options.ttl.count();
   command.wait_millis = options.wait.count();
   command.renews = options.renew;
   command.keeps_place = options.keep_place;
-  command.can = std::move(options.can);
-  command.caller = options.caller.empty() ? this_thread_name() : std::move(options.caller);
-  return parts_->claim(std::move(command), pattern, {}, "claim()", options.stop);
+  command.can = options.can;
+  command.caller = options.caller.empty() ? this_thread_name() : options.caller;
+  return command;
+}
+
+}  // namespace
+
+Expected<HeldClaim> SwarmAgent::claim(std::string_view pattern, ClaimOptions options) {
+  return parts_->claim(take_command(options), pattern, {}, "claim()", options.stop);
+}
+
+Expected<HeldClaim> SwarmAgent::claim_paths(const std::vector<std::string>& paths,
+                                            const ClaimOptions& options) {
+  ClaimCommand command = take_command(options);
+  if (const Status named = set_claimed_paths(command, paths); !named) return failure_of(named);
+  return parts_->claim(command, command.pattern, {}, "claim_paths()", options.stop);
 }
 
 RunningTasks& SwarmAgent::running_tasks() {
@@ -662,7 +678,8 @@ Expected<void> SwarmAgent::hand_over_claim(std::string_view pattern, std::string
 
 Expected<ClaimState> SwarmAgent::claim_state(std::string_view pattern) {
   ReadCommand command;
-  const std::string name = normalize_claim_name(pattern).value_or(std::string(pattern));
+  ClaimRequest named;
+  const std::string name = set_claimed_name(named, pattern) ? named.pattern : std::string(pattern);
   command.keys = {claim_key(name)};
   if (is_path_claim(name)) command.keys.push_back(claim_key(other_spelling(name)));
   const auto done = parts_->ask_for<ReadDone>(std::move(command), kOwnTime, "claim_state()");

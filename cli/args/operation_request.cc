@@ -73,18 +73,21 @@ Status arrange_message_words(Arguments& arguments) {
 }
 
 Status warn_of_braces(Arguments& arguments) {
-  const std::string path = arguments.text("path");
-  if (path.find('}', path.find(',', path.find('{'))) != std::string::npos)
-    say(fmt::format("the braces in '{}' are literal; claim each alternative separately",
-                    printable(path, 200)));
+  for (const std::string& path : arguments.texts("path"))
+    if (path.find('}', path.find(',', path.find('{'))) != std::string::npos)
+      say(fmt::format("the braces in '{}' are literal; give --path for each alternative",
+                      printable(path, 200)));
   return {};
 }
 
 Status resolve_claimed_path(Arguments& arguments) {
-  const std::string given = arguments.text("path");
-  const std::optional<std::string> path = repository_path(given, PathBase::kRoot);
-  if (!path) return wrong(fmt::format("'{}' is not in a git repository", printable(given, 200)));
-  arguments.set("path", *path);
+  Json::Array paths;
+  for (const std::string& given : arguments.texts("path")) {
+    const std::optional<std::string> path = repository_path(given, PathBase::kRoot);
+    if (!path) return wrong(fmt::format("'{}' is not in a git repository", printable(given, 200)));
+    paths.emplace_back(*path);
+  }
+  arguments.set("path", std::move(paths));
   return {};
 }
 

@@ -78,7 +78,7 @@ class ClaimSurvey {
     if (is_new) {
       const bool is_cheap = is_plain_key(wanted.pattern) && !wanted.pattern.starts_with('~');
       if (is_cheap || ++pattern_scans_ <= kMaxPatternScans) {
-        obstacles->second = table_.all_overlapping(wanted.pattern);
+        obstacles->second = table_.all_overlapping(wanted);
       } else if (const Claim* first = table_.find(waiter.waiting.told_of)) {
         obstacles->second = {first};
       }
@@ -168,7 +168,7 @@ class ClaimSurvey {
                           fmt::format("Agent {} holds {}.", quoted_name(subject), own.listed()));
     std::size_t described = 0;
     if (is_pattern && !is_task_key(subject))
-      for (const Claim* claim : table_.all_overlapping(subject)) {
+      for (const Claim* claim : table_.all_overlapping(claim_on(subject))) {
         if (!may_see_claim(context_, claim->pattern)) continue;
         diagnosis_.in_the_way.insert(claim);
         if (++described > Things::kNamed) continue;
@@ -178,7 +178,8 @@ class ClaimSurvey {
       }
     std::vector<Node*> own_waits;
     for (Node& node : nodes_)
-      if (node.agent == subject || (is_pattern && claims_overlap(node.pattern(), subject)))
+      if (node.agent == subject ||
+          (is_pattern && claims_overlap(node.waiter->waiting.wanted, claim_on(subject))))
         own_waits.push_back(&node);
     for (const Claim* claim : std::set(diagnosis_.in_the_way))
       for (const std::size_t next : waits_of_holder(*claim)) own_waits.push_back(&nodes_[next]);
@@ -191,8 +192,7 @@ class ClaimSurvey {
   bool add_release(Finding& finding, const Claim& claim) const {
     const Session& reader = context_.reader;
     // Without a key, a command may release any claim.
-    if ((reader.who != nullptr && !may_use_token(reader, claim)) ||
-        !reader.rights->covers(Act::kClaim, claim.pattern))
+    if ((reader.who != nullptr && !may_use_token(reader, claim)) || !may_claim(reader, claim))
       return false;
     finding.commands.push_back(diagnosis_.command("claim release", claim.pattern,
                                                   fmt::format("--token {}", claim.token.value())));

@@ -10,11 +10,13 @@
 #include "coordinator/admission/commit_gate.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
 #include "protocol/claim_end.h"
 #include "protocol/presence_keys.h"
+#include "protocol/shape.h"
 #include "protocol/token_identity.h"
 
 namespace waggle::coord {
@@ -49,6 +51,7 @@ ClaimResult claim_refusal(Code code, Reason reason, std::string text) {
 Claim requested_claim(const Session& session, const ClaimRequest& request) {
   Claim wanted;
   wanted.pattern = request.pattern;
+  wanted.paths = request.paths;
   wanted.holder = {session.holder_id(), session.process};
   wanted.label = request.label;
   wanted.ttl_millis = request.ttl_millis;
@@ -81,6 +84,8 @@ void ClaimService::on_request(const Session& session, const ClaimRequest& reques
 ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& request) {
   if (const Status shape = check_claim_pattern(request.pattern); !shape)
     return claim_refusal(Code::kRejected, Reason::kInvalid, shape.error().text);
+  if (const Status paths = check_claimed_paths(request); !paths)
+    return claim_refusal(Code::kRejected, Reason::kInvalid, paths.error().text);
   if (request.ttl_millis != 0 || request.verb == ClaimVerb::kTake)
     if (const Status time = check_claim_time(request.ttl_millis); !time)
       return claim_refusal(Code::kRejected, Reason::kInvalid, time.error().text);
@@ -94,13 +99,9 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   if (!step_.writable())
     return claim_refusal(Code::kUnavailable, Reason::kDiskFull, step_.read_only_reason());
   end_expired();
-  // Tokens are not secret, so knowing one grants no permission.
   const Claim* claim = table_.find(request.pattern);
-  if (request.verb == ClaimVerb::kTake || claim == nullptr ||
-      claim->holder.agent != session.holder_id())
-    if (std::optional<std::string> text =
-            access_.check_pattern(session, Act::kClaim, request.pattern))
-      return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
+  if (std::optional<std::string> text = check_access(session, request, claim))
+    return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
   if (request.verb == ClaimVerb::kTake) {
     if (const EndedWait* ended = find_ended_wait(session, request)) return ended->result;
     return is_task_key(request.pattern) ? delegate_->take(session, request)
@@ -149,7 +150,39 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
                        "this coordinator does not support that claim operation; upgrade it");
 }
 
+// Tokens are not secret, so knowing one grants no permission.
+std::optional<std::string> ClaimService::check_access(const Session& session,
+                                                      const ClaimRequest& request,
+                                                      const Claim* held) {
+  const bool takes = request.verb == ClaimVerb::kTake;
+  // The paths of a list that has ended are unknown, and its holder must learn that it has ended.
+  if (!takes &&
+      (held != nullptr ? held->holder.agent == session.holder_id() : is_path_list(request.pattern)))
+    return std::nullopt;
+  for (const std::string& name :
+       names_in_rules(takes || held == nullptr ? requested_claim(session, request) : *held))
+    if (std::optional<std::string> text = access_.check_pattern(session, Act::kClaim, name))
+      return text;
+  return std::nullopt;
+}
+
+// Of a list, it names the path that is in the way.
+std::string ClaimService::describe_obstacle(const Claim& held, const Claim& wanted) const {
+  const Millis remaining = table_.end_of(held.pattern) - step_.now();
+  for (const Claim& part : listed_claims(held))
+    if (claims_overlap(part, wanted)) return describe_holder(part, remaining);
+  return describe_holder(held, remaining);
+}
+
 ClaimResult ClaimService::not_held(const Session& session, const ClaimRequest& request) const {
+  if (const Claim* list = table_.of_token(request.token);
+      list != nullptr && list->pattern != request.pattern && is_path_list(list->pattern) &&
+      may_claim(session, *list))
+    return claim_refusal(
+        Code::kRejected, Reason::kInvalid,
+        fmt::format(
+            "token {} belongs to one claim on {} paths; give all of them, or the pattern '{}'",
+            request.token.value(), list->paths.size(), list->pattern));
   const Claim* claim = table_.find(request.pattern);
   if (claim != nullptr && claim->stopping) claim = nullptr;
   std::string detail = "nobody holds it now";
@@ -161,6 +194,7 @@ ClaimResult ClaimService::not_held(const Session& session, const ClaimRequest& r
   } else if (const RecordPtr record = ledger_.find(claim_key(request.pattern))) {
     std::string ended = metadata_text(record->metadata, "ended");
     if (claim_end_cause(ended) != ClaimEndCause::kLost) detail = std::move(ended);
+    if (record->metadata.contains("part_of")) detail = "it is claimed together with other paths";
   }
   return claim_refusal(
       Code::kDenied, Reason::kStaleToken,
@@ -189,25 +223,25 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
       request.wait_millis > 0 ? table_.line().find(wanted.holder, request.request) : nullptr;
   const Claim* held = table_.find(wanted.pattern);
   if (held == nullptr || held->holder != wanted.holder)
-    held = queued != nullptr ? table_.find(queued->told_of) : table_.overlapping(wanted.pattern);
+    held = queued != nullptr ? table_.find(queued->told_of) : table_.overlapping(wanted);
   // Claims of an earlier process of the same agent do not block it.
   while (held != nullptr && held->holder.agent == session.holder_id() &&
          held->holder.process != session.process) {
     end(Claim(*held), ClaimEnd::kLost, "taken over by a later process");
-    held = table_.overlapping(wanted.pattern);
+    held = table_.overlapping(wanted);
   }
-  if (held != nullptr && held->pattern == wanted.pattern && held->holder == wanted.holder) {
+  if (held != nullptr && held->pattern == wanted.pattern && held->holder == wanted.holder &&
+      names_in_rules(*held) == names_in_rules(wanted)) {
     return extend(*held);
   }
-  if (held == nullptr && queued == nullptr && !table_.line().somebody_waits_for(wanted.pattern)) {
-    if (const Status room = table_.room_for(wanted.pattern); !room)
+  if (held == nullptr && queued == nullptr && !table_.line().somebody_waits_for(wanted)) {
+    if (const Status room = table_.room_for(wanted); !room)
       return claim_refusal(room.error().code, Reason::kNone, room.error().text);
     wanted.token = ledger_.next_token();
     return grant(std::move(wanted), request.checkpoint);
   }
-  std::string detail = held != nullptr
-                           ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
-                           : "an overlapping claim is held or was requested earlier";
+  std::string detail = held != nullptr ? describe_obstacle(*held, wanted)
+                                       : "an overlapping claim is held or was requested earlier";
   if (request.wait_millis <= 0) {
     table_.line().stop_waiting(wanted.holder, request.request);
     return claim_refusal(Code::kConflict, Reason::kClaimed, std::move(detail));
@@ -216,8 +250,7 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
   if (queued == nullptr) {
     std::vector<Claim> superseded;
     for (const Claim* claim : table_.held_by(session.holder_id()))
-      if (claim->holder.process != session.process &&
-          claims_overlap(claim->pattern, wanted.pattern))
+      if (claim->holder.process != session.process && claims_overlap(*claim, wanted))
         superseded.push_back(*claim);
     for (const Claim& claim : superseded)
       end(claim, ClaimEnd::kLost, "taken over by a later process");
@@ -253,16 +286,18 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
     return claim_refusal(
         Code::kNotFound, Reason::kNone,
         fmt::format("cannot hand over the claim: no member '{}' is attached", request.to.value()));
-  if (!to->rights->covers(Act::kClaim, request.pattern))
+  if (!may_claim(*to, renewed))
     return claim_refusal(Code::kDenied, Reason::kNotAllowed,
                          fmt::format("cannot hand over the claim: '{}' may not claim '{}' under "
                                      "the coordinator's access file",
                                      request.to.value(), request.pattern));
-  if (is_path_claim(request.pattern) && (to->features & kFeatureTeams) == 0)
-    return claim_refusal(Code::kUnsupported, Reason::kNone,
-                         fmt::format("cannot hand over the claim: '{}' is too old to hold a claim "
-                                     "on files; upgrade it",
-                                     request.to.value()));
+  const std::uint64_t needed = is_path_list(request.pattern) ? kFeaturePathLists : kFeatureTeams;
+  if (is_path_claim(request.pattern) && (to->features & needed) == 0)
+    return claim_refusal(
+        Code::kUnsupported, Reason::kNone,
+        fmt::format("cannot hand over the claim: '{}' is too old to hold this claim "
+                    "on files; upgrade it",
+                    request.to.value()));
   delegate_->on_claim_dropped(renewed);
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
@@ -277,12 +312,36 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
   return grant(std::move(renewed), request.checkpoint);
 }
 
-ClaimResult ClaimService::grant(Claim claim, const std::optional<Register>& checkpoint) {
+Change ClaimService::held_record(const Claim& claim, const std::optional<Register>& checkpoint) {
   const Key key = claim_key(claim.pattern);
-  std::optional<Register> kept = checkpoint;
-  if (!kept) kept = checkpoint_of(ledger_.find(key).get());
-  ledger_.commit({{key, ledger_.system_record(kept.value_or(Register{ContentType::kText, {}}),
-                                              to_metadata(claim))}});
+  const std::optional<Register> kept =
+      checkpoint ? checkpoint : checkpoint_of(ledger_.find(key).get());
+  return {key, ledger_.system_record(kept.value_or(Register{ContentType::kText, {}}),
+                                     to_metadata(claim))};
+}
+
+// This is one commit, unless the records hold large checkpoints. They are stored together anyway.
+void ClaimService::commit_with_parts(std::vector<Change> changes, const std::vector<Claim>& parts,
+                                     const std::function<Change(const Claim&)>& change_of) {
+  std::size_t bytes = parts.empty() ? 0 : wire_size(changes.front());
+  for (const Claim& part : parts) {
+    if (bytes > limits::kGroupBytes) {
+      ledger_.commit(std::exchange(changes, {}));
+      bytes = 0;
+    }
+    bytes += wire_size(changes.emplace_back(change_of(part)));
+  }
+  ledger_.commit(std::move(changes));
+}
+
+ClaimResult ClaimService::grant(Claim claim, const std::optional<Register>& checkpoint) {
+  std::vector<Claim> parts = listed_claims(claim);
+  std::erase_if(parts, [&](const Claim& part) {
+    const RecordPtr record = ledger_.find(claim_key(part.pattern));
+    return record && record->metadata == to_metadata(part);
+  });
+  commit_with_parts({held_record(claim, checkpoint)}, parts,
+                    [&](const Claim& part) { return held_record(part, {}); });
   step_.count("claims_held");
   ClaimResult result = grant_result(claim);
   const Instant ends = step_.now() + Millis{claim.ttl_millis};
@@ -325,7 +384,8 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
   }
   const bool failure = how == ClaimEnd::kLost || how == ClaimEnd::kRevoked;
   if (task) delegate_->on_claim_ending(claim, failure ? why : "", changes);
-  ledger_.commit(std::move(changes));
+  commit_with_parts(std::move(changes), listed_claims(claim),
+                    [&](const Claim& part) { return ended_record(part, why); });
   drop(claim);
 }
 
@@ -431,10 +491,9 @@ void ClaimService::serve_claim_waiters() {
     ClaimResult result;
     result.code = Code::kTimeout;
     result.reason = Reason::kClaimed;
-    const Claim* held = table_.overlapping(timed_out.wanted.pattern);
-    result.text = held != nullptr
-                      ? describe_holder(*held, table_.end_of(held->pattern) - step_.now())
-                      : "other agents are ahead in the queue";
+    const Claim* held = table_.overlapping(timed_out.wanted);
+    result.text = held != nullptr ? describe_obstacle(*held, timed_out.wanted)
+                                  : "other agents are ahead in the queue";
     notify_waiter(timed_out, std::move(result));
   }
   if (!step_.writable()) return;
@@ -450,24 +509,34 @@ void ClaimService::serve_claim_waiters() {
 // The downtime is unknown, so every lease restarts in full. A claim still ends early if its agent
 // does not reconnect, and at once if its key was revoked.
 void ClaimService::restore() {
+  std::vector<Claim> claims;
+  std::map<std::string, std::vector<std::string>> listed_paths;
   for (const Key& key : ledger_.state().keys_after(kClaimKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     if (!record->live()) continue;
     std::optional<Claim> claim = claim_of(key, *record);
     if (!claim) claim = stopping_claim_of(key, *record);
-    if (claim && table_.overlapping(claim->pattern) == nullptr) {
-      const std::string pattern = claim->pattern;
-      const std::int64_t ttl = claim->ttl_millis;
-      const bool of_session = claim->of_session;
-      const bool revoked = is_revoked(claim->key, step_.options());
-      table_.hold(*std::move(claim), step_.now() + Millis{ttl});
-      const std::int64_t missed =
-          step_.options().beat.failed() + step_.policy(pattern).claim_grace_millis;
-      if (of_session && missed < ttl) table_.ends_at(pattern, step_.now() + Millis{missed}, true);
-      if (revoked) table_.ends_at(pattern, step_.now(), true);
-    } else if (!record->metadata.contains("ended")) {
-      step_.count("claims_unreadable");
+    if (!claim) {
+      if (!record->metadata.contains("ended")) step_.count("claims_unreadable");
+    } else if (claim->part_of.empty()) {
+      claims.push_back(*std::move(claim));
+    } else {
+      listed_paths[claim->part_of].push_back(claim->extent().front());
     }
+  }
+  for (Claim& claim : claims) {
+    const std::string& pattern = claim.pattern;
+    if (is_path_list(pattern)) claim.paths = std::move(listed_paths[pattern]);
+    if ((is_path_list(pattern) && claim.paths.empty()) || table_.overlapping(claim) != nullptr) {
+      step_.count("claims_unreadable");
+      continue;
+    }
+    table_.hold(claim, step_.now() + Millis{claim.ttl_millis});
+    const std::int64_t missed =
+        step_.options().beat.failed() + step_.policy(pattern).claim_grace_millis;
+    if (claim.of_session && missed < claim.ttl_millis)
+      table_.ends_at(pattern, step_.now() + Millis{missed}, true);
+    if (is_revoked(claim.key, step_.options())) table_.ends_at(pattern, step_.now(), true);
   }
 }
 

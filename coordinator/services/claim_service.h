@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -91,6 +92,10 @@ class ClaimService final : public SwarmService {
   };
 
   [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
+  // Returns the reason if the access rules deny the request. `held` is the claim of that name.
+  [[nodiscard]] std::optional<std::string> check_access(const Session& session,
+                                                        const ClaimRequest& request,
+                                                        const Claim* held);
   [[nodiscard]] const EndedWait* find_ended_wait(const Session& session,
                                                  const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);
@@ -98,6 +103,10 @@ class ClaimService final : public SwarmService {
   [[nodiscard]] ClaimResult renew(Claim renewed, const ClaimRequest& request);
   [[nodiscard]] ClaimResult hand_over(Claim renewed, const Session& session,
                                       const ClaimRequest& request);
+  [[nodiscard]] std::string describe_obstacle(const Claim& held, const Claim& wanted) const;
+  [[nodiscard]] Change held_record(const Claim& claim, const std::optional<Register>& checkpoint);
+  void commit_with_parts(std::vector<Change> changes, const std::vector<Claim>& parts,
+                         const std::function<Change(const Claim&)>& change_of);
   [[nodiscard]] ClaimResult grant_result(const Claim& claim) const;
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});

@@ -31,7 +31,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   notes.lost.reset();
   notes.attended = notes.attended || request.attended;
   if (request.verb != ClaimVerb::kTake || !check_claim_pattern(request.pattern) ||
-      !session.rights->covers(Act::kClaim, request.pattern))
+      (is_task_key(request.pattern) && !session.rights->covers(Act::kClaim, request.pattern)))
     return;
   notes.enclosing = request.token;
   if (!is_task_key(request.pattern)) return;

@@ -45,7 +45,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     step_.count("tasks_past_deadline");
     claims_.revoke(std::string(held->pattern), kDeadlinePassed);
   }
-  if (const Status room = claims_.table().room_for(kTaskKeys); !room)
+  if (const Status room = claims_.table().room_for(claim_on(kTaskKeys)); !room)
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
   if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
@@ -155,7 +155,7 @@ void TaskService::serve_waiters() {
   follow_wall_clock();
   // Promote even if no claim can be granted, or next_wake() would stay in the past.
   queue_.promote(step_.now());
-  while (claims_.table().room_for(kTaskKeys).has_value()) {
+  while (claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
     const auto next = queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;

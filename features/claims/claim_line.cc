@@ -6,6 +6,7 @@
 
 #include "base/glob.h"
 #include "features/claims/limits.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
 #include "protocol/keyspace.h"
@@ -37,6 +38,7 @@ bool claim_covers(std::string_view pattern, std::string_view key) {
 bool claims_overlap(std::string_view one, std::string_view other) {
   if (presence::is_region_name(one) && presence::is_region_name(other))
     return presence::regions_overlap(one, other);
+  if (is_path_list(one) || is_path_list(other)) return one == other;
   if (is_path_claim(one) || is_path_claim(other))
     return is_path_claim(one) && is_path_claim(other) && path_claims_overlap(one, other);
   if (is_own(one) != is_own(other)) return false;
@@ -48,26 +50,35 @@ bool claims_overlap(std::string_view one, std::string_view other) {
   return false;
 }
 
+bool claims_overlap(const Claim& one, const Claim& other) {
+  if (one.pattern == other.pattern) return true;
+  for (const std::string& pattern : one.extent())
+    for (const std::string& other_pattern : other.extent())
+      if (claims_overlap(pattern, other_pattern)) return true;
+  return false;
+}
+
 Result<std::size_t> ClaimLine::wait(WaitingClaim waiting) {
+  std::size_t patterns = waiting.wanted.extent().size();
   for (Place& place : line_) {
     WaitingClaim& one = place.waiting;
+    patterns += one.wanted.extent().size();
     if (one.request != waiting.request || one.wanted.holder != waiting.wanted.holder) continue;
     one.session = waiting.session;  // it may have joined anew
     one.heard = waiting.heard;
     return place.earlier.count() + 1;
   }
-  if (line_.size() >= limits::kClaimsWaiting)
+  if (patterns > limits::kClaimsWaiting)
     return failed(
         Code::kOverloaded,
         fmt::format("the limit of {} waiting claim requests in this swarm is reached; retry later",
-                    line_.size()));
+                    limits::kClaimsWaiting));
   Place place{std::move(waiting)};
   place.since = place.waiting.heard;
   while (taken_.test(place.number)) ++place.number;
   taken_.set(place.number);
   for (const Place& one : line_)
-    if (claims_overlap(one.waiting.wanted.pattern, place.waiting.wanted.pattern))
-      place.earlier.set(one.number);
+    if (claims_overlap(one.waiting.wanted, place.waiting.wanted)) place.earlier.set(one.number);
   line_.push_back(std::move(place));
   return line_.back().earlier.count() + 1;
 }
@@ -101,14 +112,14 @@ void ClaimLine::stop_waiting(const Claimant& claimant) {
   leave(gone);
 }
 
-void ClaimLine::held(std::string_view pattern) {
+void ClaimLine::held(const Claim& claim) {
   for (Place& place : line_)
-    if (place.in_way && claims_overlap(place.waiting.wanted.pattern, pattern)) ++*place.in_way;
+    if (place.in_way && claims_overlap(place.waiting.wanted, claim)) ++*place.in_way;
 }
 
-void ClaimLine::ended(std::string_view pattern) {
+void ClaimLine::ended(const Claim& claim) {
   for (Place& place : line_)
-    if (place.in_way && claims_overlap(place.waiting.wanted.pattern, pattern)) --*place.in_way;
+    if (place.in_way && claims_overlap(place.waiting.wanted, claim)) --*place.in_way;
 }
 
 bool ClaimLine::fresh(const WaitingClaim& one, Instant now) {
@@ -127,10 +138,9 @@ std::vector<WaitingClaim> ClaimLine::take_tired(Instant now) {
   return tired;
 }
 
-bool ClaimLine::somebody_waits_for(std::string_view pattern) const {
-  return std::ranges::any_of(line_, [&](const Place& place) {
-    return claims_overlap(place.waiting.wanted.pattern, pattern);
-  });
+bool ClaimLine::somebody_waits_for(const Claim& wanted) const {
+  return std::ranges::any_of(
+      line_, [&](const Place& place) { return claims_overlap(place.waiting.wanted, wanted); });
 }
 
 void ClaimLine::give_time(Millis more) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -44,6 +45,13 @@ struct Claim {
   // Its task was cancelled. It grants nothing, and only keeps the task's place in its group until
   // the holder has stopped.
   bool stopping = false;
+  std::vector<std::string> paths{};  // see ClaimRequest::paths
+  std::string part_of{};             // in the record of a listed path: the name of its list
+
+  // The patterns that it holds.
+  [[nodiscard]] std::span<const std::string> extent() const {
+    return paths.empty() ? std::span(&pattern, 1) : std::span(paths);
+  }
   friend bool operator==(const Claim&, const Claim&) = default;
 };
 
@@ -58,9 +66,11 @@ struct WaitingClaim {
 };
 
 // Whether the pattern covers the key, and whether two patterns share a key. Keys of Waggle's own
-// are not reached by a pattern that begins with a wildcard.
+// are not reached by a pattern that begins with a wildcard. The name of a list of paths overlaps
+// only itself.
 [[nodiscard]] bool claim_covers(std::string_view pattern, std::string_view key);
 [[nodiscard]] bool claims_overlap(std::string_view one, std::string_view other);
+[[nodiscard]] bool claims_overlap(const Claim& one, const Claim& other);
 
 // Everybody in line may ask at any time, so what shares a key with what is compared once, when it
 // comes, and remembered.
@@ -100,12 +110,12 @@ class ClaimLine {
     return std::nullopt;
   }
   // A claim is held from now on, or ended.
-  void held(std::string_view pattern);
-  void ended(std::string_view pattern);
+  void held(const Claim& claim);
+  void ended(const Claim& claim);
   // Those whose time is over, or who fell silent; they leave the line.
   [[nodiscard]] std::vector<WaitingClaim> take_tired(Instant now);
   // A pattern that shares a key with what somebody waits for, who asked first.
-  [[nodiscard]] bool somebody_waits_for(std::string_view pattern) const;
+  [[nodiscard]] bool somebody_waits_for(const Claim& wanted) const;
   [[nodiscard]] std::size_t size() const { return line_.size(); }
   void give_time(Millis more);
   [[nodiscard]] Instant next_wake() const;  // never: nobody waits

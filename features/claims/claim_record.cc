@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "base/parse_number.h"
+#include "features/claims/path_list.h"
+#include "features/claims/path_pattern.h"
 #include "protocol/claim_end.h"
 
 namespace waggle {
@@ -29,6 +31,8 @@ std::optional<Claim> read_claim(const Key& key, const Record& record, bool stopp
   const std::string pattern(pattern_of(key.value()));
   if (!token || *token == 0 || !process || !ttl || holder.empty()) return std::nullopt;
   if (!check_claim_pattern(pattern) || !check_claim_time(*ttl)) return std::nullopt;
+  std::vector<std::string> paths;
+  if (record.metadata.contains("file") && is_path_claim(pattern)) paths = {with_file_mark(pattern)};
   return Claim{pattern,
                {AgentId(holder), Incarnation(*process)},
                metadata_text(record.metadata, "label"),
@@ -39,7 +43,9 @@ std::optional<Claim> read_claim(const Key& key, const Record& record, bool stopp
                RequestId(number_in<std::uint64_t>(record.metadata, "asked", 16).value_or(0)),
                metadata_text(record.metadata, "key"),
                number_in<std::int64_t>(record.metadata, "started", 10).value_or(0),
-               stopping};
+               stopping,
+               std::move(paths),
+               metadata_text(record.metadata, "part_of")};
 }
 
 }  // namespace
@@ -65,7 +71,26 @@ Metadata to_metadata(const Claim& claim) {
   if (claim.started_wall_millis != 0)
     metadata["started"] = fmt::to_string(claim.started_wall_millis);
   if (claim.stopping) metadata["ended"] = kTaskCancelled;
+  if (claim.paths.size() == 1) metadata["file"] = "true";
+  if (!claim.part_of.empty()) metadata["part_of"] = claim.part_of;
   return metadata;
+}
+
+std::vector<Claim> listed_claims(const Claim& list) {
+  if (!is_path_list(list.pattern)) return {};
+  std::vector<Claim> parts;
+  for (const std::string& path : list.paths) {
+    Claim& part = parts.emplace_back(claim_on(without_file_mark(path)));
+    if (part.pattern != path) part.paths = {path};
+    part.part_of = list.pattern;
+    part.holder.agent = list.holder.agent;
+    part.label = list.label;
+    part.key = list.key;
+    part.token = list.token;
+    part.ttl_millis = list.ttl_millis;
+    part.of_session = list.of_session;
+  }
+  return parts;
 }
 
 std::optional<Claim> claim_of(const Key& key, const Record& record) {

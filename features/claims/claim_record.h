@@ -8,6 +8,8 @@
 //   key                                         fingerprint of the holder's, where there are keys
 //   asked                                       of a task's or a client's: the request that took it
 //   started                                     of a task's with a deadline: Unix milliseconds
+//   file                                        the claimed path is no directory
+//   part_of                                     see listed_claims()
 //   ended, token                                nobody holds it, and the checkpoint waits
 //   ended, stopping (in place of holder)        see Claim::stopping
 //
@@ -15,6 +17,7 @@
 
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "features/claims/claims.h"
 #include "protocol/record.h"
@@ -27,6 +30,9 @@ namespace waggle {
 [[nodiscard]] std::string_view pattern_of(std::string_view claim_key);
 
 [[nodiscard]] Metadata to_metadata(const Claim& claim);
+// Each path of a list also has a record under its own name, so that readers need not know of lists.
+// It names no process, because only the list is renewed and released. Empty for other claims.
+[[nodiscard]] std::vector<Claim> listed_claims(const Claim& list);
 // Nothing: nobody holds it, or the record is not one of a claim.
 [[nodiscard]] std::optional<Claim> claim_of(const Key& key, const Record& record);
 [[nodiscard]] std::optional<Claim> stopping_claim_of(const Key& key, const Record& record);

@@ -8,6 +8,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "features/claims/limits.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
 #include "protocol/keyspace.h"
@@ -16,15 +17,18 @@
 namespace waggle {
 namespace {
 
-// Wildcards, regions and paths are compared with other claims one by one, so fewer of them are
-// allowed.
+// Wildcards and regions are compared with other claims one by one, so fewer of them are allowed.
 bool needs_scan(std::string_view pattern) {
-  return !is_plain_key(pattern) || presence::is_region_name(pattern) || is_path_claim(pattern);
+  if (is_path_claim(pattern)) return pattern.find_first_of(kPatternBytes) != std::string_view::npos;
+  return !is_plain_key(pattern) || presence::is_region_name(pattern);
+}
+
+std::size_t scanned_patterns(const Claim& claim) {
+  return static_cast<std::size_t>(std::ranges::count_if(claim.extent(), needs_scan));
 }
 
 // What the claims that overlap a pattern begin with, unless a wildcard comes earlier in them.
 std::string_view search_prefix(std::string_view pattern) {
-  if (is_path_claim(pattern)) return kPathClaims;
   if (!has_layout(pattern)) return glob_prefix(pattern);
   return keyspace_of(pattern)->prefix;
 }
@@ -44,8 +48,9 @@ Status check_claim_pattern(std::string_view pattern) {
                   fmt::format("claim: expected a key or pattern of 1 to {} bytes, got {}",
                               limits::kClaimBytes, pattern.size()));
   if (!is_utf8(pattern)) return failed(Code::kRejected, "claim: the pattern is not UTF-8");
+  if (is_path_list(pattern)) return {};
   if (is_path_claim(pattern)) {
-    const Result<std::string> name = normalize_claim_name(pattern);
+    const Result<std::string> name = path_claim(pattern.substr(kPathClaims.size()));
     if (!name) return std::unexpected(name.error());
     if (*name == pattern) return {};
     return failed(Code::kRejected, fmt::format("claim: write '{}' as '{}'", pattern, *name));
@@ -67,6 +72,12 @@ Status check_claim_time(std::int64_t ttl_millis) {
   return failed(Code::kRejected,
                 fmt::format("claim: expected a time to live of {} to {} ms, got {}",
                             limits::kClaimMillisMin, limits::kClaimMillisMax, ttl_millis));
+}
+
+Claim claim_on(std::string_view pattern) {
+  Claim claim;
+  claim.pattern = pattern;
+  return claim;
 }
 
 const Claim* Claims::find(std::string_view pattern) const {
@@ -100,46 +111,47 @@ const Claim* Claims::over_key(std::string_view key) const {
   return nullptr;
 }
 
-template <typename Wanted>
-const Claim* Claims::find_overlapping(std::string_view pattern, const Wanted& wanted) const {
+template <typename Accepts>
+const Claim* Claims::find_overlapping(const Claim& wanted, const Accepts& accepts) const {
+  const std::string_view pattern = wanted.pattern;
+  if (is_path_claim(pattern)) {
+    if (const Claim* same = find(pattern); same != nullptr && accepts(*same)) return same;
+    for (const std::string& path : wanted.extent())
+      if (const Claim* found =
+              is_path_list(path) ? nullptr : paths_.find_overlapping(path, accepts))
+        return found;
+    return nullptr;
+  }
   if (!needs_scan(pattern)) {
     const Claim* only = over(pattern);
-    return only != nullptr && wanted(*only) ? only : nullptr;
+    return only != nullptr && accepts(*only) ? only : nullptr;
   }
   const std::string_view prefix = presence::is_region_name(pattern)
                                       ? presence::region_space_prefix(pattern)
                                       : search_prefix(pattern);
   for (auto at = held_.lower_bound(prefix); at != held_.end() && at->first.starts_with(prefix);
        ++at)
-    if (claims_overlap(pattern, at->first) && wanted(at->second.claim)) return &at->second.claim;
+    if (claims_overlap(pattern, at->first) && accepts(at->second.claim)) return &at->second.claim;
   // Those whose wildcard stands before the end of this prefix.
   for (const auto& [length, count] : prefix_lengths_) {
     if (length >= prefix.size()) break;
     const auto found = by_prefix_.find(prefix.substr(0, length));
     if (found == by_prefix_.end()) continue;
     for (const std::string& other : found->second)
-      if (claims_overlap(pattern, other) && wanted(*find(other))) return find(other);
+      if (claims_overlap(pattern, other) && accepts(*find(other))) return find(other);
   }
   return nullptr;
 }
 
-const Claim* Claims::overlapping(std::string_view pattern) const {
-  return find_overlapping(pattern, [](const Claim&) { return true; });
+const Claim* Claims::overlapping(const Claim& wanted) const {
+  return find_overlapping(wanted, [](const Claim&) { return true; });
 }
 
-std::size_t Claims::count_overlapping(std::string_view pattern) const {
-  std::size_t count = 0;
-  (void)find_overlapping(pattern, [&](const Claim&) {
-    ++count;
-    return false;
-  });
-  return count;
-}
-
-std::vector<const Claim*> Claims::all_overlapping(std::string_view pattern) const {
+std::vector<const Claim*> Claims::all_overlapping(const Claim& wanted) const {
   std::vector<const Claim*> claims;
-  (void)find_overlapping(pattern, [&](const Claim& claim) {
-    claims.push_back(&claim);
+  std::set<const Claim*> seen;
+  (void)find_overlapping(wanted, [&](const Claim& claim) {
+    if (!is_path_claim(claim.pattern) || seen.insert(&claim).second) claims.push_back(&claim);
     return false;
   });
   return claims;
@@ -162,27 +174,33 @@ std::vector<const Claim*> Claims::held_with(std::string_view key) const {
 }
 
 void Claims::hold(Claim claim, Instant ends) {
-  WAGGLE_CHECK(overlapping(claim.pattern) == nullptr && !by_token_.contains(claim.token));
+  WAGGLE_CHECK(overlapping(claim) == nullptr && !by_token_.contains(claim.token));
   const std::string pattern = claim.pattern;
   by_token_.emplace(claim.token, pattern);
   by_end_.emplace(ends, pattern);
-  if (!is_plain_key(pattern)) {
+  const Claim& held = held_.emplace(pattern, Held{std::move(claim), ends}).first->second.claim;
+  if (is_path_claim(pattern)) {
+    paths_.add(held);
+  } else if (!is_plain_key(pattern)) {
     const std::string_view prefix = glob_prefix(pattern);
     by_prefix_[std::string(prefix)].insert(pattern);
     ++prefix_lengths_[prefix.size()];
   }
-  if (needs_scan(pattern)) ++patterns_;
-  held_.emplace(pattern, Held{std::move(claim), ends});
-  line_.held(pattern);
+  names_ += held.extent().size();
+  patterns_ += scanned_patterns(held);
+  line_.held(held);
 }
 
 void Claims::end(std::string_view pattern) {
   const auto found = held_.find(pattern);
   if (found == held_.end()) return;
-  line_.ended(found->first);
-  by_token_.erase(found->second.claim.token);
+  const Claim& claim = found->second.claim;
+  line_.ended(claim);
+  by_token_.erase(claim.token);
   by_end_.erase({found->second.ends, found->first});
-  if (!is_plain_key(found->first)) {
+  if (is_path_claim(found->first)) {
+    paths_.remove(claim);
+  } else if (!is_plain_key(found->first)) {
     const std::string_view prefix = glob_prefix(found->first);
     const auto same = by_prefix_.find(prefix);
     same->second.erase(found->first);
@@ -190,7 +208,8 @@ void Claims::end(std::string_view pattern) {
     const auto length = prefix_lengths_.find(prefix.size());
     if (--length->second == 0) prefix_lengths_.erase(length);
   }
-  if (needs_scan(found->first)) --patterns_;
+  names_ -= claim.extent().size();
+  patterns_ -= scanned_patterns(claim);
   held_.erase(found);
 }
 
@@ -231,23 +250,23 @@ std::vector<std::string> Claims::due(Instant now) const {
   return patterns;
 }
 
-Status Claims::room_for(std::string_view pattern) const {
-  if (held_.size() >= limits::kClaims)
-    return failed(
-        Code::kOverloaded,
-        fmt::format("{} claims are held in this swarm, which is the limit", held_.size()));
-  if (needs_scan(pattern) && patterns_ >= limits::kClaimPatterns)
-    return failed(Code::kOverloaded, fmt::format("{} claims with wildcards, regions or paths are "
-                                                 "held in this swarm, which is the limit; "
-                                                 "claim single keys",
-                                                 patterns_));
+Status Claims::room_for(const Claim& wanted) const {
+  if (names_ + wanted.extent().size() > limits::kClaims)
+    return failed(Code::kOverloaded,
+                  fmt::format("{} claims are held in this swarm, and the limit is {}", names_,
+                              limits::kClaims));
+  if (patterns_ + scanned_patterns(wanted) > limits::kClaimPatterns)
+    return failed(Code::kOverloaded,
+                  fmt::format("{} claims with wildcards or regions are held in this swarm, and the "
+                              "limit is {}; claim single keys or paths",
+                              patterns_, limits::kClaimPatterns));
   return {};
 }
 
 std::optional<WaitingClaim> Claims::next_in_line(Instant now) {
   return line_.take_first(now, [&](ClaimLine::Place& place, const auto& there) {
-    const std::string_view wanted = place.waiting.wanted.pattern;
-    if (!place.in_way) place.in_way = count_overlapping(wanted);
+    const Claim& wanted = place.waiting.wanted;
+    if (!place.in_way) place.in_way = all_overlapping(wanted).size();
     return *place.in_way == 0 && (place.earlier & there).none() && room_for(wanted).has_value();
   });
 }
@@ -263,13 +282,14 @@ void Claims::check_invariants() const {
   for (auto one = held_.begin(); one != held_.end(); ++one) {
     WAGGLE_CHECK(by_token_.at(one->second.claim.token) == one->first);
     WAGGLE_CHECK(by_end_.contains({one->second.ends, one->first}));
-    patterns += needs_scan(one->first) ? 1 : 0;
+    patterns += scanned_patterns(one->second.claim);
     for (auto other = std::next(one); other != held_.end(); ++other)
-      WAGGLE_CHECK(!claims_overlap(one->first, other->first), "two claims share a key");
+      WAGGLE_CHECK(!claims_overlap(one->second.claim, other->second.claim),
+                   "two claims share a key");
   }
   WAGGLE_CHECK(patterns == patterns_);
   for (const ClaimLine::Place& place : line_.places())
-    WAGGLE_CHECK(!place.in_way || *place.in_way == count_overlapping(place.waiting.wanted.pattern));
+    WAGGLE_CHECK(!place.in_way || *place.in_way == all_overlapping(place.waiting.wanted).size());
 }
 
 }  // namespace waggle

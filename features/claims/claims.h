@@ -30,6 +30,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "features/claims/claim_line.h"
+#include "features/claims/path_index.h"
 
 namespace waggle {
 
@@ -39,15 +40,23 @@ namespace waggle {
 // limits::kClaimMillisMin..limits::kClaimMillisMax.
 [[nodiscard]] Status check_claim_time(std::int64_t ttl_millis);
 
+// A claim without a holder, to compare others with.
+[[nodiscard]] Claim claim_on(std::string_view pattern);
+
 class Claims {
  public:
+  Claims() = default;
+  // The index of paths points into the table.
+  Claims(const Claims&) = delete;
+  Claims& operator=(const Claims&) = delete;
+
   // Null: none.
   [[nodiscard]] const Claim* find(std::string_view pattern) const;
   [[nodiscard]] const Claim* of_token(FenceToken token) const;  // unless it is stopping
   [[nodiscard]] const Claim* over(std::string_view key) const;  // at most one
-  // One that shares a key with the pattern.
-  [[nodiscard]] const Claim* overlapping(std::string_view pattern) const;
-  [[nodiscard]] std::vector<const Claim*> all_overlapping(std::string_view pattern) const;
+  // One that shares a key with the wanted one.
+  [[nodiscard]] const Claim* overlapping(const Claim& wanted) const;
+  [[nodiscard]] std::vector<const Claim*> all_overlapping(const Claim& wanted) const;
   [[nodiscard]] std::vector<const Claim*> all() const;
   [[nodiscard]] std::size_t size() const { return held_.size(); }
   [[nodiscard]] std::vector<const Claim*> held_by(const Claimant& holder) const;
@@ -68,7 +77,7 @@ class Claims {
   [[nodiscard]] std::vector<std::string> due(Instant now) const;
 
   // Errors: kOverloaded beyond limits::kClaims held, or limits::kClaimPatterns with wildcards.
-  [[nodiscard]] Status room_for(std::string_view pattern) const;
+  [[nodiscard]] Status room_for(const Claim& wanted) const;
 
   [[nodiscard]] ClaimLine& line() { return line_; }
   [[nodiscard]] const ClaimLine& line() const { return line_; }
@@ -90,10 +99,9 @@ class Claims {
   };
   using HeldMap = std::map<std::string, Held, std::less<>>;
 
-  // The first held claim that shares a key with the pattern and that `wanted` takes; null: none.
-  template <typename Wanted>
-  [[nodiscard]] const Claim* find_overlapping(std::string_view pattern, const Wanted& wanted) const;
-  [[nodiscard]] std::size_t count_overlapping(std::string_view pattern) const;
+  // The first overlapping claim that `accepts` takes; null: none. It may see a claim repeatedly.
+  template <typename Accepts>
+  [[nodiscard]] const Claim* find_overlapping(const Claim& wanted, const Accepts& accepts) const;
 
   HeldMap held_;
   std::map<FenceToken, std::string> by_token_;
@@ -102,7 +110,9 @@ class Claims {
   // occur are looked up.
   std::map<std::string, std::set<std::string>, std::less<>> by_prefix_;
   std::map<std::size_t, std::size_t> prefix_lengths_;
-  std::size_t patterns_ = 0;
+  PathIndex paths_;
+  std::size_t names_ = 0;     // in the extents of all
+  std::size_t patterns_ = 0;  // of them with wildcards
   ClaimLine line_;
 };
 

@@ -1,5 +1,6 @@
 #include "features/claims/name_pattern.h"
 
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
@@ -73,10 +74,21 @@ std::optional<ByteSet> take_brackets(std::string_view& text) {
   return negated ? ~set : set;
 }
 
+// People list the letters of a set in alphabetical order, as in "[ch]".
+bool holds_word(std::string_view brackets) {
+  const auto descends = [](char one, char next) {
+    return 'a' <= next && next <= one && one <= 'z';
+  };
+  return brackets.find_first_of("!^:") == std::string_view::npos &&
+         std::ranges::adjacent_find(brackets, descends) != brackets.end();
+}
+
 }  // namespace
 
 NamePattern::NamePattern(std::string_view text) : text_(text) {
+  if (text.find_first_of(kPatternBytes) == std::string_view::npos) return;
   while (!text.empty()) {
+    const std::string_view before = text;
     Step& step = steps_.emplace_back();
     if (text.front() == '*' || text.front() == '?') {
       step = {~Bytes(), text.front() == '*'};
@@ -84,27 +96,22 @@ NamePattern::NamePattern(std::string_view text) : text_(text) {
       text.remove_prefix(1);
     } else if (const auto set = text.front() == '[' ? take_brackets(text) : std::nullopt) {
       step.bytes = *set;
+      has_word_ = has_word_ || holds_word(before.substr(0, before.size() - text.size()));
     } else {
       step.bytes.set(static_cast<unsigned char>(take_byte(text)));
     }
   }
 }
 
-NamePattern::Steps NamePattern::literal(std::string_view name) {
-  Steps steps(name.size());
-  for (std::size_t i = 0; i < name.size(); ++i)
-    steps[i].bytes.set(static_cast<unsigned char>(name[i]));
-  return steps;
-}
-
 // After a mismatch, only the latest star needs to take one more byte.
-bool NamePattern::accepts(const Steps& pattern, const Steps& fixed) {
+template <typename Fits>
+bool NamePattern::accepts(std::size_t length, const Fits& fits) const {
   std::size_t next = 0;
   std::optional<std::pair<std::size_t, std::size_t>> resume;
-  for (std::size_t at = 0; at < fixed.size();) {
-    if (next < pattern.size() && pattern[next].star) {
+  for (std::size_t at = 0; at < length;) {
+    if (next < steps_.size() && steps_[next].star) {
       resume = {++next, at};
-    } else if (next < pattern.size() && (pattern[next].bytes & fixed[at].bytes).any()) {
+    } else if (next < steps_.size() && fits(steps_[next].bytes, at)) {
       ++next;
       ++at;
     } else if (resume) {
@@ -114,18 +121,33 @@ bool NamePattern::accepts(const Steps& pattern, const Steps& fixed) {
       return false;
     }
   }
-  while (next < pattern.size() && pattern[next].star) ++next;
-  return next == pattern.size();
+  while (next < steps_.size() && steps_[next].star) ++next;
+  return next == steps_.size();
+}
+
+bool NamePattern::accepts(const Steps& fixed) const {
+  return accepts(fixed.size(), [&](const Bytes& bytes, std::size_t at) {
+    return (bytes & fixed[at].bytes).any();
+  });
 }
 
 bool NamePattern::matches(std::string_view name) const {
-  return name == text_ || accepts(steps_, literal(name));
+  if (name == text_) return true;
+  return !is_plain() && accepts(name.size(), [&](const Bytes& bytes, std::size_t at) {
+    return bytes[static_cast<unsigned char>(name[at])];
+  });
 }
 
 bool NamePattern::overlaps(const NamePattern& other) const {
   if (matches(other.text_) || other.matches(text_)) return true;
-  if (!other.has_star_) return accepts(steps_, other.steps_);
-  if (!has_star_) return accepts(other.steps_, steps_);
+  if (is_plain() || other.is_plain()) return false;
+  const auto has_only_brackets = [](std::string_view text) {
+    return text.find_first_of("*?") == std::string_view::npos;
+  };
+  if ((has_word_ || other.has_word_) && has_only_brackets(text_) && has_only_brackets(other.text_))
+    return false;
+  if (!other.has_star_) return accepts(other.steps_);
+  if (!has_star_) return other.accepts(steps_);
   // Stars absorb everything between the two beginnings and the two ends.
   const auto agree = [](auto a, auto b) {
     for (; !a->star && !b->star; ++a, ++b)

@@ -1,16 +1,17 @@
 #include "features/claims/path_pattern.h"
 
 #include <algorithm>
+#include <bitset>
 #include <ranges>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/check.h"
 #include "base/limits.h"
 #include "base/text.h"
 #include "features/claims/limits.h"
-#include "features/claims/name_pattern.h"
 
 namespace waggle {
 namespace {
@@ -32,60 +33,30 @@ bool has_extension(std::string_view name) {
   return name.find('.', 1) != std::string_view::npos;
 }
 
-struct PathPattern {
-  explicit PathPattern(std::string_view claim)
-      : texts(split_path(claim.substr(kPathClaims.size()))),
-        directory(claim.ends_with('/')),
-        names(texts.begin(), texts.end()) {}
+bool has_file_mark(std::string_view claim) {
+  return is_path_claim(claim) && claim.substr(kPathClaims.size()).starts_with(kFileMark);
+}
 
-  [[nodiscard]] bool spans(std::size_t at) const { return texts[at] == kAnyDirectories; }
-  [[nodiscard]] bool is_file(std::size_t at) const {
-    return at + 1 == texts.size() && !directory && has_extension(texts[at]);
+std::string_view path_in(std::string_view claim) {
+  return claim.substr(kPathClaims.size() + (has_file_mark(claim) ? kFileMark.size() : 0));
+}
+
+// The texts between a name's wildcards, up to its first bracket or escape.
+void add_literals(std::string_view name, std::vector<std::string_view>& literals) {
+  name = name.substr(0, name.find_first_of("[\\"));
+  while (!name.empty()) {
+    const std::string_view literal = name.substr(0, name.find_first_of("*?"));
+    if (!literal.empty()) literals.push_back(literal);
+    name.remove_prefix(std::max<std::size_t>(literal.size(), 1));
   }
-
-  std::vector<std::string_view> texts;
-  bool directory;
-  std::vector<NamePattern> names;
-};
-
-// Walks two patterns along one path. A state is the number of names that each has matched.
-class OverlapSearch {
- public:
-  OverlapSearch(const PathPattern& a, const PathPattern& b)
-      : a_(a), b_(b), seen_((a.texts.size() + 1) * (b.texts.size() + 1)) {}
-
-  bool from(std::size_t i, std::size_t j) {
-    // One pattern has matched a directory, below which the rest of the other can match.
-    if (i == a_.texts.size() || j == b_.texts.size()) return true;
-    const std::size_t state = i * (b_.texts.size() + 1) + j;
-    if (seen_[state]) return false;
-    seen_[state] = true;
-    if (a_.spans(i) && from(i + 1, j)) return true;
-    if (b_.spans(j) && from(i, j + 1)) return true;
-    if (a_.spans(i)) return !b_.is_file(j) && from(i, j + 1);
-    if (b_.spans(j)) return !a_.is_file(i) && from(i + 1, j);
-    if (passes_through_file(a_, i, b_, j) || passes_through_file(b_, j, a_, i)) return false;
-    return a_.names[i].overlaps(b_.names[j]) && from(i + 1, j + 1);
-  }
-
- private:
-  // True if only a bare `*` would make a directory of the name that `file` ends with.
-  static bool passes_through_file(const PathPattern& file, std::size_t i, const PathPattern& other,
-                                  std::size_t j) {
-    return file.is_file(i) && (j + 1 < other.texts.size() || other.directory) &&
-           is_only_stars(other.texts[j]);
-  }
-
-  const PathPattern& a_;
-  const PathPattern& b_;
-  std::vector<bool> seen_;
-};
+}
 
 // Most claims differ in a leading directory, which is seen without parsing them.
 bool plain_directories_differ(std::string_view one, std::string_view other) {
   const auto plain = [](std::string_view claim) {
-    const std::size_t special = claim.find_first_of("*?[\\");
-    return special == std::string_view::npos ? claim : claim.substr(0, claim.rfind('/', special));
+    const std::string_view path = path_in(claim);
+    const std::size_t special = path.find_first_of(kPatternBytes);
+    return special == std::string_view::npos ? path : path.substr(0, path.rfind('/', special) + 1);
   };
   const auto [a, b] = std::ranges::mismatch(one = plain(one), other = plain(other));
   return a != one.end() && b != other.end();
@@ -118,6 +89,7 @@ Result<std::string> path_claim(std::string_view pattern) {
   const auto refused = [&](std::string_view why) {
     return failed(Code::kRejected, fmt::format("the path '{}' {}", printable(pattern, 128), why));
   };
+  if (pattern.starts_with(kFileMark)) pattern.remove_prefix(kFileMark.size());
   if (pattern.starts_with(":/")) pattern.remove_prefix(2);
   if (pattern.starts_with(":(") || pattern.starts_with(":!") || pattern.starts_with('!'))
     return refused("uses pathspec magic or negation, which claims do not support");
@@ -155,9 +127,13 @@ Result<std::string> path_claim(std::string_view pattern) {
                      directory ? "/" : "");
 }
 
-Result<std::string> normalize_claim_name(std::string_view name) {
-  if (is_path_claim(name)) return path_claim(name.substr(kPathClaims.size()));
-  return std::string(name);
+std::string with_file_mark(std::string_view claim) {
+  return fmt::format("{}{}{}", kPathClaims, kFileMark, path_in(claim));
+}
+
+std::string without_file_mark(std::string_view claim) {
+  return has_file_mark(claim) ? fmt::format("{}{}", kPathClaims, path_in(claim))
+                              : std::string(claim);
 }
 
 std::string other_spelling(std::string_view claim) {
@@ -165,30 +141,87 @@ std::string other_spelling(std::string_view claim) {
   return std::string(claim) + '/';
 }
 
-bool path_claim_covers(std::string_view claim, std::string_view path) {
-  const PathPattern pattern(claim);
-  const std::size_t count = pattern.texts.size();
+PathPattern::PathPattern(std::string_view claim) : directory_(claim.ends_with('/')) {
+  for (const std::string_view name : split_path(path_in(claim))) {
+    names_.emplace_back(name);
+    add_literals(name, literals_);
+  }
+  WAGGLE_CHECK(!names_.empty() && names_.size() <= limits::kPathSegments);
+  file_ = !directory_ && (has_file_mark(claim) || has_extension(names_.back().text()));
+}
+
+bool PathPattern::spans(std::size_t at) const {
+  return names_[at].text() == kAnyDirectories;
+}
+
+std::string PathPattern::root() const {
+  std::string root;
+  for (const NamePattern& name : names_) {
+    if (!name.is_plain()) break;
+    root.append(name.text()) += '/';
+  }
+  return root;
+}
+
+bool PathPattern::covers(std::string_view path) const {
+  for (const std::string_view literal : literals_)
+    if (!path.contains(literal)) return false;
+  const std::size_t count = names_.size();
   // matched[i]: the first i names of the pattern match the part of the path that has been read.
-  std::vector<bool> matched(count + 1);
-  matched[0] = true;
-  for (const std::string_view name : split_path(path)) {
+  std::bitset<limits::kPathSegments + 1> matched = 1;
+  while (!path.empty() && matched.any()) {
+    const std::string_view name = path.substr(0, path.find('/'));
+    path.remove_prefix(std::min(name.size() + 1, path.size()));
     for (std::size_t i = 0; i < count; ++i)
-      if (matched[i] && pattern.spans(i)) matched[i + 1] = true;
+      if (matched[i] && spans(i)) matched[i + 1] = true;
     if (matched[count]) return true;
     for (std::size_t i = count; i-- > 0;) {
-      if (!matched[i] || pattern.spans(i)) continue;
+      if (!matched[i] || spans(i)) continue;
       matched[i] = false;
-      if (pattern.names[i].matches(name)) matched[i + 1] = true;
+      if (names_[i].matches(name)) matched[i + 1] = true;
     }
   }
-  return matched[count] && !pattern.directory;
+  return matched[count] && !directory_;
+}
+
+// Walks two patterns along one path. A state is the number of names that each has matched.
+class PathPattern::OverlapSearch {
+ public:
+  OverlapSearch(const PathPattern& a, const PathPattern& b) : a_(a), b_(b) {}
+
+  bool from(std::size_t i, std::size_t j) {
+    // One pattern has matched a directory, below which the rest of the other can match.
+    if (i == a_.names_.size() || j == b_.names_.size()) return true;
+    const std::size_t state = i * limits::kPathSegments + j;
+    if (seen_[state]) return false;
+    seen_[state] = true;
+    if (a_.spans(i) && from(i + 1, j)) return true;
+    if (b_.spans(j) && from(i, j + 1)) return true;
+    if (a_.spans(i)) return !b_.is_file(j) && from(i, j + 1);
+    if (b_.spans(j)) return !a_.is_file(i) && from(i + 1, j);
+    if (passes_through_file(a_, i, b_, j) || passes_through_file(b_, j, a_, i)) return false;
+    return a_.names_[i].overlaps(b_.names_[j]) && from(i + 1, j + 1);
+  }
+
+ private:
+  // True if only a bare `*` would make a directory of the name that `file` ends with.
+  static bool passes_through_file(const PathPattern& file, std::size_t i, const PathPattern& other,
+                                  std::size_t j) {
+    return file.is_file(i) && (j + 1 < other.names_.size() || other.directory_) &&
+           is_only_stars(other.names_[j].text());
+  }
+
+  const PathPattern& a_;
+  const PathPattern& b_;
+  std::bitset<limits::kPathSegments * limits::kPathSegments> seen_;
+};
+
+bool PathPattern::overlaps(const PathPattern& other) const {
+  return OverlapSearch(*this, other).from(0, 0);
 }
 
 bool path_claims_overlap(std::string_view one, std::string_view other) {
-  if (plain_directories_differ(one, other)) return false;
-  const PathPattern a(one);
-  const PathPattern b(other);
-  return OverlapSearch(a, b).from(0, 0);
+  return !plain_directories_differ(one, other) && PathPattern(one).overlaps(PathPattern(other));
 }
 
 }  // namespace waggle

@@ -2,8 +2,10 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
+#include "features/claims/name_pattern.h"
 
 // Claims on the files of a repository, named "~path/PATTERN". A pattern matches as a line of
 // .gitignore does that starts with '/': `*`, `?` and `[...]` stay within a name, `**` spans
@@ -12,6 +14,8 @@
 namespace waggle {
 
 inline constexpr std::string_view kPathClaims = "~path/";
+// In front of a path, it says that the path is no directory. It is not part of the claim's name.
+inline constexpr std::string_view kFileMark = ":(file)";
 
 [[nodiscard]] inline bool is_path_claim(std::string_view pattern) {
   return pattern.starts_with(kPathClaims);
@@ -24,18 +28,41 @@ inline constexpr std::string_view kPathClaims = "~path/";
 // The one name that all spellings of a pattern have as a claim. Fails with kRejected.
 [[nodiscard]] Result<std::string> path_claim(std::string_view pattern);
 
-// path_claim() for a name that starts with kPathClaims. Returns any other name unchanged.
-[[nodiscard]] Result<std::string> normalize_claim_name(std::string_view name);
+// These take a claim's name. The mark follows kPathClaims.
+[[nodiscard]] std::string with_file_mark(std::string_view claim);
+[[nodiscard]] std::string without_file_mark(std::string_view claim);
 
 // The same name with or without its final '/'. Only a front end that sees the files can tell that
 // "conf.d" is a directory, so a held claim is also found under this name.
 [[nodiscard]] std::string other_spelling(std::string_view claim);
 
-// Both take names that path_claim() returned. `path` is normalized, and is not a pattern.
-[[nodiscard]] bool path_claim_covers(std::string_view claim, std::string_view path);
-// True if some file is covered by both. A last name with an extension is taken for a file, unless
-// it ends with '/' or the other pattern names it as a directory. Otherwise "**/*.md" and "**/*.c"
-// would overlap in "a.md/b.c".
+// A name that path_claim() returned, with or without the file mark. It borrows the text.
+class PathPattern {
+ public:
+  explicit PathPattern(std::string_view claim);
+
+  // Its leading names without wildcards, each followed by '/'. It covers nothing outside of these.
+  [[nodiscard]] std::string root() const;
+  // `path` is normalized, and is not a pattern.
+  [[nodiscard]] bool covers(std::string_view path) const;
+  // True if some file is covered by both. A last name with the mark or an extension is taken for a
+  // file, unless it ends with '/' or the other pattern names it as a directory. Otherwise "**/*.md"
+  // and "**/*.c" would overlap in "a.md/b.c".
+  [[nodiscard]] bool overlaps(const PathPattern& other) const;
+
+ private:
+  class OverlapSearch;
+
+  [[nodiscard]] bool spans(std::size_t at) const;
+  [[nodiscard]] bool is_file(std::size_t at) const { return file_ && at + 1 == names_.size(); }
+
+  std::vector<NamePattern> names_;
+  std::vector<std::string_view> literals_;  // every path that it covers contains these
+  bool directory_ = false;
+  bool file_ = false;
+};
+
+// PathPattern::overlaps() for a single comparison.
 [[nodiscard]] bool path_claims_overlap(std::string_view one, std::string_view other);
 
 }  // namespace waggle

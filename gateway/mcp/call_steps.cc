@@ -1,6 +1,7 @@
 #include "gateway/mcp/call_steps.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "features/mail/mail.h"
 #include "gateway/mcp/results.h"
@@ -10,27 +11,24 @@
 namespace waggle::gateway::mcp {
 
 CallSteps::CallSteps(ToolCall call) : call_(std::move(call)) {
-  if (!call_.paths.empty()) paths_.emplace(call_);
   if (has_parameter(*call_.operation, "can") && !is_given(call_.arguments, "can"))
     stage_ = Stage::kProfile;
 }
 
-bool CallSteps::delays_later_calls() const {
-  if (!is_action() || !paths_) return stage_ == Stage::kProfile;
-  return !paths_->is_at_first() || call_.arguments.millis("wait") == 0;
-}
-
-Json CallSteps::next_call(const AgentId& agent, std::chrono::milliseconds age) const {
+Json CallSteps::next_call(const AgentId& agent) const {
   if (stage_ == Stage::kProfile)
     return Json::object({{"op", "get"}, {"key", profile_key(agent).value()}});
   if (stage_ == Stage::kInbox) return Json::object({{"op", "inbox"}});
   if (stage_ == Stage::kFileClaims) return file_claims_call();
-  return paths_ ? paths_->next_call(age) : call_.json();
+  return call_.json();
 }
 
-Json::Array CallSteps::accept(Json result, std::chrono::milliseconds age) {
-  if (is_action()) return accept_action(std::move(result), age);
-  if (stage_ == Stage::kProfile) {
+void CallSteps::accept(Json result, std::chrono::milliseconds age) {
+  if (is_action()) {
+    result_ = std::move(result);
+    stage_ = Stage::kInbox;
+    time_limit_ = std::min(age + kOptionalStepsTime, kCallTime);
+  } else if (stage_ == Stage::kProfile) {
     accept_profile(std::move(result));
   } else if (stage_ == Stage::kInbox) {
     inbox_ = std::move(result);
@@ -39,7 +37,6 @@ Json::Array CallSteps::accept(Json result, std::chrono::milliseconds age) {
     file_claims_ = std::move(result);
     stage_ = Stage::kDone;
   }
-  return {};
 }
 
 // An agent whose profile is missing or unreadable has no capabilities.
@@ -54,20 +51,9 @@ void CallSteps::accept_profile(Json result) {
   stage_ = Stage::kDone;
 }
 
-Json::Array CallSteps::accept_action(Json result, std::chrono::milliseconds age) {
-  if (call_.takes_claim && Arguments(result).flag("granted")) grants_.push_back(result);
-  Json::Array unwanted;
-  if (paths_) {
-    if (!paths_->accept(std::move(result), age)) unwanted.swap(grants_);
-    result_ = paths_->result();
-  } else {
-    result_ = std::move(result);
-  }
-  if (!result_.is_null()) {
-    stage_ = Stage::kInbox;
-    time_limit_ = std::min(age + kOptionalStepsTime, kCallTime);
-  }
-  return unwanted;
+const Json* CallSteps::new_grant() const {
+  const Json* const granted = result_.find("granted");
+  return call_.takes_claim && granted != nullptr && *granted == Json(true) ? &result_ : nullptr;
 }
 
 Json CallSteps::finish(const AgentId& agent, Json::Array notices) {

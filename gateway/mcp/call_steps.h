@@ -5,10 +5,8 @@
 
 #include <chrono>
 #include <cstdint>
-#include <optional>
-#include <utility>
 
-#include "gateway/mcp/path_list.h"
+#include "gateway/mcp/tool_call.h"
 
 namespace waggle::gateway::mcp {
 
@@ -18,8 +16,6 @@ inline constexpr auto kOptionalStepsTime = std::chrono::milliseconds(500);
 class CallSteps {
  public:
   explicit CallSteps(ToolCall call);
-  CallSteps(const CallSteps&) = delete;
-  CallSteps& operator=(const CallSteps&) = delete;
 
   [[nodiscard]] const ToolCall& call() const { return call_; }
   [[nodiscard]] bool done() const { return stage_ == Stage::kDone; }
@@ -28,15 +24,15 @@ class CallSteps {
   // This step only adds advice. A null result skips it.
   [[nodiscard]] bool is_optional() const { return stage_ > Stage::kAction; }
   // A later call that started now would overtake this one's action.
-  [[nodiscard]] bool delays_later_calls() const;
+  [[nodiscard]] bool delays_later_calls() const { return stage_ == Stage::kProfile; }
   // The age at which to give up this step. All ages count from the start of the tool call.
   [[nodiscard]] std::chrono::milliseconds time_limit() const { return time_limit_; }
 
-  [[nodiscard]] Json next_call(const AgentId& agent, std::chrono::milliseconds age) const;
-  // Returns the grants that the owner must release before the next step.
-  [[nodiscard]] Json::Array accept(Json result, std::chrono::milliseconds age);
-  // The model will get no result. Returns the grants that the owner must release.
-  [[nodiscard]] Json::Array cancel() { return std::exchange(grants_, {}); }
+  [[nodiscard]] Json next_call(const AgentId& agent) const;
+  void accept(Json result, std::chrono::milliseconds age);
+  // The grant of a claim that the caller did not hold before, or null. The owner must release it if
+  // the model will get no result.
+  [[nodiscard]] const Json* new_grant() const;
   // The result for the model. REQUIRES: done().
   [[nodiscard]] Json finish(const AgentId& agent, Json::Array notices);
 
@@ -44,13 +40,10 @@ class CallSteps {
   enum class Stage : std::uint8_t { kProfile, kAction, kInbox, kFileClaims, kDone };
 
   void accept_profile(Json result);
-  Json::Array accept_action(Json result, std::chrono::milliseconds age);
 
   ToolCall call_;
-  std::optional<PathList> paths_;  // refers to call_
   Stage stage_ = Stage::kAction;
   std::chrono::milliseconds time_limit_ = kCallTime;
-  Json::Array grants_;  // of the claims that the caller did not hold before
   Json result_;
   Json inbox_;
   Json file_claims_;

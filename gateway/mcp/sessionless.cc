@@ -24,18 +24,6 @@ bool is_for_holder(const Request& request) {
           (request.command && holds_alternative<ClaimCommand>(*request.command)));
 }
 
-Json::Array given_tokens(const ToolCall& call) {
-  Json::Array tokens;
-  if (is_given(call.arguments, "token")) tokens.push_back(*call.arguments.find("token"));
-  for (const ListedPath& path : call.paths)
-    if (!path.token.is_null()) tokens.push_back(path.token);
-  return tokens;
-}
-
-std::string_view token_field(const ToolCall& call) {
-  return call.paths.empty() ? "token" : "tokens";
-}
-
 void append_text(Arguments& object, const std::string& text) {
   object.set("text", object.has("text") ? object.text("text") + "; " + text : text);
 }
@@ -59,10 +47,9 @@ Status make_sessionless(ToolCall& call, const Request& request, const Client& cl
   call.is_sessionless = true;
   Arguments& arguments = call.arguments;
   if (const Json* token = request.arguments.find("token")) arguments.set("token", *token);
-  if (is_for_holder(request) && given_tokens(call).empty())
-    return wrong(fmt::format(
-        R"(pass the "{}" that your claim returned; without a session, nothing else shows that you are the holder)",
-        token_field(call)));
+  if (is_for_holder(request) && !request.arguments.has("token"))
+    return wrong(
+        R"(pass the "token" that your claim returned; without a session, nothing else shows that you are the holder)");
   const std::string caller = "caller-" + to_hex(random_seed());
   // A check of files would otherwise count every claim of the agent as the caller's.
   if (has_parameter(*call.operation, "token") && has_parameter(*call.operation, "agent") &&
@@ -78,10 +65,9 @@ Status make_sessionless(ToolCall& call, const Request& request, const Client& cl
 void add_token_advice(const ToolCall& call, Arguments& result) {
   if (!is_failure(result.json())) {
     if (!call.takes_claim) return;
-    append_text(
-        result,
-        fmt::format(R"(pass "{}" with every {}, renewal and release under this claim)",
-                    token_field(call), call.paths.empty() ? "write, report" : "guard_check"));
+    append_text(result,
+                fmt::format(R"(pass "token" with every {}, renewal and release under this claim)",
+                            is_given(call.arguments, "path") ? "guard_check" : "write, report"));
     if (!call.arguments.flag("renew"))
       append_text(result, fmt::format("it expires in {} unless you call claim_renew",
                                       duration_text(call.arguments.millis("ttl"))));
@@ -108,8 +94,8 @@ void LostClaims::update(const ToolCall& call, Json::Array& notices, TimePoint no
     notices.push_back(notice.json());
   }
   for (const auto& [notice, since] : lost_) notices.push_back(notice);
-  for (const Json& token : given_tokens(call))
-    std::erase_if(lost_, [&](const auto& one) { return *one.first.find("token") == token; });
+  if (const Json* token = call.arguments.find("token"))
+    std::erase_if(lost_, [&](const auto& one) { return *one.first.find("token") == *token; });
   if (lost_.size() > kRepeatedNoticesMax)
     lost_.erase(lost_.begin(), lost_.end() - kRepeatedNoticesMax);
 }

@@ -7,7 +7,6 @@
 
 #include "base/text.h"
 #include "gateway/mcp/paging.h"
-#include "gateway/mcp/path_list.h"
 #include "gateway/mcp/sessionless.h"
 #include "ops/call_queue.h"
 #include "ops/op_fields.h"
@@ -128,32 +127,13 @@ void unquote_lists(ToolCall& call) {
   for (const Parameter& parameter : call.operation->parameters) {
     const std::string_view name = parameter.name;
     if (parameter.type != ParameterType::kNames && parameter.type != ParameterType::kFieldPath &&
-        name != "path" && name != "paths" && name != "vote")
+        name != "paths" && name != "vote")
       continue;
     const std::string text = call.arguments.text(name);
     if (const Result<Json> list = parse_json(text);
         list && list->array() != nullptr && text.contains('"'))
       call.arguments.set(name, *list);
   }
-}
-
-// Leaves the first path in the arguments, so that they can be validated.
-Status extract_path_list(ToolCall& call) {
-  const Json* const path = call.arguments.find("path");
-  if (path == nullptr || (path->array() == nullptr && !is_given(call.arguments, "tokens")))
-    return {};
-  const Result<Arguments> list = extract(call, path_list_parameters(*call.operation));
-  if (!list) return std::unexpected(list.error());
-  if (!list->has("path")) return {};
-  Result<std::vector<ListedPath>> paths = read_path_list(*list);
-  if (!paths) return std::unexpected(paths.error());
-  call.paths = *std::move(paths);
-  if (is_given(call.arguments, "token") && call.paths.size() > 1)
-    return wrong(R"(each path has its own token; pass them as "tokens")");
-  if (is_given(call.arguments, "checkpoint") && call.paths.size() > 1)
-    return wrong(R"("checkpoint" needs a single path)");
-  call.arguments.set("path", list->texts("path").front());
-  return {};
 }
 
 }  // namespace
@@ -186,7 +166,6 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
   unquote_lists(call);
   normalize_names(call.arguments, client.resolve_path);
-  if (const Status valid = extract_path_list(call); !valid) return std::unexpected(valid.error());
   add_gateway_defaults(call);
   if (const Status valid =
           call.operation->paging == Paging::kChanges ? resume_changes(call) : Status();
@@ -201,7 +180,6 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
-  if (call.takes_claim) call.taken_pattern = claim->pattern;
   if (client.sessionless_ttl)
     if (const Status valid = make_sessionless(call, *request, client); !valid)
       return std::unexpected(valid.error());

@@ -7,7 +7,6 @@
 #include <functional>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "gateway/mcp/tools.h"
 
@@ -31,12 +30,6 @@ struct Client {
   bool is_named = false;  // by a bearer token or an id
 };
 
-// An entry of a list in "path".
-struct ListedPath {
-  std::string pattern;  // the claim's name
-  Json token;           // null if none was given
-};
-
 // A position within a snapshot or a commit.
 struct KeyPosition {
   std::string cursor;  // of the snapshot's first page, or of the revision before the commit
@@ -55,8 +48,6 @@ struct ToolCall {
   Arguments paging{};     // values of gateway_parameters()
   bool describe = false;  // return the operation's schema instead of running it
   std::optional<KeyPosition> resumed{};
-  std::vector<ListedPath> paths{};  // the operation runs once for each
-  std::string taken_pattern{};      // of a list, the first
   bool takes_claim = false;
   bool is_sessionless = false;
 };

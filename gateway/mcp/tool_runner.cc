@@ -62,9 +62,8 @@ void ToolRunner::give_up_id() {
   executor_.reset();
   for (Pending& pending : pending_) {
     pending.started = 0;
-    // The next agent must not complete a list of which this one held a part.
-    if (pending.steps.is_action() && pending.steps.call().takes_claim &&
-        (pending.result || !pending.steps.cancel().empty()))
+    // The next agent does not hold what this one was granted.
+    if (pending.steps.is_action() && pending.steps.call().takes_claim && pending.result)
       pending.result = failure_json({Code::kUnavailable, "the agent was replaced; claim again"});
   }
   instances_.avoid(std::exchange(options_.agent, {}));
@@ -80,9 +79,6 @@ void ToolRunner::add(Json id, ToolCall call, ResultHandler on_result) {
   if (failure()) return on_result(failure_json(*failure()), {});
   if (pending_.size() >= kPendingMax)
     return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}), {});
-  for (const Pending& open : pending_)
-    if (const Status valid = check_no_shared_path(call, open.steps.call()); !valid)
-      return on_result(failure_json(valid.error()), {});
   pending_.emplace_back(std::move(id), std::move(call), std::move(on_result));
 }
 
@@ -90,7 +86,7 @@ void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
   if (calls_) calls_->abandon(found->started);
-  release(found->steps.call(), found->steps.cancel());
+  if (const Json* grant = found->steps.new_grant()) release(found->steps.call(), *grant);
   if (found->observed) note_received(received_reads(*found->observed, {}));
   pending_.erase(found);
 }
@@ -129,7 +125,7 @@ void ToolRunner::start(Pending& pending) {
     pending.observed = observed;
   };
   pending.started = calls_->add(
-      pending.steps.next_call(options_.agent, pending.age()),
+      pending.steps.next_call(options_.agent),
       [&pending](Json result) { pending.result = std::move(result); }, {}, observe);
 }
 
@@ -137,18 +133,16 @@ void ToolRunner::end_step(Pending& pending, Json result) {
   if (calls_) calls_->abandon(pending.started);
   pending.started = 0;
   pending.result.reset();
-  release(pending.steps.call(), pending.steps.accept(std::move(result), pending.age()));
+  pending.steps.accept(std::move(result), pending.age());
 }
 
-void ToolRunner::release(const ToolCall& call, const Json::Array& grants) {
-  if (!calls_ || grants.empty()) return;
-  for (const Json& grant : grants) {
-    // discard() keeps a claim while a call without "caller" asks for it.
-    if (is_given(call.arguments, "caller")) {
-      calls_->add(release_call(Arguments(grant)), [](const Json& /*result*/) {});
-    } else {
-      calls_->discard(grant);
-    }
+void ToolRunner::release(const ToolCall& call, const Json& grant) {
+  if (!calls_) return;
+  // discard() keeps a claim while a call without "caller" asks for it.
+  if (is_given(call.arguments, "caller")) {
+    calls_->add(release_call(Arguments(grant)), [](const Json& /*result*/) {});
+  } else {
+    calls_->discard(grant);
   }
   calls_->start();
 }

@@ -69,7 +69,7 @@ class ToolRunner {
   // Returns the result of the current step once it is due.
   std::optional<Json> advance(Pending& pending, bool may_start);
   void end_step(Pending& pending, Json result);
-  void release(const ToolCall& call, const Json::Array& grants);
+  void release(const ToolCall& call, const Json& grant);
   void on_delivery(const Delivery& delivery);
 
   AgentRuntimeOptions options_;

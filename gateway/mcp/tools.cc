@@ -119,27 +119,11 @@ std::vector<Parameter> action_parameters(const Operation& action) {
   for (const Parameter& added : gateway_parameters(action)) parameters.push_back(added);
   if (action.names_claim)
     parameters.emplace_back("task_id", ParameterType::kString, "", "A task instead of keys");
-  for (const Parameter& wider : path_list_parameters(action)) {
-    std::erase_if(parameters, [&](const Parameter& one) { return one.name == wider.name; });
-    parameters.push_back(wider);
-  }
   return parameters;
 }
 
 bool has_parameter(const Operation& operation, std::string_view name) {
   return std::ranges::count(operation.parameters, name, &Parameter::name) > 0;
-}
-
-std::vector<Parameter> path_list_parameters(const Operation& action) {
-  // A handover cannot be undone, so that of a list could not be all or none.
-  if (!action.names_claim || has_parameter(action, "to")) return {};
-  std::vector<Parameter> parameters{
-      {"path", ParameterType::kNames, "",
-       "Files instead of keys: git patterns from the repository's root"}};
-  if (has_parameter(action, "token"))
-    parameters.emplace_back("tokens", ParameterType::kNumbers, "",
-                            "For a list of paths, the token of each");
-  return parameters;
 }
 
 std::vector<Parameter> gateway_parameters(const Operation& operation) {

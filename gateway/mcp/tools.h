@@ -37,8 +37,6 @@ struct Tool {
 // All parameters that an action has in a tool.
 [[nodiscard]] std::vector<Parameter> action_parameters(const Operation& action);
 [[nodiscard]] bool has_parameter(const Operation& operation, std::string_view name);
-// The parameters that name several file claims in one call; empty if the action takes only one.
-[[nodiscard]] std::vector<Parameter> path_list_parameters(const Operation& action);
 // Paging and polling parameters that the gateway handles itself.
 [[nodiscard]] std::vector<Parameter> gateway_parameters(const Operation& operation);
 

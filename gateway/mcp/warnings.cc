@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "features/claims/claim_line.h"
 #include "features/claims/path_pattern.h"
 
 namespace waggle::gateway::mcp {
@@ -15,7 +16,7 @@ std::string key_claim_warning(const std::string& pattern, const Json& file_claim
   if (const Json* claims = file_claims.find("claims"); claims != nullptr && as_path) {
     for (const Json& one : *claims->array()) {
       const Arguments claim(one);
-      if (claim.flag("held") && path_claims_overlap(claim.text("pattern"), *as_path))
+      if (claim.flag("held") && claims_overlap(claim.text("pattern"), *as_path))
         return fmt::format("the path '{}' is claimed by {}. {}",
                            claim.text("pattern").substr(kPathClaims.size()),
                            claim.text(claim.has("label") ? "label" : "holder"), kAdvice);
@@ -57,7 +58,8 @@ Json file_claims_call() {
 
 std::string warning_for(const ToolCall& call, const Json& result, const Json& file_claims) {
   if (claims_keys(call)) return key_claim_warning(call.arguments.text("pattern"), file_claims);
-  if (call.takes_claim && call.paths.empty() && call.arguments.text("path").contains(','))
+  const Json* const path = call.arguments.find("path");
+  if (call.takes_claim && path != nullptr && path->text() != nullptr && path->text()->contains(','))
     return R"(this claims one path with a comma in it; for several, pass a list as "path")";
   const std::string glob = is_given(call.arguments, "glob") ? call.arguments.text("glob") : "";
   if (is_empty_list(result, "records") && !glob.empty() && is_plain_key(glob))

@@ -361,6 +361,10 @@ class SwarmAgent {
   // "~path/src/parser" claims files of a repository; see docs/features/files.md.
   // Where no coordinator answers, each of these calls ends 10 s after its `wait` with kTimeout.
   [[nodiscard]] Expected<HeldClaim> claim(std::string_view pattern, ClaimOptions options = {});
+  // Takes one claim on up to 100 paths of a repository: all of them, or none. Renew, release or
+  // hand it over by the `pattern` of the result. It fails like claim().
+  [[nodiscard]] Expected<HeldClaim> claim_paths(const std::vector<std::string>& paths,
+                                                const ClaimOptions& options = {});
   // Of one that this agent holds; the checkpoint, if one is given, is for whoever holds it next,
   // be it because this agent died. Failures: kDenied when it is not held any more.
   [[nodiscard]] Expected<HeldClaim> renew_claim(std::string_view pattern,

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "features/claims/claim_record.h"
-#include "features/claims/path_pattern.h"
+#include "features/claims/path_list.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/queries/inspection.h"
@@ -33,21 +33,41 @@ Status check_client_claim(const ClaimCommand& claim, const Arguments& arguments)
   return arguments.has("ttl") ? check_claim_time(claim.ttl_millis) : Status();
 }
 
-Result<std::string> claimed_pattern(const Arguments& arguments) {
+Status name_claim(ClaimRequest& claim, const Arguments& arguments) {
   if (arguments.has("path")) {
     if (arguments.has("pattern")) return wrong(R"("path" excludes "pattern")");
-    return path_claim(arguments.text("path"));
+    return set_claimed_paths(claim, arguments.texts("path"));
   }
   if (!arguments.has("pattern"))
     return wrong(R"(the field "pattern" is missing; for files, give "path")");
-  return normalize_claim_name(arguments.text("pattern"));
+  return set_claimed_name(claim, arguments.text("pattern"));
+}
+
+Status complete_claim(Request& request, ClaimCommand claim) {
+  const Arguments& arguments = request.arguments;
+  claim.token = FenceToken(arguments.natural("token"));
+  claim.ttl_millis = arguments.millis("ttl");
+  claim.wait_millis = arguments.millis("wait");
+  claim.renews = !arguments.has("renew") || arguments.flag("renew");
+  claim.to = AgentId(arguments.text("to"));
+  claim.can = arguments.texts("can");
+  claim.caller = arguments.text("caller");
+  claim.outlives_session = arguments.flag("survive_rejoin");
+  claim.keeps_place = arguments.flag("keep_place");
+  if (const Json* checkpoint = arguments.find("checkpoint"))
+    claim.checkpoint = checkpoint->text() != nullptr
+                           ? Register{ContentType::kText, *checkpoint->text()}
+                           : Register{ContentType::kJson, checkpoint->canonical()};
+  request.command = claim;
+  return request.agent.empty() ? check_client_claim(claim, arguments) : Status();
 }
 
 template <ClaimVerb kVerb>
 Status build_claim(Request& request) {
-  Result<std::string> pattern = claimed_pattern(request.arguments);
-  if (!pattern) return std::unexpected(pattern.error());
-  return set_claim_command(request, kVerb, *std::move(pattern));
+  ClaimCommand claim;
+  claim.verb = kVerb;
+  if (Status named = name_claim(claim, request.arguments); !named) return named;
+  return complete_claim(request, std::move(claim));
 }
 
 Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) {
@@ -61,6 +81,7 @@ Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) 
     if (claim) {
       add_holder(one, *claim);
       one.set("ttl_ms", claim->ttl_millis);
+      if (!claim->part_of.empty()) one.set("part_of", claim->part_of);
     } else {
       const auto ended = change.record->metadata.find("ended");
       if (ended != change.record->metadata.end()) one.set("ended", ended->second);
@@ -82,25 +103,10 @@ Result<Reply> call_claim_list(ClientExecutor& executor, const Request& request) 
 }  // namespace
 
 Status set_claim_command(Request& request, ClaimVerb verb, std::string pattern) {
-  const Arguments& arguments = request.arguments;
   ClaimCommand claim;
   claim.verb = verb;
   claim.pattern = std::move(pattern);
-  claim.token = FenceToken(arguments.natural("token"));
-  claim.ttl_millis = arguments.millis("ttl");
-  claim.wait_millis = arguments.millis("wait");
-  claim.renews = !arguments.has("renew") || arguments.flag("renew");
-  claim.to = AgentId(arguments.text("to"));
-  claim.can = arguments.texts("can");
-  claim.caller = arguments.text("caller");
-  claim.outlives_session = arguments.flag("survive_rejoin");
-  claim.keeps_place = arguments.flag("keep_place");
-  if (const Json* checkpoint = arguments.find("checkpoint"))
-    claim.checkpoint = checkpoint->text() != nullptr
-                           ? Register{ContentType::kText, *checkpoint->text()}
-                           : Register{ContentType::kJson, checkpoint->canonical()};
-  request.command = claim;
-  return request.agent.empty() ? check_client_claim(claim, arguments) : Status();
+  return complete_claim(request, std::move(claim));
 }
 
 std::vector<Parameter> acquiring(std::vector<Parameter> own) {
@@ -124,8 +130,9 @@ std::vector<Operation> claim_rows() {
   const Parameter pattern = {
       "pattern", kString, "PATTERN",
       "A key or a pattern: * matches any text, ? one byte; ~task/ID for a task"};
-  const Parameter path = {"path", kString, "--path PATH",
-                          "Files instead of keys: a git pattern from the repository's root"};
+  const Parameter path = {
+      "path", kNames, "--path PATH",
+      "Files instead of keys: git patterns from the repository's root, all or none"};
   const Parameter ttl = {"ttl", kDuration, "--ttl TIME", "New time to live; unchanged by default"};
   const Parameter checkpoint =
       Parameter{"checkpoint", kValue, "--checkpoint TEXT", "Progress to pass to the next holder"}

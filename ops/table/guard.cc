@@ -7,6 +7,8 @@
 
 #include "base/text.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/path_index.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "ops/client_executor.h"
 #include "ops/queries/records.h"
@@ -87,7 +89,7 @@ Result<FileClaims> read_file_claims(ClientExecutor& executor, const Request& req
   const Status read = each_record(
       executor.client(), every_claim.value(), executor.options(), [&](const Change& change) {
         std::optional<Claim> claim = claim_of(change.key, *change.record);
-        if (!claim) return;
+        if (!claim || is_path_list(claim->pattern)) return;
         std::vector<Claim>& list = caller.holds(*claim) ? claims.own : claims.of_others;
         list.push_back(*std::move(claim));
       });
@@ -98,13 +100,16 @@ Result<FileClaims> read_file_claims(ClientExecutor& executor, const Request& req
 Result<Reply> call_guard_check(ClientExecutor& executor, const Request& request) {
   const Result<FileClaims> claims = read_file_claims(executor, request);
   if (!claims) return std::unexpected(claims.error());
+  PathIndex own;
+  PathIndex of_others;
+  for (const Claim& claim : claims->own) own.add(claim);
+  for (const Claim& claim : claims->of_others) of_others.add(claim);
   Json::Array blocked;
   std::string text;
   for (const std::string& path : request.arguments.texts("paths")) {
-    const auto covers = [&](const Claim& one) { return path_claim_covers(one.pattern, path); };
-    const auto claim = std::ranges::find_if(claims->of_others, covers);
-    // Two claims can cover one file if a directory was taken for a file; see path_claims_overlap().
-    if (claim == claims->of_others.end() || std::ranges::any_of(claims->own, covers)) continue;
+    const Claim* const claim = of_others.find_covering(path);
+    // Two claims can cover one file in rare cases; see PathPattern::overlaps().
+    if (claim == nullptr || own.find_covering(path) != nullptr) continue;
     Json& item = blocked.emplace_back();
     add_holder(item.set("path", path).set("pattern", claim->pattern), *claim);
     if (blocked.size() <= kNamedPathsMax)

@@ -41,6 +41,9 @@ struct ClaimRequest {
   bool outlives_session = false;
   // To release: the claim's current checkpoint stays. `checkpoint` is for older coordinators.
   bool keeps_checkpoint = false;
+  // To take files, if `pattern` does not say all: the paths of a list, or one path with the file
+  // mark. See features/claims/path_list.h.
+  std::vector<std::string> paths{};
 };
 // With `request` 0, it tells a holder that its claim was revoked.
 struct ClaimResult {

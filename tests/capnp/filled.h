@@ -137,7 +137,7 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 15;
+inline constexpr int kFields<ClaimRequest> = 16;
 template <>
 inline constexpr int kFields<ClaimResult> = 14;
 template <>

@@ -65,6 +65,17 @@ BOOST_AUTO_TEST_CASE(a_claim_on_a_directory_covers_its_files) {
   BOOST_TEST(bob->claim("~path/src/a.c").has_value());
 }
 
+BOOST_AUTO_TEST_CASE(several_paths_are_one_claim) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  const auto bob = join(member(*hive, "bob"));
+  const HeldClaim held = take(ada->claim_paths({"a.c", "b.c"}));
+  BOOST_TEST((bob->claim_paths({"b.c", "c.c"}).error().code == StatusCode::kConflict));
+  BOOST_TEST(take(bob->claim_state("~path/b.c")).token == held.token);
+  BOOST_TEST(ada->release_claim(held.pattern).has_value());
+  BOOST_TEST(bob->claim_paths({"b.c", "c.c"}).has_value());
+}
+
 BOOST_AUTO_TEST_CASE(handles_take_long_strings_and_empty_chunks) {
   const auto hive = serve();
   const auto ada = join(member(*hive, "ada"));

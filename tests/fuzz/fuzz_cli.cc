@@ -14,6 +14,7 @@
 #include "cli/config/config.h"
 #include "crdt/amount.h"
 #include "crdt/op_bytes.h"
+#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "ops/durations.h"
 #include "ops/json_lines.h"
@@ -94,8 +95,11 @@ void try_path_claim(std::string_view text) {
   const Result<std::string> claim = path_claim(text);
   if (!told(claim)) return;
   WAGGLE_CHECK(path_claims_overlap(*claim, "~path/**"));
-  if (const Result<std::string> path = normalize_path(text)) (void)path_claim_covers(*claim, *path);
-  (void)path_claims_overlap(*claim, *claim);
+  if (const Result<std::string> path = normalize_path(text))
+    (void)PathPattern(*claim).covers(*path);
+  WAGGLE_CHECK(path_claims_overlap(*claim, with_file_mark(*claim)) && !is_path_list(*claim));
+  if (ClaimRequest list; set_claimed_paths(list, {std::string(text), "other"}))
+    WAGGLE_CHECK(check_claimed_paths(list) || claim->size() > limits::kClaimBytes);
   if (const auto again = path_claim(claim->substr(kPathClaims.size())))
     WAGGLE_CHECK(*again == *claim, "two names for one claim");
 }

@@ -219,35 +219,19 @@ class McpTest(McpCase):
     def test_a_list_of_paths_is_claimed_all_or_none(self):
         paths = ["c", "b", "a"]
         token = self.out("claim", "take", "~path/c").strip()
-        self.call("claim", action="claim", path=["a", "b"], wait=None)
-        self.call("claim", action="claim_release", path="b", checkpoint="half")
         self.assertEqual(self.call("claim", action="claim", path=paths)["code"], "conflict")
-        self.assertEqual(self.held(), ["~path/a"])
         waiting = self.send("tools/call", name="claim",
                             arguments={"action": "claim", "path": paths, "wait": 20})
         self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
-        self.assertIn("another call", self.call("claim", action="claim", path="b")["text"])
-        self.assertEqual(self.held(), ["~path/a"])
+        self.assertEqual(self.held(), [])
         self.out("claim", "release", "~path/c", "--token", token)
         result = self.receive(waiting)["structuredContent"]
-        self.assertEqual([one["pattern"][-1] for one in result["claims"]], paths)
-        self.assertEqual(result["claims"][1]["checkpoint"]["value"], "half")
-        self.assertTrue(self.call("claim", action="claim_renew", path=paths,
-                                  tokens=result["tokens"])["ok"])
-        self.assertFalse(self.call("claim", action="claim_release", path=["0", *paths])["ok"])
-        for bad in [], ["a", 1], ["a", "../b"], ["a", "a/b"], [str(n) for n in range(65)]:
+        self.assertEqual(self.held(), ["~path/a", result["pattern"], "~path/b", "~path/c"])
+        self.assertTrue(self.call("claim", action="claim_renew", path=paths)["ok"])
+        self.assertTrue(self.call("claim", action="claim_release", path=sorted(paths))["ok"])
+        for bad in [], ["a", 1], ["a", "../b"], [str(n) for n in range(101)]:
             self.assertEqual(self.call("claim", action="claim", path=bad)["code"], "rejected", bad)
         self.assertEqual(self.held(), [])
-
-    def test_a_waiting_list_gives_its_paths_to_another_caller(self):
-        token = self.out("claim", "take", "~path/a").strip()
-        self.out("claim", "take", "~path/b")
-        calls = [self.send("tools/call", name="claim",
-                           arguments={"action": "claim", "wait": 20, **arguments})
-                 for arguments in ({"path": ["a", "b"], "caller": "x"}, {"path": "a"})]
-        self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
-        self.out("claim", "release", "~path/a", "--token", token)
-        self.assertFalse(self.receive(calls[1])["isError"])
 
     def test_refusals_name_arguments_instead_of_flags(self):
         refusal = self.call("task_write", action="task_claim")["text"]

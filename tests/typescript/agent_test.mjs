@@ -171,6 +171,10 @@ await scenario("a team shares messages, results, files, amounts and objects", as
   assert.equal((await ended).tasks[0].result, 42);
 
   await ada.hold("~path/src/", () => assert.rejects(bob.guardCheck(["src/a.c"]), waggle.Conflict));
+  await ada.hold({ path: ["a", "b"] }, () =>
+    assert.rejects(bob.guardCheck(["b"]), waggle.Conflict),
+  );
+  await bob.guardCheck(["a", "b"]);
   await ada.incr("cost", 0.1 + 0.2);
   await ada.append("chat", { elements: [{ text: "hi" }, Uint8Array.of(255)] });
   assert.equal(await ada.get("cost"), 0.3);

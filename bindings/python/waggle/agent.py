@@ -94,8 +94,8 @@ class Agent(AgentBase[Reply]):
         batch._finish(self._run(batch._to_send()), self._session)
 
     @contextlib.contextmanager
-    def hold(self, pattern: str | None = None, *, path: str | None = None, ttl: Duration = 30,
-             wait: Duration = 0) -> Iterator[Claim]:
+    def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
+             ttl: Duration = 30, wait: Duration = 0) -> Iterator[Claim]:
         """Holds a claim on keys, or on the files at `path`, for the block.
 
         Raises Conflict if it is taken. After a `wait`, that exception is also a Timeout.

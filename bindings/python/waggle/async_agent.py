@@ -135,7 +135,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         batch._finish(await self._run(batch._to_send()), self._session)
 
     @contextlib.asynccontextmanager
-    async def hold(self, pattern: str | None = None, *, path: str | None = None,
+    async def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
                    ttl: Duration = 30, wait: Duration = 0) -> AsyncIterator[Claim]:
         """Holds a claim on keys, or on the files at `path`, for the block.
 

@@ -41,6 +41,8 @@ export interface AgentOptions extends ClientOptions {
   onProposal?: ProposalHandler;
 }
 
+/** A pattern of keys, or files of a repository. */
+export type Claimed = string | Required<Pick<Arguments["claim"], "path">>;
 /** Aborting `signal` ends the wait, or aborts the signal of the claim. */
 export type HoldOptions = Pick<Arguments["claim"], "ttl" | "wait"> & CallOptions;
 export type TaskOptions = Pick<Arguments["task_claim"], "can" | "of"> & HoldOptions;
@@ -134,11 +136,11 @@ export class Agent extends Client {
    * after `wait`, and Denied if it was lost before `work` ended.
    */
   async hold<T>(
-    pattern: string,
+    claimed: Claimed,
     work: (claim: Claim) => T | Promise<T>,
     options: HoldOptions = {},
   ): Promise<T> {
-    const lease = await this.acquire(pattern, options);
+    const lease = await this.acquire(claimed, options);
     const { grant } = lease;
     const { token } = grant;
     const release = () => this.claimRelease(grant.pattern, { token });
@@ -292,11 +294,17 @@ export class Agent extends Client {
   }
 
   /** If a grant has ended before it arrives, this goes on waiting. */
-  private async acquire(pattern: string, options: HoldOptions): Promise<Lease> {
+  private async acquire(claimed: Claimed, options: HoldOptions): Promise<Lease> {
     const wait = new Wait("claim", millis(options.wait ?? 0));
+    const [pattern, files] = typeof claimed === "string" ? [claimed] : [undefined, claimed];
     for (;;) {
       const requestedAt = performance.now();
-      const grant = await this.claim(pattern, { ...options, wait: wait.left, renew: false });
+      const grant = await this.claim(pattern, {
+        ...options,
+        ...files,
+        wait: wait.left,
+        renew: false,
+      });
       const lease = this.lease(grant, requestedAt, false);
       await abortable(lease.confirmed, options.signal).catch(ignore);
       if (!lease.signal.aborted && !options.signal?.aborted) return lease;

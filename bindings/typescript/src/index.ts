@@ -3,7 +3,14 @@
 // The public interface. docs/clients/typescript.md describes it.
 
 export { Agent } from "./agent.js";
-export type { AgentOptions, HoldOptions, TaskOptions, WatchEvent, WorkOptions } from "./agent.js";
+export type {
+  AgentOptions,
+  Claimed,
+  HoldOptions,
+  TaskOptions,
+  WatchEvent,
+  WorkOptions,
+} from "./agent.js";
 export type { Outcome } from "./attempt.js";
 export type { Change } from "./changes.js";
 export type { Claim, Task } from "./claims.js";

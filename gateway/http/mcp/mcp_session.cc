@@ -91,23 +91,17 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
     return Answer{failure_json(room.error())};
   const auto running = std::make_shared<Running>();
   running->id = id;
-  if (call.takes_claim) running->take = call;
   const auto held = member_->hold();
   std::unique_lock lock(shared_->mutex);
-  for (const std::shared_ptr<Running>& open : shared_->running)
-    if (const Status valid = open->take ? mcp::check_no_shared_path(call, *open->take) : Status();
-        !valid)
-      return Answer{failure_json(valid.error())};
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
   mcp::CallSteps steps(call);
-  for (bool cancelled = false; !steps.done() && !cancelled;) {
+  while (!steps.done()) {
     std::optional<Json> result = await_final(caller, running, steps);
-    cancelled = !result;
-    for (const Json& grant :
-         result ? steps.accept(*std::move(result), running->age()) : steps.cancel())
-      release_grant(member_, grant);
+    if (!result) break;
+    steps.accept(*std::move(result), running->age());
   }
+  if (!steps.done() && steps.new_grant() != nullptr) release_grant(member_, *steps.new_grant());
   lock.lock();
   shared_->running.erase(entry);
   if (!steps.done()) return std::nullopt;
@@ -148,7 +142,7 @@ std::optional<Json> McpSession::await_one(const Caller& caller,
   // Guarded by Shared::mutex. Each step has its own, because an abandoned one may still answer.
   const auto answer = std::make_shared<std::optional<Answer>>();
   const Member::CallId started =
-      member_->call(steps.next_call(member_->agent(), running->age()),
+      member_->call(steps.next_call(member_->agent()),
                     [shared = shared_, running, answer](Json result, const ObservedPtr& observed) {
                       const std::lock_guard lock(shared->mutex);
                       *answer = Answer{std::move(result), {observed}};

@@ -60,7 +60,6 @@ class McpSession {
     }
 
     Json id;
-    std::optional<mcp::ToolCall> take;  // set if it takes a claim
     Clock::time_point since = Clock::now();
     WakeSignal changed;
     std::atomic<bool> cancelled = false;

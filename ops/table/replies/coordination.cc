@@ -109,6 +109,7 @@ ClaimInfo: A held claim, or an ended one that left a checkpoint or whose worker 
   held boolean: Whether it is held
   ...ClaimHolder?
   ttl_ms? integer: Time to live
+  part_of? string: The pattern of the claim that holds this path together with others
   ended? string: How it ended
   since string: Timestamp of its last change
   checkpoint? RegisterValue: Progress stored with the claim
@@ -250,6 +251,7 @@ ProposalInfo: A proposal with its votes and outcome
   options? OptionEntry[]: Options to choose between
   method? 'approval'|'runoff': How an option is chosen
   supersedes? string: The earlier proposal that it closed
+  depends_on? {integer}: The versions that these keys must have when it is approved
   votes? {Vote}: Votes by agent; a list omits them while the proposal is open
   reasons? {string}: Reasons for the votes, by agent
   refused? {string}: Why a vote was not counted, by agent

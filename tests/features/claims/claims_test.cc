@@ -78,9 +78,9 @@ BOOST_AUTO_TEST_CASE(a_claim_covers_the_keys_that_match_it) {
   for (const char* free : {"plan", "job/", "jobs", "job/y", "", "jb/x"})
     BOOST_TEST(claims.over(free) == nullptr, free);
   for (const char* shares : {"plan/a", "plan/**", "p*", "*/x", "jo?", "?ob", "job"})
-    BOOST_TEST(claims.overlapping(shares) != nullptr, shares);
+    BOOST_TEST(claims.overlapping(claim_on(shares)) != nullptr, shares);
   for (const char* free : {"plan", "plans/*", "job/y*", "k*"})
-    BOOST_TEST(claims.overlapping(free) == nullptr, free);
+    BOOST_TEST(claims.overlapping(claim_on(free)) == nullptr, free);
   BOOST_TEST(claims.of_token(FenceToken(2))->pattern == "job");
   BOOST_TEST(claims.of_token(FenceToken(9)) == nullptr);
   claims.end("plan/*");
@@ -104,13 +104,13 @@ BOOST_AUTO_TEST_CASE(at_random_cover_and_overlap_are_what_trying_each_says) {
     const std::string pattern = some();
     const bool shares = std::ranges::any_of(
         held, [&](const std::string& one) { return globs_overlap(one, pattern); });
-    BOOST_TEST_REQUIRE((claims.overlapping(pattern) != nullptr) == shares, pattern);
+    BOOST_TEST_REQUIRE((claims.overlapping(claim_on(pattern)) != nullptr) == shares, pattern);
     clashes += shares ? 1 : 0;
     if (!shares) {
       claims.hold(claim(pattern, ++token), Instant{step});
       held.insert(pattern);
     } else if (random.chance(1, 2)) {
-      const std::string gone = claims.overlapping(pattern)->pattern;
+      const std::string gone = claims.overlapping(claim_on(pattern))->pattern;
       claims.end(gone);
       held.erase(gone);
     }
@@ -148,8 +148,8 @@ BOOST_AUTO_TEST_CASE(the_line_is_fair_among_those_who_share_a_key) {
   BOOST_TEST(*claims.line().wait(waiting("job", 3)) == 1u);
   BOOST_TEST(*claims.line().wait(waiting("plan/*", 1)) == 1u);  // asked again: its place stays
   BOOST_TEST(claims.line().size() == 3u);
-  BOOST_TEST(
-      (claims.line().somebody_waits_for("plan/c") && !claims.line().somebody_waits_for("other")));
+  BOOST_TEST((claims.line().somebody_waits_for(claim_on("plan/c")) &&
+              !claims.line().somebody_waits_for(claim_on("other"))));
   BOOST_TEST(granted(claims) == "3 ");
   claims.end("plan/a");
   BOOST_TEST(granted(claims) == "1 ");
@@ -281,11 +281,11 @@ BOOST_AUTO_TEST_CASE(there_are_bounds) {
   Claims claims;
   for (std::size_t i = 0; i < limits::kClaimPatterns; ++i)
     claims.hold(claim(fmt::format("p{}/*", i), i + 1), Instant{10});
-  BOOST_TEST((claims.room_for("q/*").error().code == Code::kOverloaded));
-  BOOST_TEST(claims.room_for("q").has_value());
+  BOOST_TEST((claims.room_for(claim_on("q/*")).error().code == Code::kOverloaded));
+  BOOST_TEST(claims.room_for(claim_on("q")).has_value());
   for (std::size_t i = claims.size(); i < limits::kClaims; ++i)
     claims.hold(claim(fmt::format("k{}", i), i + 1), Instant{10});
-  BOOST_TEST((claims.room_for("q").error().code == Code::kOverloaded));
+  BOOST_TEST((claims.room_for(claim_on("q")).error().code == Code::kOverloaded));
   for (std::size_t i = 0; i < limits::kClaimsWaiting; ++i)
     BOOST_TEST_REQUIRE(claims.line().wait(waiting("p0/x", i + 1)).has_value());
   BOOST_TEST((claims.line().wait(waiting("p0/x", 1'000'000)).error().code == Code::kOverloaded));

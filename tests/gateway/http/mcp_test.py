@@ -233,10 +233,10 @@ class WithoutSession(McpHttpCase):
     def test_lists_in_any_order_take_turns(self):
         def work(paths):
             for _ in range(5):
-                tokens = self.act("claim", "claim", path=paths, wait=20)["tokens"]
+                token = self.act("claim", "claim", path=paths, wait=20)["token"]
                 count = self.act("state_read", "get", key="n").get("value", 0)
                 self.act("state_write", "put", key="n", value=count + 1)
-                self.assertTrue(self.act("claim", "claim_release", path=paths, tokens=tokens)["ok"])
+                self.assertTrue(self.act("claim", "claim_release", path=paths, token=token)["ok"])
 
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(work, [["a", "b"], ["b", "c"], ["c", "a"], ["c", "b", "a"]]))
@@ -254,7 +254,7 @@ class WithoutSession(McpHttpCase):
 
     def test_only_the_token_acts_as_the_holder(self):
         self.initialize("?id=bob")
-        tokens = self.act("claim", "claim", path=["a", "b", "c", "d"])["tokens"]
+        tokens = [self.act("claim", "claim", path=path)["token"] for path in ("a", "b", ["c", "d"])]
         self.needs_token(tokens[0], "advanced", "guard_check", paths=["a"])
         checked = self.act("advanced", "guard_check", paths=["a", "b", "c"], tokens=tokens[:2])
         self.assertEqual([one["path"] for one in checked["blocked"]], ["c"])
@@ -263,8 +263,7 @@ class WithoutSession(McpHttpCase):
         self.needs_token(tokens[1], "claim", "claim_handover", path="b", to="bob")
         self.assertTrue(self.act("advanced", "guard_check", paths=["b"], agent="bob")["ok"])
         self.assertFalse(self.act("advanced", "guard_check", paths=["c"], agent="mcp")["ok"])
-        self.assertIn('"tokens"', self.act("claim", "claim_release", path=["c", "d"])["text"])
-        self.act("claim", "claim_release", path=["c", "d"], tokens=tokens[2:])
+        self.needs_token(tokens[2], "claim", "claim_release", path=["c", "d"])
         for report in "task_done", "task_fail":
             self.act("task_write", "task_add", title="t", task_id=report)
             token = self.act("task_write", "task_claim")["token"]

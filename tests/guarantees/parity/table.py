@@ -273,6 +273,8 @@ def claims(name):
         call("claim", path="src/a.ts"),
         call("guard_check", paths=["src/a.ts"]),
         call("claim_release", path="src/a.ts"),
+        call("claim", path=["src/a.ts", "src/b.ts"]),
+        call("claim_release", path=["src/b.ts", "src/a.ts"]),
         call("stop_waiting", caller="nobody"),
         boss("claim_list"),
     ]
@@ -482,6 +484,8 @@ def trees(name):
         call("node_create", **node, content="one"),
         call("node_create", "Conflict", **node, content="again"),
         call("node_update", **node, content="two"),
+        call("node_update", "Conflict", **node, content="x",
+             depends_on={"~tree/notes/text/top": 0}),
         call("node_move", **node, parent="top"),
         call("node_metadata", **node, metadata={"a": "b"}),
         call("node_embed", **node, embedding=[1, 0], model="m"),

@@ -1,0 +1,90 @@
+#include "features/claims/path_list.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/hash.h"
+#include "base/text.h"
+#include "features/claims/limits.h"
+#include "features/claims/path_pattern.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::string_view kListMark = "//+";
+constexpr std::size_t kListHashDigits = 16;
+constexpr std::size_t kListSuffixBytesMax = 32;
+
+// A final slash depends on whether the directory exists, so the name ignores it.
+std::string path_list_name(const std::map<std::string, bool>& paths) {
+  std::set<std::string> names;
+  for (const auto& [path, is_file] : paths)
+    names.insert(path.ends_with('/') ? other_spelling(path) : path);
+  const std::string_view first = *names.begin();
+  const std::string all = fmt::to_string(fmt::join(names, std::string(1, '\0')));
+  return fmt::format("{}{}{}-{}",
+                     first.size() + kListSuffixBytesMax > limits::kClaimBytes ? kPathClaims : first,
+                     kListMark, names.size() - 1, to_hex(hash128(all)).substr(0, kListHashDigits));
+}
+
+}  // namespace
+
+bool is_path_list(std::string_view name) {
+  const std::size_t mark = is_path_claim(name) ? name.rfind(kListMark) : std::string_view::npos;
+  if (mark == std::string_view::npos) return false;
+  const std::string_view suffix = name.substr(mark + kListMark.size());
+  return suffix.size() > kListHashDigits &&
+         suffix.find_first_not_of("0123456789abcdef-") == std::string_view::npos;
+}
+
+Status set_claimed_paths(ClaimRequest& request, const std::vector<std::string>& given) {
+  if (given.empty() || given.size() > limits::kClaimPaths)
+    return failed(
+        Code::kRejected,
+        fmt::format("a claim has 1 to {} paths, got {}; a directory or pattern counts as one",
+                    limits::kClaimPaths, given.size()));
+  std::map<std::string, bool> paths;  // whether each is known to be a file
+  for (const std::string& path : given) {
+    if (!is_utf8(path))
+      return failed(Code::kRejected,
+                    fmt::format("the path '{}' is not UTF-8", printable(path, 128)));
+    const Result<std::string> name = path_claim(path);
+    if (!name) return std::unexpected(name.error());
+    paths.try_emplace(*name, true).first->second &= path.starts_with(kFileMark);
+  }
+  request.pattern = paths.size() == 1 ? paths.begin()->first : path_list_name(paths);
+  request.paths.clear();
+  if (request.verb != ClaimVerb::kTake || (paths.size() == 1 && !paths.begin()->second)) return {};
+  for (const auto& [path, is_file] : paths)
+    request.paths.push_back(is_file ? with_file_mark(path) : path);
+  return {};
+}
+
+Status set_claimed_name(ClaimRequest& request, std::string_view name) {
+  if (is_path_claim(name) && !is_path_list(name))
+    return set_claimed_paths(request, {std::string(name.substr(kPathClaims.size()))});
+  request.pattern = name;
+  return {};
+}
+
+Status check_claimed_paths(const ClaimRequest& request) {
+  if (request.paths.empty() && (request.verb != ClaimVerb::kTake || !is_path_list(request.pattern)))
+    return {};
+  std::vector<std::string> given;
+  for (const std::string& path : request.paths)
+    if (is_path_claim(path)) given.push_back(path.substr(kPathClaims.size()));
+  ClaimRequest expected;
+  expected.verb = request.verb;
+  if (set_claimed_paths(expected, given) && expected.pattern == request.pattern &&
+      expected.paths == request.paths)
+    return {};
+  return failed(Code::kRejected,
+                fmt::format("claim: to take '{}', give the paths that it stands for",
+                            printable(request.pattern, 128)));
+}
+
+}  // namespace waggle
