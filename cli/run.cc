@@ -5,7 +5,10 @@
 #include "cli/args/options.h"
 #include "cli/commands/commands.h"
 #include "cli/config/config.h"
+#include "cli/guard/hooks.h"
+#include "cli/guard/settings.h"
 #include "cli/process/output.h"
+#include "cli/process/repository.h"
 #include "cli/source_commit.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
@@ -101,16 +104,41 @@ Status apply_flags(const CommandLine& line, Config& config) {
   return {};
 }
 
+NamedSettings repository_settings(const CommandLine& line) {
+  // Invalid settings must not prevent their own removal.
+  if (line.run == serve || (line.run == install_guard && line.arguments.flag("remove"))) return {};
+  const bool for_guard = line.run == install_guard || line.run == guard_status ||
+                         line.operation == find_operation("guard_check");
+  const WorktreePtr worktree = acting_worktree();
+  return worktree ? guard::read_settings(*worktree, for_guard) : NamedSettings();
+}
+
+Status enter_claimed_worktree(const CommandLine& line) {
+  if (!line.arguments.has("path")) return {};
+  const bool taking = line.operation == find_operation("claim");
+  Status entered = act_on_claimed_paths(line.arguments.texts("path"), taking);
+  if (entered && taking) guard::warn_if_unchecked(acting_worktree());
+  return entered;
+}
+
 }  // namespace
+
+Result<Config> command_config(const CommandLine& line) {
+  Result<Config> config = load_config(line.config, nullptr, repository_settings(line));
+  if (!config) return config;
+  if (const Status applied = apply_flags(line, *config); !applied)
+    return std::unexpected(applied.error());
+  return config;
+}
 
 int run(int argc, char** argv) {
   const auto line = parse_command_line(argc, argv);
   if (!line) return line.error();
   if (!line->needs_config) return line->run(*line, Config());
-  Result<Config> config = load_config(line->config);
+  if (const Status entered = enter_claimed_worktree(*line); !entered)
+    return fail_usage(entered.error().text, line->json);
+  const Result<Config> config = command_config(*line);
   if (!config) return fail_usage(config.error().text, line->json);
-  if (const Status applied = apply_flags(*line, *config); !applied)
-    return fail_usage(applied.error().text, line->json);
   return line->run(*line, *config);
 }
 

@@ -161,15 +161,21 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       "Example:\n"
       "  waggle task run --can python --wait 1h -- ./count-words")
       .operation = find_operation("task_claim");
-  declare(app, commands, install_guard, "guard install",
-          "Add a pre-commit hook that refuses files claimed by others",
-          {{"agent", kString, "--as NAME", "Name of the agent that works in this worktree"},
-           {"remove", kFlag, "--remove", "Take the guard out of the hook again"}},
-          "Existing hooks keep running. The hook serves all worktrees of the repository, and\n"
-          "remembers the coordinator and the swarm.\n"
-          "\n"
-          "Example:\n"
-          "  waggle guard install --as ada");
+  declare(
+      app, commands, install_guard, "guard install",
+      "Add git hooks that refuse commits of files claimed by others",
+      {{"agent", kString, "--as NAME", "Name of the agent that works in this worktree"},
+       {"remove", kFlag, "--remove", "Remove the guard and its settings"}},
+      "Existing hooks keep running. The guard serves all worktrees and submodules. All commands\n"
+      "in the repository then use this coordinator and swarm. WAGGLE_GUARD=off skips the check.\n"
+      "\n"
+      "Example:\n"
+      "  waggle guard install --as ada");
+  declare(
+      app, commands, guard_status, "guard status",
+      "Show whether each worktree's commits are checked", {},
+      "Runs the guard through each worktree's hook, without running other hooks.\n"
+      "Exit codes: 0 all are checked, 1 some are unchecked, or refused because the check fails.");
   declare(app, commands, reseal, "state reseal", "Re-encrypt sealed values with a new group key",
           {{"glob", kString, "GLOB", "Only keys that match"}, token_parameter()},
           "Give both keys, the new one first. Concurrent writes are not overwritten.\n"

@@ -23,6 +23,8 @@ namespace waggle::cli {
 
 // The whole program.
 int run(int argc, char** argv);
+// The settings from flags, environment, acting worktree and file. Fails with a usage error.
+[[nodiscard]] Result<Config> command_config(const CommandLine& line);
 
 CommandFunction run_operation;                           // operation_command.cc
 CommandFunction serve;                                   // serve.cc
@@ -31,6 +33,7 @@ CommandFunction mcp_serve;                               // mcp.cc
 CommandFunction claim_run, task_run;                     // claim.cc
 CommandFunction install_guard;                           // guard_install.cc
 CommandFunction check_guard;                             // guard_check.cc
+CommandFunction guard_status;                            // guard_status.cc
 CommandFunction conflict_diff;                           // conflict.cc
 CommandFunction receipt_show, receipt_verify, what_if;   // receipt.cc
 CommandFunction proposal_watch;                          // proposal.cc

@@ -588,8 +588,18 @@ Status apply_setting(std::string_view name, const std::string& text, Config& con
   return failed(Code::kInternal, fmt::format("unknown setting '{}'", name));
 }
 
-Result<Config> load_config(const std::optional<std::string>& path, std::string* used) {
+Result<Config> load_config(const std::optional<std::string>& path, std::string* used,
+                           const NamedSettings& repository) {
   Config config;
+  const auto apply_repository = [&]() -> Status {
+    for (const auto& [name, value] : repository)
+      if (const Status set = apply_setting(name, value, config); !set)
+        return failed(Code::kRejected,
+                      "section [waggle] of git's configuration: " + set.error().text);
+    return {};
+  };
+  if (const Status applied = path ? apply_repository() : Status(); !applied)
+    return std::unexpected(applied.error());
   std::string file;
   if (path) {
     file = *path;
@@ -604,6 +614,8 @@ Result<Config> load_config(const std::optional<std::string>& path, std::string* 
     if (const Status applied = apply_document(*document, file, config); !applied)
       return std::unexpected(applied.error());
   }
+  if (const Status applied = path ? Status() : apply_repository(); !applied)
+    return std::unexpected(applied.error());
   if (const Status applied = apply_environment(config); !applied)
     return std::unexpected(applied.error());
   if (used != nullptr) *used = file;

@@ -8,6 +8,7 @@
 // expected; nothing is skipped on the quiet.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -114,10 +115,15 @@ using ConfigDocument = std::vector<ConfigSection>;
 // Sets "section.name" from a command-line value.
 [[nodiscard]] Status apply_setting(std::string_view name, const std::string& text, Config& config);
 
+// Values by "section.name".
+using NamedSettings = std::map<std::string, std::string>;
+
 // Defaults, then the file (`path`, or WAGGLE_CONFIG, or the default file if it exists), then the
-// environment. `used` gets the path of the file that was read, or nothing.
+// environment. `used` gets the path of the file that was read, or nothing. The settings of a git
+// `repository` override the file, unless `path` names it.
 [[nodiscard]] Result<Config> load_config(const std::optional<std::string>& path,
-                                         std::string* used = nullptr);
+                                         std::string* used = nullptr,
+                                         const NamedSettings& repository = {});
 
 // A commented file with every setting at its default, which checks.
 [[nodiscard]] std::string default_config_text();

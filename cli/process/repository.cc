@@ -1,21 +1,14 @@
 #include "cli/process/repository.h"
 
-#include <algorithm>
-#include <cerrno>
 #include <climits>
 #include <cstdlib>
-#include <cstring>
-#include <fstream>
-#include <iterator>
-#include <sstream>
 
 #include <fmt/format.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "cli/process/child.h"
+#include "cli/process/output.h"
 
 namespace waggle::cli {
 namespace {
@@ -24,19 +17,11 @@ namespace fs = std::filesystem;
 
 constexpr std::size_t kLabelNameBytes = 48;
 
-std::string first_line_of(const fs::path& file) {
-  const std::string text = file_text(file);
-  return text.substr(0, text.find_first_of("\r\n"));
-}
-
-bool is_present(const fs::path& path) {
-  std::error_code ignored;
-  return fs::exists(fs::symlink_status(path, ignored));
-}
+WorktreePtr worktree_of_named_files;
 
 bool is_link(const fs::path& path) {
   std::error_code ignored;
-  return fs::is_symlink(path, ignored);
+  return path.has_filename() && fs::is_symlink(path, ignored);
 }
 
 fs::path working_directory() {
@@ -44,74 +29,70 @@ fs::path working_directory() {
   return fs::current_path(ignored);
 }
 
-fs::path without_links(const fs::path& path) {
-  std::error_code error;
-  fs::path resolved = fs::weakly_canonical(path, error);
-  return error ? path.lexically_normal() : std::move(resolved);
+bool is_bare_path(const std::string& given) {
+  const std::string first = given.substr(0, given.find('/'));
+  return !first.empty() && first != "." && first != "..";
 }
 
-std::optional<Worktree> worktree_around(fs::path directory) {
-  constexpr std::string_view kLink = "gitdir: ";
-  for (;; directory = directory.parent_path()) {
-    const fs::path marker = directory / ".git";
-    if (is_present(marker / "HEAD")) return Worktree{directory, marker};
-    if (const std::string line = first_line_of(marker); line.starts_with(kLink))
-      return Worktree{directory, without_links(directory / line.substr(kLink.size()))};
-    if (!directory.has_relative_path()) return std::nullopt;
-  }
-}
-
-// A submodule's files belong to the repository above it, unless the command runs inside it.
-std::optional<Worktree> worktree_of(const fs::path& path, const std::optional<Worktree>& current) {
-  std::optional<Worktree> found = worktree_around(path);
-  while (found && current && found->root != current->root &&
-         found->git_directory.string().contains("/modules/") && found->root.has_relative_path())
-    found = worktree_around(found->root.parent_path());
-  return found;
-}
-
-fs::path absolute_path(const std::string& given, PathBase base, const Worktree& worktree) {
-  fs::path from_here = working_directory() / given;
-  const fs::path from_root = worktree.root / given;
-  const fs::path first = *fs::path(given).begin();
-  if (base == PathBase::kCurrentDirectory || first == "." || first == "..") return from_here;
-  return is_present(from_here) && !is_present(from_root) ? from_here : from_root;
-}
-
-Result<std::vector<std::string>> staged_against(const std::string& commit) {
-  std::vector<std::string> arguments = {"diff",         "--cached",      "--name-only",
-                                        "--no-renames", "--no-relative", "-z"};
-  if (!commit.empty()) arguments.insert(arguments.end(), {commit, "--"});
-  const Result<std::string> output = run_git(std::move(arguments));
-  if (!output) return std::unexpected(output.error());
-  std::vector<std::string> paths;
-  std::istringstream names(*output);
-  for (std::string name; std::getline(names, name, '\0');) paths.push_back(name);
-  std::ranges::sort(paths);
-  return paths;
-}
-
-std::string variable_or_empty(const char* name) {
-  const char* const value = std::getenv(name);
-  return value != nullptr ? value : "";
-}
-
-}  // namespace
-
-std::string Worktree::label() const {
+std::string worktree_label(const Worktree& worktree) {
+  if (worktree.superproject && !worktree.is_linked()) return worktree_label(*worktree.superproject);
   char host[HOST_NAME_MAX + 1] = {};
   (void)gethostname(host, HOST_NAME_MAX);
   CanonicalBytes place;
   place.text(host);
-  place.text(root.string());
-  const std::string name = root.filename().string();
+  place.text(worktree.root.string());
+  const std::string name = worktree.root.filename().string();
   return fmt::format("{}#{:08x}",
                      is_utf8(name) && name.size() <= kLabelNameBytes ? name : "worktree",
                      static_cast<std::uint32_t>(place.hash().low));
 }
 
-std::optional<Worktree> current_worktree() {
-  return worktree_around(working_directory());
+std::string worktree_agent(const Worktree& worktree) {
+  std::string name = first_line_of(agent_file(worktree));
+  if (!name.empty() || !worktree.superproject || worktree.is_linked()) return name;
+  return worktree_agent(*worktree.superproject);
+}
+
+std::optional<RepositoryFile> file_in_worktree(const fs::path& path, const WorktreePtr& current) {
+  const bool names_link = is_link(path);
+  WorktreePtr worktree = worktree_around(names_link ? path.parent_path() : path);
+  // A worktree that GIT_DIR selects has no `.git` by which to find it.
+  if (current && worktree != current && is_within(path, current->root) &&
+      (!worktree || is_within(current->root, worktree->root)))
+    worktree = current;
+  if (!worktree || !is_within(path, worktree->root)) return std::nullopt;
+  std::string name = worktree->prefix + path.lexically_relative(worktree->root).string();
+  if (std::error_code ignored;
+      !names_link && fs::is_directory(path, ignored) && !name.ends_with('/'))
+    name += '/';
+  return RepositoryFile{std::move(worktree), std::move(name)};
+}
+
+// What exists never changes the meaning of a path, but it can show that another file was meant.
+Status check_path_from_root(const std::string& given) {
+  const WorktreePtr current = current_worktree();
+  if (!current || !is_bare_path(given) || working_directory() == current->root) return {};
+  const std::string advice = fmt::format(
+      "'{0}' starts at the repository's root; write './{0}' to start at the current directory",
+      printable(given, 200));
+  const bool exists_here = is_present(given);
+  if (exists_here && !is_present(current->root / given)) return failed(Code::kRejected, advice);
+  if (exists_here || !is_present(current->root / given.substr(0, given.find('/')))) say(advice);
+  return {};
+}
+
+}  // namespace
+
+WorktreePtr acting_worktree() {
+  return worktree_of_named_files ? worktree_of_named_files : current_worktree();
+}
+
+void set_acting_worktree(WorktreePtr worktree) {
+  worktree_of_named_files = std::move(worktree);
+}
+
+fs::path agent_file(const Worktree& worktree) {
+  return worktree.git_directory / "waggle-agent";
 }
 
 Environment holder_environment(const std::string& name, bool has_key) {
@@ -122,80 +103,51 @@ std::string acting_name(const std::string& given) {
   if (!given.empty()) return given;
   if (std::string name = variable_or_empty("WAGGLE_AGENT"); !name.empty())
     return name == variable_or_empty("WAGGLE_HOLDER") ? std::string() : name;
-  const std::optional<Worktree> worktree = current_worktree();
-  return worktree ? first_line_of(worktree->agent_file()) : std::string();
+  const WorktreePtr worktree = acting_worktree();
+  return worktree ? worktree_agent(*worktree) : std::string();
 }
 
 std::string file_holder_name(const std::string& given) {
   if (std::string name = acting_name(given); !name.empty()) return name;
   if (std::string name = variable_or_empty("WAGGLE_AGENT"); !name.empty()) return name;
-  const std::optional<Worktree> worktree = current_worktree();
-  return worktree ? worktree->label() : std::string();
+  const WorktreePtr worktree = acting_worktree();
+  return worktree ? worktree_label(*worktree) : std::string();
 }
 
-std::optional<std::string> repository_path(const std::string& given, PathBase base,
-                                           FinalLink link) {
-  const std::optional<Worktree> current = current_worktree();
-  const bool is_absolute = given.starts_with('/');
-  if (given.empty() || (!current && !is_absolute)) return given;
-  const fs::path written = is_absolute ? fs::path(given) : absolute_path(given, base, *current);
-  std::vector<fs::path> candidates;
-  if (link == FinalLink::kKeep && written.has_filename() && is_link(written))
-    candidates.push_back(without_links(written.parent_path()) / written.filename());
-  candidates.push_back(without_links(written));
+std::optional<RepositoryFile> locate_file(const std::string& given, PathBase base, FinalLink link) {
+  if (given.empty()) return RepositoryFile{};
+  const WorktreePtr current = current_worktree();
+  const bool from_root = current && base == PathBase::kRoot && is_bare_path(given);
+  const fs::path written = (from_root ? current->root : working_directory()) / given;
+  std::optional<RepositoryFile> file;
+  if (link == FinalLink::kKeep && is_link(written))
+    file = file_in_worktree(without_links(written.parent_path()) / written.filename(), current);
+  if (!file) file = file_in_worktree(without_links(written), current);
   // A link that leaves the repository is itself a file of the repository.
-  candidates.push_back(written.lexically_normal());
-  for (const fs::path& path : candidates) {
-    const bool names_link = path.has_filename() && is_link(path);
-    const std::optional<Worktree> worktree =
-        worktree_of(names_link ? path.parent_path() : path, current);
-    if (!worktree) continue;
-    std::string relative = path.lexically_relative(worktree->root).string();
-    if (std::error_code ignored;
-        !names_link && fs::is_directory(path, ignored) && !relative.ends_with('/'))
-      relative += '/';
-    return relative;
+  if (!file) file = file_in_worktree(written.lexically_normal(), current);
+  if (!file && !current && !given.starts_with('/')) return RepositoryFile{nullptr, given};
+  return file;
+}
+
+std::optional<std::string> repository_path(const std::string& given, PathBase base) {
+  const std::optional<RepositoryFile> file = locate_file(given, base);
+  return file ? std::optional(file->path) : std::nullopt;
+}
+
+Status act_on_claimed_paths(const std::vector<std::string>& paths, bool taking) {
+  WorktreePtr first;
+  for (const std::string& given : paths) {
+    if (Status meant = taking ? check_path_from_root(given) : Status(); !meant) return meant;
+    const std::optional<RepositoryFile> file = locate_file(given, PathBase::kRoot);
+    if (!file || !file->worktree) continue;
+    if (!first) first = file->worktree;
+    if (first->outermost().common_directory != file->worktree->outermost().common_directory)
+      return failed(
+          Code::kRejected,
+          fmt::format("'{}' is in another repository; claim it separately", printable(given, 200)));
   }
-  return std::nullopt;
-}
-
-Result<std::string> run_git(std::vector<std::string> arguments) {
-  arguments.insert(arguments.begin(), "git");
-  const int output = memory_file("");
-  const pid_t child = output < 0 ? -1 : start_child(arguments, {}, {.output = output});
-  const int error = errno;
-  int status = 0;
-  while (child >= 0 && waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  std::string text;
-  char buffer[65'536];
-  for (ssize_t got = 0;
-       (got = pread(output, buffer, sizeof buffer, static_cast<off_t>(text.size()))) > 0;)
-    text.append(buffer, static_cast<std::size_t>(got));
-  if (output >= 0) close(output);
-  if (child < 0)
-    return failed(Code::kRejected, fmt::format("cannot run git: {}", std::strerror(error)));
-  if (status != 0) return failed(Code::kRejected, fmt::format("`git {}` failed", arguments[1]));
-  return text;
-}
-
-Result<std::vector<std::string>> staged_paths() {
-  const std::optional<Worktree> worktree = current_worktree();
-  if (!worktree && std::getenv("GIT_DIR") == nullptr)
-    return failed(Code::kRejected, "the current directory is not in a git repository");
-  Result<std::vector<std::string>> staged = staged_against("");
-  if (!staged || !worktree || !is_present(worktree->git_directory / "MERGE_HEAD")) return staged;
-  const Result<std::vector<std::string>> own = staged_against("MERGE_HEAD");
-  if (!own) return std::unexpected(own.error());
-  std::erase_if(*staged,
-                [&](const std::string& path) { return !std::ranges::binary_search(*own, path); });
-  return staged;
-}
-
-std::string file_text(const fs::path& file) {
-  if (std::error_code ignored; !fs::is_regular_file(file, ignored)) return {};
-  std::ifstream stream(file, std::ios::binary);
-  return {std::istreambuf_iterator<char>(stream), {}};
+  set_acting_worktree(std::move(first));
+  return {};
 }
 
 }  // namespace waggle::cli

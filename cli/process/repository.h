@@ -1,5 +1,5 @@
 #pragma once
-// The git worktree in which a command runs, and the names of its files as claims know them.
+// The worktree for which a command acts, and the names of its agent and files as claims know them.
 
 #include <filesystem>
 #include <optional>
@@ -8,47 +8,44 @@
 
 #include "base/status.h"
 #include "cli/process/child.h"
+#include "cli/process/git.h"
 
 namespace waggle::cli {
 
-struct Worktree {
-  std::filesystem::path root;
-  std::filesystem::path git_directory;  // its own, not the one that all worktrees share
+// The worktree whose agent and settings the command uses: that of the files that it names, or else
+// the current one. It is set before the command starts any thread.
+[[nodiscard]] WorktreePtr acting_worktree();
+void set_acting_worktree(WorktreePtr worktree);
 
-  // Holds the name that `waggle guard install --as` gave to the agent that works here.
-  [[nodiscard]] std::filesystem::path agent_file() const { return git_directory / "waggle-agent"; }
-  // Stands for an agent without a name. No other worktree has the same label.
-  [[nodiscard]] std::string label() const;
-};
-
-// The worktree that contains the current directory.
-[[nodiscard]] std::optional<Worktree> current_worktree();
+// Holds the name that `waggle guard install --as` gave to the worktree's agent.
+[[nodiscard]] std::filesystem::path agent_file(const Worktree& worktree);
 
 // What a command under `--as NAME` gets. A key decides which agent acts, so with one the name only
 // labels claims. WAGGLE_HOLDER then repeats it.
 [[nodiscard]] Environment holder_environment(const std::string& name, bool has_key);
 
-// `given`, or else WAGGLE_AGENT, or else the name of the current worktree's agent. Empty if there
+// `given`, or else WAGGLE_AGENT, or else the name of the acting worktree's agent. Empty if there
 // is none, or if WAGGLE_AGENT is only a label.
 [[nodiscard]] std::string acting_name(const std::string& given);
-// The same, but a label counts, and the worktree's label is the last resort.
+// The same, but a label counts, and a label that no other worktree has is the last resort.
 [[nodiscard]] std::string file_holder_name(const std::string& given);
 
-// Where a path starts that does not begin with "/", "./" or "../". With kRoot, a path that exists
-// only in the current directory starts there.
+// Where a path starts that does not begin with "/", "./" or "../".
 enum class PathBase : std::uint8_t { kRoot, kCurrentDirectory };
 // Whether a path that ends in a symbolic link names the link, as in git, or its target.
 enum class FinalLink : std::uint8_t { kKeep, kFollow };
-// Converts a path or pattern to one from its repository's root. Returns nothing if it is outside.
-[[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base,
-                                                         FinalLink link = FinalLink::kKeep);
 
-// Runs git and returns its output. Fails with kRejected.
-[[nodiscard]] Result<std::string> run_git(std::vector<std::string> arguments);
-// The files that the next commit changes, without those that a merge only brings in.
-[[nodiscard]] Result<std::vector<std::string>> staged_paths();
+struct RepositoryFile {
+  WorktreePtr worktree;  // null for a relative path that was given outside any repository
+  std::string path;      // from the root of the outermost superproject
+};
+// Resolves a path or pattern. Returns nothing if it is outside all repositories.
+[[nodiscard]] std::optional<RepositoryFile> locate_file(const std::string& given, PathBase base,
+                                                        FinalLink link = FinalLink::kKeep);
+[[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base);
 
-// Empty if the file cannot be read.
-[[nodiscard]] std::string file_text(const std::filesystem::path& file);
+// Sets the acting worktree for a claim on these paths. Fails with kRejected if they are in several
+// repositories, or if a claim being taken would miss the file that its path evidently means.
+[[nodiscard]] Status act_on_claimed_paths(const std::vector<std::string>& paths, bool taking);
 
 }  // namespace waggle::cli

@@ -52,7 +52,7 @@ class FileClaims(program.Case):
         token = self.must(self.main, "claim", "take", "--path", "src/parser", "--as", "ada")
         (self.other / "link").symlink_to("src")
         for where, path in [("", "./src//parser/"), ("", "src/x/../parser"), ("src", "./parser"),
-                            ("src", "src/parser"), ("src", "parser"), ("", "link/parser"),
+                            ("src", "src/parser"), ("", "link/parser"),
                             ("src/parser", "."), ("", str(self.other / "src/parser")), ("", "src"),
                             ("", "src/parser/new.c"), ("", "**/*.c"), ("", ".")]:
             done = self.run_in(self.other / where, "claim", "take", "--path", path)

@@ -1,0 +1,224 @@
+#include "cli/guard/hooks.h"
+
+#include <algorithm>
+#include <array>
+#include <cstring>
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include "cli/guard/files.h"
+#include "cli/guard/scripts.h"
+#include "cli/process/output.h"
+
+namespace waggle::cli::guard {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::string_view kShebang = "#!/bin/sh\n";
+constexpr std::string_view kHuskyHooks = ".husky/_";
+constexpr std::string_view kExcludeComment = "# Added by `waggle guard install`.\n";
+// What remains without the call in the wrapper that version 0.2.0 put in place of some hooks.
+constexpr std::string_view kOldWrapper = R"sh(#!/bin/sh
+if [ -x "$0.before-waggle" ]; then exec "$0.before-waggle" "$@"; fi
+)sh";
+
+bool is_executable(const fs::path& file) {
+  return access(file.c_str(), X_OK) == 0;
+}
+
+// Editing through a link would change a file that other hooks or repositories use.
+bool is_plain_file(const fs::path& file) {
+  std::error_code ignored;
+  return fs::is_regular_file(fs::symlink_status(file, ignored));
+}
+
+bool is_shell_script(const std::string& text) {
+  const std::size_t end = text.find('\n');
+  if (end == std::string::npos || !text.starts_with("#!")) return false;
+  const std::string line = text.substr(0, end) + ' ';
+  return std::ranges::any_of(std::array{"sh", "bash", "dash", "zsh", "ksh"},
+                             [&](const char* shell) {
+                               return line.contains(fmt::format("/{} ", shell)) ||
+                                      line.contains(fmt::format(" {} ", shell));
+                             });
+}
+
+bool can_take_call(const fs::path& file) {
+  return !is_present(file) ||
+         (is_plain_file(file) && is_executable(file) && is_shell_script(file_text(file)));
+}
+
+bool is_husky_directory(const fs::path& directory) {
+  return directory.filename() == "_" && is_present(directory / "h");
+}
+
+bool is_lefthook_script(const fs::path& file) {
+  return file_text(file).contains("call_lefthook run");
+}
+
+bool may_serve_other_repositories(const fs::path& directory,
+                                  const std::vector<WorktreePtr>& related) {
+  return std::ranges::none_of(related, [&](const WorktreePtr& worktree) {
+    return is_within(directory, worktree->root) || is_within(directory, worktree->common_directory);
+  });
+}
+
+std::string without_part(std::string text, std::string_view part) {
+  if (const std::size_t at = text.find(part); at != std::string::npos) text.erase(at, part.size());
+  return text;
+}
+
+// The call comes first, so that nothing in the hook can exit before it.
+std::string with_call(const std::string& script, const Hook& hook) {
+  std::string text = without_part(script, hook.call);
+  return text.insert(text.starts_with("#!") ? text.find('\n') + 1 : 0, hook.call);
+}
+
+Status add_call(const fs::path& file, const Hook& hook) {
+  const std::string before = is_present(file) ? file_text(file) : std::string(kShebang);
+  const std::string after = with_call(before, hook);
+  return after == before ? Status() : replace_file(file, after);
+}
+
+Status remove_call(const fs::path& file, const Hook& hook) {
+  const std::string before = file_text(file);
+  if (!is_plain_file(file) || !before.contains(hook.call)) return {};
+  const std::string after = without_part(before, hook.call);
+  const fs::path wrapped = file.parent_path() / "pre-commit.before-waggle";
+  if (after == kOldWrapper && is_present(wrapped)) return rename_file(wrapped, file);
+  return after == kShebang || after == kOldWrapper ? remove_file(file) : replace_file(file, after);
+}
+
+// An untracked hook would be committed, stashed or cleaned away, and block `git worktree remove`.
+Status set_ignored(const Worktree& worktree, const fs::path& file, bool ignored) {
+  if (!is_within(file, worktree.root) || is_within(file, worktree.common_directory)) return {};
+  std::string entry = fmt::format("\n{}/", kExcludeComment);
+  for (const char c : file.lexically_relative(worktree.root).string()) {
+    if (std::string_view("\\*?[").contains(c)) entry += '\\';
+    entry += c;
+  }
+  entry += '\n';
+  const fs::path exclude = without_links(worktree.common_directory / "info/exclude");
+  const std::string text = file_text(exclude);
+  if (text.contains(entry) == ignored) return {};
+  return replace_file(exclude, ignored ? text + entry : without_part(text, entry));
+}
+
+Status add_transaction_call(const Worktree& worktree, const fs::path& directory) {
+  const fs::path file = directory / kTransactionHook.name;
+  const bool is_own = without_part(file_text(file), kTransactionHook.call) == kShebang;
+  if (is_own && !is_executable(file))
+    if (Status removed = remove_file(file); !removed) return removed;
+  if (!can_take_call(file))
+    return failed(Code::kRejected,
+                  fmt::format("'{}' is a link or not an executable shell script; move it, and run "
+                              "it from a shell script of that name",
+                              file.string()));
+  if (is_lefthook_script(file))
+    say(
+        fmt::format("lefthook manages '{}'; run `waggle guard install` again after each `lefthook "
+                    "install` or change to its configuration",
+                    file.string()));
+  if (is_own || !is_present(file))
+    if (Status ignored = set_ignored(worktree, file, true); !ignored) return ignored;
+  return add_call(file, kTransactionHook);
+}
+
+// Hook managers rewrite their scripts, so the call goes into the file that they run for the user.
+Status register_hook(const Worktree& worktree, const Hook& hook) {
+  fs::path file = worktree.hooks / hook.name;
+  if (is_husky_directory(worktree.hooks)) {
+    file = worktree.hooks.parent_path() / hook.name;
+    return !is_present(file) || is_plain_file(file) ? add_call(file, hook) : Status();
+  }
+  if (file_text(file).contains("# File generated by pre-commit")) file += ".legacy";
+  return can_take_call(file) && !is_lefthook_script(file) ? add_call(file, hook) : Status();
+}
+
+Status remove_from_directory(const fs::path& directory, const Hook& hook) {
+  // pre-commit and lefthook rename the hooks that they replace.
+  for (const char* suffix : {"", ".legacy", ".old"})
+    if (Status removed = remove_call(directory / fmt::format("{}{}", hook.name, suffix), hook);
+        !removed)
+      return removed;
+  return is_husky_directory(directory) ? remove_call(directory.parent_path() / hook.name, hook)
+                                       : Status();
+}
+
+}  // namespace
+
+Status add_transaction_hook(const Worktree& worktree) {
+  if (worktree.hooks.empty()) return failed(Code::kRejected, hook_problem(worktree));
+  // Installing or uninstalling husky moves core.hooksPath between these two directories.
+  // Neither is needed yet, so a failure there is not an error.
+  if (is_present(worktree.root / ".husky") || is_present(worktree.root / "package.json"))
+    for (const fs::path& directory :
+         {worktree.root / kHuskyHooks, worktree.common_directory / "hooks"})
+      (void)add_transaction_call(worktree, without_links(directory));
+  return add_transaction_call(worktree, worktree.hooks);
+}
+
+Status add_optional_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& related) {
+  // Hooks in the project's files reach the other worktrees through a commit.
+  if (worktree.relative_hooks && (worktree.is_linked() || &worktree != related.front().get()))
+    return {};
+  Status done;
+  // Version 0.2.0 wrapped some hooks, and edited those of hook managers.
+  if (!may_serve_other_repositories(worktree.hooks, related))
+    done = remove_from_directory(worktree.hooks, kPreCommitHook);
+  if (done) done = register_hook(worktree, kPreCommitHook);
+  if (done && worktree.relative_hooks) done = register_hook(worktree, kCheckoutHook);
+  return done;
+}
+
+Status remove_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& related) {
+  const fs::path husky = worktree.root / kHuskyHooks;
+  for (const fs::path& directory :
+       {worktree.hooks, without_links(worktree.common_directory / "hooks"), without_links(husky)}) {
+    if (directory.empty() || may_serve_other_repositories(directory, related)) continue;
+    Status done = remove_from_directory(directory, kTransactionHook);
+    if (done) done = set_ignored(worktree, directory / kTransactionHook.name, false);
+    // Calls that reached another agent's files through a commit leave them the same way.
+    const bool is_theirs = worktree.is_linked() && &worktree != related.front().get() &&
+                           is_within(directory, worktree.root);
+    for (const Hook* hook : {&kPreCommitHook, &kCheckoutHook})
+      if (done && !is_theirs) done = remove_from_directory(directory, *hook);
+    if (!done) return done;
+  }
+  if (rmdir(husky.c_str()) == 0) (void)rmdir(husky.parent_path().c_str());
+  return {};
+}
+
+bool git_lacks_transaction_hook() {
+  return strverscmp(run_git({}, {"version"}).value_or("").c_str(), "git version 2.28") < 0;
+}
+
+std::string hook_problem(const Worktree& worktree) {
+  if (worktree.hooks.empty()) return "git cannot read this worktree";
+  const std::string script = file_text(kTransactionHook.script_file(worktree));
+  if (script.empty())
+    return is_present(kPreCommitHook.script_file(worktree))
+               ? "the guard is from an earlier version, which checks at most `git commit`"
+               : "the guard is not installed";
+  if (!script.ends_with(kTransactionHook.script))
+    return "the guard's script was edited, or is from another version";
+  const fs::path file = worktree.hooks / kTransactionHook.name;
+  const std::string text = file_text(file);
+  if (!is_executable(file)) return fmt::format("'{}' is missing or not executable", file.string());
+  if (!is_shell_script(text) || text != with_call(text, kTransactionHook))
+    return fmt::format("'{}' does not start with the guard", file.string());
+  return {};
+}
+
+void warn_if_unchecked(const WorktreePtr& worktree) {
+  if (!worktree || worktree->hooks.empty() ||
+      !is_present(kTransactionHook.script_file(worktree->outermost())))
+    return;
+  if (const std::string problem = hook_problem(*worktree); !problem.empty())
+    say(fmt::format("the guard misses commits in '{}': {}; run `waggle guard install`",
+                    worktree->root.string(), problem));
+}
+
+}  // namespace waggle::cli::guard
