@@ -5,3 +5,5 @@ set_tests_properties(cli_protocol_test PROPERTIES LABELS integration)
 
 waggle_python_tests(cli)
 waggle_long_tests("^cli_(readme|snapshot|whole_objects|long_task|.*_demo)_test")
+
+add_subdirectory(guard)
