@@ -83,7 +83,7 @@ Status warn_of_braces(Arguments& arguments) {
 Status resolve_claimed_path(Arguments& arguments) {
   Json::Array paths;
   for (const std::string& given : arguments.texts("path")) {
-    const std::optional<std::string> path = repository_path(given, PathBase::kRoot);
+    const std::optional<std::string> path = path_to_claim(given);
     if (!path) return wrong(fmt::format("'{}' is not in a git repository", printable(given, 200)));
     paths.emplace_back(*path);
   }

@@ -15,13 +15,19 @@
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 #include "cli/process/signals.h"
+#include "features/claims/path_pattern.h"
 #include "gateway/mcp/server.h"
 
 namespace waggle::cli {
 namespace {
 
+// A relative path keeps its meaning, and only learns whether it is a file.
 std::optional<std::string> path_from_root(const std::string& path) {
-  return repository_path(path, PathBase::kRoot);
+  if (path.starts_with('/')) return path_to_claim(path);
+  const Result<std::string> plain = normalize_path(path);
+  if (!plain) return std::nullopt;
+  const std::string marked = std::string(kFileMark) + *plain;
+  return path_to_claim(*plain) == marked ? marked : path;
 }
 
 class McpProgram {

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "cli/process/output.h"
+#include "features/claims/path_pattern.h"
 
 namespace waggle::cli {
 namespace {
@@ -62,10 +63,11 @@ std::optional<RepositoryFile> file_in_worktree(const fs::path& path, const Workt
     worktree = current;
   if (!worktree || !is_within(path, worktree->root)) return std::nullopt;
   std::string name = worktree->prefix + path.lexically_relative(worktree->root).string();
-  if (std::error_code ignored;
-      !names_link && fs::is_directory(path, ignored) && !name.ends_with('/'))
-    name += '/';
-  return RepositoryFile{std::move(worktree), std::move(name)};
+  std::error_code ignored;
+  const fs::file_status status = fs::symlink_status(path, ignored);
+  if (fs::is_directory(status) && !name.ends_with('/')) name += '/';
+  return RepositoryFile{std::move(worktree), std::move(name),
+                        names_link || fs::is_regular_file(status)};
 }
 
 // What exists never changes the meaning of a path, but it can show that another file was meant.
@@ -129,9 +131,12 @@ std::optional<RepositoryFile> locate_file(const std::string& given, PathBase bas
   return file;
 }
 
-std::optional<std::string> repository_path(const std::string& given, PathBase base) {
-  const std::optional<RepositoryFile> file = locate_file(given, base);
-  return file ? std::optional(file->path) : std::nullopt;
+std::optional<std::string> path_to_claim(const std::string& given) {
+  const bool marked = given.starts_with(kFileMark);
+  const std::optional<RepositoryFile> file =
+      locate_file(given.substr(marked ? kFileMark.size() : 0), PathBase::kRoot);
+  if (!file) return std::nullopt;
+  return marked || file->is_file ? std::string(kFileMark) + file->path : file->path;
 }
 
 Status act_on_claimed_paths(const std::vector<std::string>& paths, bool taking) {

@@ -38,11 +38,13 @@ enum class FinalLink : std::uint8_t { kKeep, kFollow };
 struct RepositoryFile {
   WorktreePtr worktree;  // null for a relative path that was given outside any repository
   std::string path;      // from the root of the outermost superproject
+  bool is_file = false;  // it exists, and is no directory
 };
 // Resolves a path or pattern. Returns nothing if it is outside all repositories.
 [[nodiscard]] std::optional<RepositoryFile> locate_file(const std::string& given, PathBase base,
                                                         FinalLink link = FinalLink::kKeep);
-[[nodiscard]] std::optional<std::string> repository_path(const std::string& given, PathBase base);
+// The path to claim for it, with the file mark if it names an existing file.
+[[nodiscard]] std::optional<std::string> path_to_claim(const std::string& given);
 
 // Sets the acting worktree for a claim on these paths. Fails with kRejected if they are in several
 // repositories, or if a claim being taken would miss the file that its path evidently means.

@@ -107,7 +107,7 @@ Status extract_paging(ToolCall& call) {
 // A path that cannot be resolved stays as it is, and validation then asks for a relative one.
 Json relative_paths(const Json& given, const PathResolver& resolve) {
   if (const std::string* path = given.text())
-    return resolve && path->starts_with('/') ? resolve(*path).value_or(*path) : *path;
+    return resolve ? resolve(*path).value_or(*path) : *path;
   if (given.array() == nullptr) return given;
   Json::Array paths;
   for (const Json& path : *given.array()) paths.push_back(relative_paths(path, resolve));

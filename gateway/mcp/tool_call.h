@@ -16,7 +16,7 @@ inline constexpr std::uint64_t kPageSize = 100;
 // Clients commonly give up after 30 s.
 inline constexpr auto kCallTime = std::chrono::milliseconds(24'500);
 
-// Converts an absolute path to one from its repository's root, if it can.
+// Converts an absolute path to one from its repository's root if it can, and marks known files.
 using PathResolver = std::function<std::optional<std::string>(const std::string&)>;
 
 // Whom a request comes from.

@@ -26,7 +26,8 @@ constexpr std::size_t kNamedPathsMax = 10;
 Status normalize_paths(Request& request) {
   Json::Array paths;
   for (const std::string& given : request.arguments.texts("paths")) {
-    Result<std::string> path = normalize_path(given);
+    Result<std::string> path = normalize_path(
+        std::string_view(given).substr(given.starts_with(kFileMark) ? kFileMark.size() : 0));
     if (!path) return std::unexpected(path.error());
     paths.emplace_back(*std::move(path));
   }

@@ -64,6 +64,26 @@ class FileClaims(program.Case):
         self.must(self.other / "src", "claim", "release", "--path", "./parser/", "--token", token)
         self.must(self.other, "claim", "run", "--path", "src/parser", "--", "true")
 
+    def test_an_existing_file_is_not_taken_for_a_directory(self) -> None:
+        (self.main / "Makefile").touch()
+        self.must(self.other, "claim", "take", "--path", "**/*.md")
+        for path in "src", "absent":
+            self.assertEqual(self.run_in(self.main, "claim", "take", "--path", path).returncode, 4)
+        paths = ["--path", "Makefile", "--path", ":(file)./absent"]
+        token = self.must(self.main, "claim", "take", *paths)
+        (self.main / "Makefile").unlink()
+        self.must(self.main, "claim", "release", *paths, "--token", token)
+
+    def test_a_command_runs_under_a_claim_on_several_paths_of_one_repository(self) -> None:
+        check = [program.PROGRAM, "guard", "check", "--as", "bob", "a", "b"]
+        run = ["claim", "run", "--path", "a", "--path", "b", "--"]
+        self.must(self.main, *run, *check)
+        done = self.run_in(self.main, *run, "env", "-u", "WAGGLE_FENCE_TOKEN", *check)
+        self.assertEqual(done.stderr.count("is claimed by"), 2, done.stderr)
+        self.must(self.directory, "git", "init", "-q", "second")
+        done = self.run_in(self.main, "claim", "take", "--path", "a", "--path", "../second/b")
+        self.assertIn("another repository", done.stderr)
+
     def test_patterns_match_what_git_matches(self) -> None:
         agent, checker = self.attached_agent("ada"), self.attached_agent("bob")
         paths = ["/".join(names) for depth in (1, 2, 3)
