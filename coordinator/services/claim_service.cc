@@ -51,7 +51,7 @@ ClaimResult claim_refusal(Code code, Reason reason, std::string text) {
 Claim requested_claim(const Session& session, const ClaimRequest& request) {
   Claim wanted;
   wanted.pattern = request.pattern;
-  wanted.paths = request.paths;
+  if (request.verb == ClaimVerb::kTake) wanted.paths = request.paths;
   wanted.holder = {session.holder_id(), session.process};
   wanted.label = request.label;
   wanted.ttl_millis = request.ttl_millis;

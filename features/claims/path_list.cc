@@ -72,13 +72,12 @@ Status set_claimed_name(ClaimRequest& request, std::string_view name) {
 }
 
 Status check_claimed_paths(const ClaimRequest& request) {
-  if (request.paths.empty() && (request.verb != ClaimVerb::kTake || !is_path_list(request.pattern)))
+  if (request.verb != ClaimVerb::kTake || (request.paths.empty() && !is_path_list(request.pattern)))
     return {};
   std::vector<std::string> given;
   for (const std::string& path : request.paths)
     if (is_path_claim(path)) given.push_back(path.substr(kPathClaims.size()));
   ClaimRequest expected;
-  expected.verb = request.verb;
   if (set_claimed_paths(expected, given) && expected.pattern == request.pattern &&
       expected.paths == request.paths)
     return {};

@@ -25,7 +25,7 @@ namespace waggle {
                                        const std::vector<std::string>& given);
 // The same for the name of any claim.
 [[nodiscard]] Status set_claimed_name(ClaimRequest& request, std::string_view name);
-// Verifies that `paths` are those that `pattern` stands for.
+// Verifies that the `paths` of a take are those that `pattern` stands for. Other verbs ignore them.
 [[nodiscard]] Status check_claimed_paths(const ClaimRequest& request);
 
 }  // namespace waggle
