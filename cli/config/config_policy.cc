@@ -80,8 +80,8 @@ const PolicySetting kPolicySettings[] = {
        return status;
      }},
     {"schema", R"('{"type": "object"}')",
-     "JSON Schema (draft 7) that every value must match: the schema itself as JSON text, or the\n"
-     "name of its file, relative to this one. Default: none.",
+     "JSON Schema (draft 2020-12 or 7) that every value must match: the schema itself as JSON\n"
+     "text, or the name of its file, relative to this one. Default: none.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const Result<std::string> text = as_text(raw, "a file name, or a JSON Schema in quotes");
        if (!text) return std::unexpected(text.error());

@@ -66,7 +66,7 @@ struct KeyRule {
   // Takes only values that their writer encrypted with a group key, which this process does not
   // have (AgentConfig::group_keys); nothing that merges them. Allowed for ephemeral keys too.
   bool sealed = false;
-  // The text of a JSON Schema (draft 7) that every value must match. Empty: none.
+  // The text of a JSON Schema (draft 2020-12 or 7) that every value must match. Empty: none.
   std::string schema = {};
   // Checks the key and the value that it would have, after the schema. A Failure or an exception
   // refuses the write. It runs on the coordinator's thread, perhaps more than once for a write, so

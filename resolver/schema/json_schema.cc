@@ -1,5 +1,5 @@
 // The only file that compiles valijson, which evaluates the keywords for types, structure and
-// logic.
+// logic. It knows draft 7, so the keywords of draft 2020-12 are translated into its constraints.
 //
 // Its constraints are built here instead of by its parser, which recurses forever on a cycle of
 // references. Each of its subschemas only calls back into the Evaluation, which therefore sees
@@ -91,13 +91,16 @@ class RuleBuilder {
     add_count("minProperties", "at least", &constraints::MinPropertiesConstraint::setMinProperties);
     add_count("maxProperties", "at most", &constraints::MaxPropertiesConstraint::setMaxProperties);
     add_required();
-    add_dependencies();
+    for (const char* keyword : {"dependencies", "dependentRequired", "dependentSchemas"})
+      add_dependencies(keyword);
     add_property_names();
     add_properties();
     add_pattern_properties();
     add_items();
-    add_single<constraints::ContainsConstraint>("contains", "must have an item that matches");
-    add_single<constraints::NotConstraint>("not", "must not match the excluded schema");
+    add_contains();
+    if (const Json* excluded = find("not"))
+      add<constraints::NotConstraint>("not", "must not match the excluded schema")
+          .setSubschema(callback(excluded));
     add_list<constraints::AllOfConstraint>("allOf", "");
     add_list<constraints::AnyOfConstraint>("anyOf", "must match at least one alternative");
     add_list<constraints::OneOfConstraint>("oneOf", "must match exactly one alternative");
@@ -162,18 +165,18 @@ class RuleBuilder {
     }
   }
 
-  void add_dependencies() {
-    const Json* const operand = find("dependencies");
+  void add_dependencies(const char* keyword) {
+    const Json* const operand = find(keyword);
     if (operand == nullptr) return;
     for (const auto& [name, needs] : *operand->object()) {
       if (needs.array() == nullptr) {
-        add<constraints::DependenciesConstraint>("dependencies", "", steps_for_name(name))
+        add<constraints::DependenciesConstraint>(keyword, "", steps_for_name(name))
             .addSchemaDependency(name, callback(&needs));
         continue;
       }
       for (const Json& needed : *needs.array())
         add<constraints::DependenciesConstraint>(
-            "dependencies",
+            keyword,
             fmt::format("must have the property {} because it has {}", quoted_name(*needed.text()),
                         quoted_name(name)),
             steps_for_name(name) + steps_for_name(*needed.text()))
@@ -247,7 +250,8 @@ class RuleBuilder {
   }
 
   void add_items() {
-    const Json* const operand = find("items");
+    const Json* const prefix = find("prefixItems");
+    const Json* const operand = prefix != nullptr ? prefix : find("items");
     if (operand == nullptr) return;
     if (operand->array() == nullptr) {
       add<constraints::SingularItemsConstraint>("items", "").setItemsSubschema(callback(operand));
@@ -255,7 +259,7 @@ class RuleBuilder {
     }
     auto& constraint = add<constraints::LinearItemsConstraint>("items", "");
     for (const Json& item : *operand->array()) constraint.addItemSubschema(callback(&item));
-    const Json* const others = find("additionalItems");
+    const Json* const others = find(prefix != nullptr ? "items" : "additionalItems");
     constraint.setAdditionalItemsSubschema(callback(others));
     if (others != nullptr) return;
     // valijson visits the remaining items although no subschema counts them.
@@ -266,10 +270,31 @@ class RuleBuilder {
     };
   }
 
-  template <typename Constraint>
-  void add_single(const char* keyword, const char* requirement) {
-    if (const Json* operand = find(keyword))
-      add<Constraint>(keyword, requirement).setSubschema(callback(operand));
+  // valijson cannot count the matches.
+  void add_contains() {
+    const Json* const operand = find("contains");
+    if (operand == nullptr) return;
+    const auto has_matches = [set = document_.index_of.at(operand)](std::size_t count,
+                                                                    bool wanted) {
+      return [=](const Json& value, Evaluation& evaluation) {
+        if (value.array() == nullptr) return true;
+        std::size_t found = 0;
+        for (auto item = value.array()->begin(); item != value.array()->end() && found < count;
+             ++item)
+          if (evaluation.satisfies(set, *item)) ++found;
+        return (found == count) == wanted;
+      };
+    };
+    if (const Json* low = find("minContains"))
+      rules_.push_back({"minContains",
+                        fmt::format("must have {} or more items that match", to_json(*low)),
+                        has_matches(count_in(*low), true)});
+    else
+      rules_.push_back({"contains", "must have an item that matches", has_matches(1, true)});
+    if (const Json* high = find("maxContains"); high != nullptr && count_in(*high) != SIZE_MAX)
+      rules_.push_back({"maxContains",
+                        fmt::format("must have {} or fewer items that match", to_json(*high)),
+                        has_matches(count_in(*high) + 1, false)});
   }
 
   template <typename Constraint>
@@ -296,14 +321,20 @@ class RuleBuilder {
 
 std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& document,
                            const std::deque<valijson::Subschema>& callbacks) {
-  if (subschema.target)
-    return {{"$ref", "", [set = *subschema.target](const Json& value, Evaluation& evaluation) {
-               return evaluation.satisfies(set, value);
-             }}};
-  if (const Json::Object* keywords = subschema.source->object())
-    return RuleBuilder(document, callbacks, *keywords).build();
-  if (std::get<bool>(subschema.source->content)) return {};
-  return {{"", "is not allowed", [](const Json&, Evaluation&) { return false; }}};
+  if (const bool* allows = subschema.source->boolean()) {
+    if (*allows) return {};
+    return {{"", "is not allowed", [](const Json&, Evaluation&) { return false; }}};
+  }
+  std::vector<Rule> rules;
+  if (!subschema.target || !document.ignores_beside_ref)
+    rules = RuleBuilder(document, callbacks, *subschema.source->object()).build();
+  if (subschema.target) {
+    const auto test = [set = *subschema.target](const Json& value, Evaluation& evaluation) {
+      return evaluation.satisfies(set, value);
+    };
+    rules.insert(rules.begin(), {"$ref", "", test});
+  }
+  return rules;
 }
 
 }  // namespace

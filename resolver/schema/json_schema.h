@@ -1,7 +1,7 @@
 #pragma once
 
-// A compiled JSON Schema (draft 7). Validation is deterministic, and its work and stack are bounded
-// for every schema and value. Immutable, so threads can share it.
+// A compiled JSON Schema (draft 2020-12 or 7). Validation is deterministic, and its work and stack
+// are bounded for every schema and value. Immutable, so threads can share it.
 
 #include <cstddef>
 #include <cstdint>

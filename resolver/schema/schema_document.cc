@@ -19,6 +19,8 @@ constexpr std::size_t kSubschemas = 10'000;
 constexpr std::size_t kPatterns = 256;
 constexpr std::size_t kLocationBytes = 1024;
 
+enum class Draft : std::uint8_t { kEither, k7, k2020 };
+
 enum class Operand : std::uint8_t {
   kAny,
   kUnsupported,
@@ -34,9 +36,11 @@ enum class Operand : std::uint8_t {
   kDialect,
   kSchema,
   kSchemaList,
+  kTuple,
   kItems,
   kSchemaMap,
   kPatternMap,
+  kNamesMap,
   kDependencies,
 };
 
@@ -44,25 +48,33 @@ struct Keyword {
   std::string_view name;
   Operand operand;
   bool in_place = false;  // its subschemas apply to the same value, not to a part of it
+  Draft draft = Draft::kEither;
 };
 
 constexpr Keyword kKeywords[] = {
+    {"$anchor", Operand::kString, false, Draft::k2020},
     {"$comment", Operand::kString},
     {"$defs", Operand::kSchemaMap},
+    {"$dynamicAnchor", Operand::kUnsupported},
+    {"$dynamicRef", Operand::kUnsupported},
     {"$id", Operand::kString},
     {"$ref", Operand::kString},
     {"$schema", Operand::kDialect},
-    {"additionalItems", Operand::kSchema},
+    {"$vocabulary", Operand::kUnsupported},
+    {"additionalItems", Operand::kSchema, false, Draft::k7},
     {"additionalProperties", Operand::kSchema},
     {"allOf", Operand::kSchemaList, true},
     {"anyOf", Operand::kSchemaList, true},
     {"const", Operand::kAny},
     {"contains", Operand::kSchema},
-    {"contentEncoding", Operand::kUnsupported},
-    {"contentMediaType", Operand::kUnsupported},
+    {"contentEncoding", Operand::kString},
+    {"contentMediaType", Operand::kString},
+    {"contentSchema", Operand::kAny},
     {"default", Operand::kAny},
     {"definitions", Operand::kSchemaMap},
     {"dependencies", Operand::kDependencies, true},
+    {"dependentRequired", Operand::kNamesMap, false, Draft::k2020},
+    {"dependentSchemas", Operand::kSchemaMap, true, Draft::k2020},
     {"deprecated", Operand::kBoolean},
     {"description", Operand::kString},
     {"else", Operand::kSchema, true},
@@ -73,10 +85,12 @@ constexpr Keyword kKeywords[] = {
     {"format", Operand::kString},
     {"if", Operand::kSchema, true},
     {"items", Operand::kItems},
+    {"maxContains", Operand::kCount, false, Draft::k2020},
     {"maxItems", Operand::kCount},
     {"maxLength", Operand::kCount},
     {"maxProperties", Operand::kCount},
     {"maximum", Operand::kNumber},
+    {"minContains", Operand::kCount, false, Draft::k2020},
     {"minItems", Operand::kCount},
     {"minLength", Operand::kCount},
     {"minProperties", Operand::kCount},
@@ -86,6 +100,7 @@ constexpr Keyword kKeywords[] = {
     {"oneOf", Operand::kSchemaList, true},
     {"pattern", Operand::kPattern},
     {"patternProperties", Operand::kPatternMap},
+    {"prefixItems", Operand::kTuple, false, Draft::k2020},
     {"properties", Operand::kSchemaMap},
     {"propertyNames", Operand::kSchema},
     {"readOnly", Operand::kBoolean},
@@ -93,8 +108,20 @@ constexpr Keyword kKeywords[] = {
     {"then", Operand::kSchema, true},
     {"title", Operand::kString},
     {"type", Operand::kTypes},
+    {"unevaluatedItems", Operand::kUnsupported},
+    {"unevaluatedProperties", Operand::kUnsupported},
     {"uniqueItems", Operand::kBoolean},
     {"writeOnly", Operand::kBoolean},
+    // Annotations that zod and pydantic write.
+    {"discriminator", Operand::kAny},
+    {"example", Operand::kAny},
+    {"id", Operand::kString},
+    // pydantic's names for the bounds of a union, or of a type that has a validator.
+    {"ge", Operand::kNumber},
+    {"gt", Operand::kNumber},
+    {"le", Operand::kNumber},
+    {"lt", Operand::kNumber},
+    {"multiple_of", Operand::kDivisor},
 };
 
 std::unexpected<Error> invalid_at(std::string_view location, std::string_view cause) {
@@ -122,9 +149,14 @@ bool is_list_of(const Json& value, bool (*is_item)(const Json&)) {
   return value.array() != nullptr && std::ranges::all_of(*value.array(), is_item);
 }
 
-bool is_supported_dialect(const Json& value) {
-  return value.text() != nullptr && (value.text()->contains("json-schema.org/draft-07/schema") ||
-                                     value.text()->contains("json-schema.org/draft-06/schema"));
+// Returns kEither unless `uri` names a supported draft.
+Draft draft_named(const Json* uri) {
+  if (uri == nullptr || uri->text() == nullptr) return Draft::kEither;
+  const std::string& text = *uri->text();
+  if (text.contains("json-schema.org/draft-07/schema") ||
+      text.contains("json-schema.org/draft-06/schema"))
+    return Draft::k7;
+  return text.contains("json-schema.org/draft/2020-12/schema") ? Draft::k2020 : Draft::kEither;
 }
 
 // A '%' that starts no escape stands for itself.
@@ -143,7 +175,8 @@ std::string percent_decoded(std::string_view text) {
 
 class SchemaReader {
  public:
-  explicit SchemaReader(Json root) {
+  SchemaReader(Json root, Draft draft) : draft_(draft) {
+    document_.ignores_beside_ref = draft == Draft::k7;
     document_.root = std::make_unique<const Json>(std::move(root));
   }
 
@@ -182,13 +215,30 @@ class SchemaReader {
       const auto* keyword = std::ranges::find(kKeywords, name, &Keyword::name);
       if (keyword == std::end(kKeywords))
         return invalid_at(below,
-                          "not a keyword of JSON Schema draft 7; begin the names of your own "
+                          "not a keyword of JSON Schema; begin the names of your own "
                           "annotations with \"x-\"");
-      Status valid =
-          read_operand(keyword->operand, operand, below, keyword->in_place ? index : Applier());
+      Status valid = check_draft(*keyword, source, below);
+      if (valid)
+        valid =
+            read_operand(keyword->operand, operand, below, keyword->in_place ? index : Applier());
       if (valid && name == "$id") valid = read_id(*operand.text(), index, below);
+      if (valid && name == "$anchor") valid = read_id("#" + *operand.text(), index, below);
       if (!valid) return valid;
     }
+    return {};
+  }
+
+  // Other validators would silently ignore a keyword of the wrong draft.
+  [[nodiscard]] Status check_draft(const Keyword& keyword, const Json& source,
+                                   const std::string& location) const {
+    if (keyword.draft == Draft::k2020 && draft_ == Draft::k7)
+      return invalid_at(location,
+                        R"(a keyword of draft 2020-12, but "$schema" names an older one)");
+    const bool old_tuple = keyword.draft == Draft::k7 || (keyword.operand == Operand::kItems &&
+                                                          source.find("items")->array() != nullptr);
+    if (old_tuple && (draft_ == Draft::k2020 || source.find("prefixItems") != nullptr))
+      return invalid_at(location, R"(in draft 2020-12, "prefixItems" lists the items of a tuple, )"
+                                  R"(and "items" describes the rest)");
     return {};
   }
 
@@ -202,7 +252,7 @@ class SchemaReader {
       case Operand::kAny:
         break;
       case Operand::kUnsupported:
-        return invalid_at(location, "encoded content cannot be checked; use \"pattern\"");
+        return invalid_at(location, "this keyword of draft 2020-12 is not supported");
       case Operand::kBoolean:
         return require(std::holds_alternative<bool>(operand.content), "true or false");
       case Operand::kString:
@@ -228,7 +278,8 @@ class SchemaReader {
         return operand.text() != nullptr ? read_pattern(*operand.text(), location)
                                          : require(false, "a regular expression");
       case Operand::kDialect:
-        return require(is_supported_dialect(operand),
+        return require(draft_named(&operand) != Draft::kEither,
+                       "\"https://json-schema.org/draft/2020-12/schema\" or "
                        "\"http://json-schema.org/draft-07/schema#\"");
       case Operand::kSchema:
         return read_schema(operand, location, applier);
@@ -236,11 +287,15 @@ class SchemaReader {
         return operand.array() != nullptr && !operand.array()->empty()
                    ? read_list(*operand.array(), location, applier)
                    : require(false, "an array of one or more schemas");
+      case Operand::kTuple:  // zod writes an empty one
+        return operand.array() != nullptr ? read_list(*operand.array(), location, applier)
+                                          : require(false, "an array of schemas");
       case Operand::kItems:
         return operand.array() != nullptr ? read_list(*operand.array(), location, applier)
                                           : read_schema(operand, location, applier);
       case Operand::kSchemaMap:
       case Operand::kPatternMap:
+      case Operand::kNamesMap:
       case Operand::kDependencies:
         return operand.object() != nullptr ? read_map(form, *operand.object(), location, applier)
                                            : require(false, "an object");
@@ -262,7 +317,8 @@ class SchemaReader {
       if (name.contains('\0') || name.size() > kLocationBytes)
         return invalid_at(
             below, fmt::format("a name cannot contain NUL or exceed {} bytes", kLocationBytes));
-      const bool lists_names = form == Operand::kDependencies && member.array() != nullptr;
+      const bool lists_names = form == Operand::kNamesMap ||
+                               (form == Operand::kDependencies && member.array() != nullptr);
       Status valid =
           read_operand(lists_names ? Operand::kNames : Operand::kSchema, member, below, applier);
       if (valid && form == Operand::kPatternMap) valid = read_pattern(name, below);
@@ -284,7 +340,7 @@ class SchemaReader {
   Status read_id(const std::string& id, std::size_t index, const std::string& location) {
     if (id.starts_with('#')) {
       if (by_fragment_.emplace(id, index).first->second == index) return {};
-      return invalid_at(location, "another subschema has the same \"$id\"");
+      return invalid_at(location, "another subschema has the same name");
     }
     if (index != 0)
       return invalid_at(location,
@@ -302,7 +358,7 @@ class SchemaReader {
     const std::size_t mark = std::min(reference.find('#'), reference.size());
     if (mark != 0 && reference.substr(0, mark) != uri_)
       return invalid_at(location, fmt::format("'{}' is in another document, and remote references "
-                                              "are not supported; copy it into \"definitions\"",
+                                              "are not supported; copy it into \"$defs\"",
                                               printable(reference, 200)));
     const auto target =
         by_fragment_.find(mark < reference.size() ? percent_decoded(reference.substr(mark)) : "#");
@@ -310,7 +366,8 @@ class SchemaReader {
       return invalid_at(location,
                         fmt::format("there is no subschema '{}'", printable(reference, 200)));
     subschema.target = target->second;
-    in_place_[index] = {target->second};
+    if (document_.ignores_beside_ref) in_place_[index].clear();
+    in_place_[index].push_back(target->second);
     return {};
   }
 
@@ -330,6 +387,7 @@ class SchemaReader {
     return {};
   }
 
+  Draft draft_;
   SchemaDocument document_;
   std::string uri_;
   std::map<std::string, std::size_t> by_fragment_;  // "#/pointer" and "#name"
@@ -344,7 +402,13 @@ Result<SchemaDocument> parse_schema_document(std::string_view text) {
     return failed(Code::kRejected, fmt::format("it exceeds the limit of {} bytes", kSchemaBytes));
   Result<Json> root = parse_json_document(text);
   if (!root) return failed(Code::kRejected, "not JSON: " + root.error().text);
-  return SchemaReader(*std::move(root)).run();
+  const Draft draft = draft_named(root->find("$schema"));
+  Result<SchemaDocument> document = SchemaReader(*root, draft).run();
+  // The keywords beside a "$ref" may form a cycle, so that the schema is valid only in draft 7.
+  if (!document && draft == Draft::kEither)
+    if (Result<SchemaDocument> older = SchemaReader(*std::move(root), Draft::k7).run())
+      return older;
+  return document;
 }
 
 }  // namespace waggle::schema

@@ -1,6 +1,6 @@
 #pragma once
 
-// The text of a JSON Schema (draft 7), checked and indexed. Every keyword in it is known and has an
+// The text of a JSON Schema, checked and indexed. Every keyword in it is known and has an
 // operand of the right form, every reference is resolved, and every pattern is compiled.
 
 #include <cstddef>
@@ -24,7 +24,7 @@ inline constexpr std::size_t kSchemaDepth = 400;
 struct Subschema {
   const Json* source = nullptr;  // an object or a boolean
   std::string location;          // "#/properties/age"
-  // The index of the subschema that "$ref" names. Draft 7 ignores the keywords beside it.
+  // The index of the subschema that "$ref" names.
   std::optional<std::size_t> target = {};
 };
 
@@ -33,8 +33,10 @@ struct SchemaDocument {
   std::vector<Subschema> subschemas;  // the root is first
   std::map<const Json*, std::size_t> index_of;
   std::map<std::string, Pattern> patterns;  // by their source
+  bool ignores_beside_ref = false;          // as draft 7 requires
 };
 
+// A schema without "$schema" is read as draft 2020-12, but may use the keywords of draft 7 too.
 // Fails with kRejected, and names the location and the cause.
 [[nodiscard]] Result<SchemaDocument> parse_schema_document(std::string_view text);
 

@@ -24,15 +24,29 @@ struct NumberKeyword {
   bool (*holds)(std::string_view value, std::string_view operand);
 };
 
+bool is_at_least(std::string_view value, std::string_view low) {
+  return !less_json_number(value, low);
+}
+
+bool is_at_most(std::string_view value, std::string_view high) {
+  return !less_json_number(high, value);
+}
+
+bool is_greater(std::string_view value, std::string_view low) {
+  return less_json_number(low, value);
+}
+
 constexpr NumberKeyword kNumberKeywords[] = {
-    {"minimum", "at least",
-     [](std::string_view value, std::string_view low) { return !less_json_number(value, low); }},
-    {"maximum", "at most",
-     [](std::string_view value, std::string_view high) { return !less_json_number(high, value); }},
-    {"exclusiveMinimum", "greater than",
-     [](std::string_view value, std::string_view low) { return less_json_number(low, value); }},
+    {"minimum", "at least", is_at_least},
+    {"ge", "at least", is_at_least},
+    {"maximum", "at most", is_at_most},
+    {"le", "at most", is_at_most},
+    {"exclusiveMinimum", "greater than", is_greater},
+    {"gt", "greater than", is_greater},
     {"exclusiveMaximum", "less than", less_json_number},
+    {"lt", "less than", less_json_number},
     {"multipleOf", "a multiple of", is_json_multiple},
+    {"multiple_of", "a multiple of", is_json_multiple},
 };
 
 // Two values have the same identity if JSON Schema calls them equal, as it does 1e2 and 100.

@@ -52,6 +52,9 @@ Seeds seeds() {
       {"arrays", seed(R"({"items":[{"const":1}],"additionalItems":{"enum":[2,[]]},)"
                       R"("uniqueItems":true,"contains":true,"maxItems":3})",
                       R"([1,2,[]])")},
+      {"draft2020", seed(R"({"prefixItems":[{"$anchor":"a","dependentRequired":{"a":["b"]}}],)"
+                         R"("contains":{"$ref":"#a","dependentSchemas":{"b":{}}},"maxContains":2})",
+                         R"([{"a":1,"b":2},3])")},
       {"logic", seed(R"({"if":{"minimum":1},"then":{"oneOf":[true,false]},"else":{"not":{}},)"
                      R"("allOf":[{"anyOf":[{"type":"null"},{}]}]})",
                      R"(2)")},

@@ -29,13 +29,13 @@ std::string answer(std::string_view schema_text, std::string_view value) {
 struct SchemaCase {
   std::string schema;
   std::string value;
-  std::string_view expected;  // a part of the answer
+  std::string_view expected;  // "valid", or a part of another answer
 };
 
 void expect_answers(std::initializer_list<SchemaCase> cases) {
   for (const SchemaCase& one : cases) {
     const std::string found = answer(one.schema, one.value);
-    BOOST_TEST(found.contains(one.expected),
+    BOOST_TEST((one.expected == "valid" ? found == "valid" : found.contains(one.expected)),
                one.schema.substr(0, 200) << " on " << one.value.substr(0, 80) << ": " << found);
   }
 }
@@ -83,7 +83,12 @@ BOOST_AUTO_TEST_CASE(an_invalid_schema_is_refused_with_its_location_and_cause) {
       {R"({"minLength":-1})", "1", "a whole number of 0 or more"},
       {R"({"multipleOf":0})", "1", "a number above 0"},
       {R"({"required":["a\u0000b"]})", "1", "property names"},
-      {R"({"$schema":"https://json-schema.org/draft/2020-12/schema"})", "1", "draft-07"},
+      {R"({"$schema":"https://json-schema.org/draft/2019-09/schema"})", "1", "2020-12"},
+      {R"({"unevaluatedProperties":false})", "1", "#/unevaluatedProperties: this keyword"},
+      {R"({"items":{"$dynamicRef":"#a"}})", "1", "#/items/$dynamicRef: this keyword"},
+      {R"({"prefixItems":[true],"items":[true]})", "1", "#/items: in draft 2020-12"},
+      {R"({"dependentRequired":{"a":{}}})", "1", "property names"},
+      {R"({"dependentSchemas":{"a":{"$ref":"#"}}})", "1", "leads back here"},
       {R"({"$ref":"other.json#/a"})", "1", "remote references are not supported"},
       {R"({"$ref":"#/definitions/none"})", "1", "there is no subschema"},
       {R"({"$ref":"#"})", "1", "leads back here"},
@@ -95,6 +100,42 @@ BOOST_AUTO_TEST_CASE(an_invalid_schema_is_refused_with_its_location_and_cause) {
       {reference_chain(2000, 1, "true"), "1", "nested more than 400 deep"},
   });
   BOOST_TEST(answer(R"({"x-owner":1,"format":"email"})", R"("no address")") == "valid");
+}
+
+BOOST_AUTO_TEST_CASE(the_keywords_of_draft_2020_and_of_generators_are_enforced) {
+  const std::string pair = R"({"prefixItems":[{"type":"string"},{"minimum":0}],"items":false})";
+  const std::string ones = R"({"contains":{"const":1},"minContains":2,"maxContains":3})";
+  expect_answers({
+      {pair, R"(["a",0])", "valid"},
+      {pair, R"(["a",-1])", "/1 must be at least 0 (rule #/prefixItems/1/minimum)"},
+      {pair, R"(["a",0,0])", "/2 is not allowed (rule #/items)"},
+      {R"({"prefixItems":[],"items":false})", "[1]", "/0 is not allowed"},
+      {ones, "[1,2]", "2 or more items"},
+      {ones, "[1,2,1,1]", "valid"},
+      {ones, "[1,1,1,1]", "3 or fewer items"},
+      {R"({"dependentRequired":{"a":["b"]}})", R"({"a":1})", "(rule #/dependentRequired)"},
+      {R"({"dependentSchemas":{"a":false}})", R"({"a":1})", "(rule #/dependentSchemas/a)"},
+      {R"({"$ref":"#n","$defs":{"n":{"$anchor":"n","const":1}}})", "2", "must be 1"},
+      {R"({"gt":1})", "1", "greater than 1"},
+      {R"({"id":"A","discriminator":{},"contentEncoding":"base64"})", R"("?")", "valid"},
+  });
+}
+
+BOOST_AUTO_TEST_CASE(only_draft_7_ignores_the_keywords_beside_a_reference) {
+  const std::string seven = R"({"$schema":"http://json-schema.org/draft-07/schema#",)";
+  const std::string current = R"({"$schema":"https://json-schema.org/draft/2020-12/schema",)";
+  const std::string limited = R"("$defs":{"a":{"type":"array"}},"$ref":"#/$defs/a","maxItems":1})";
+  const std::string cyclic = R"("not":{"$ref":"#"},)" + limited;
+  expect_answers({
+      {"{" + limited, "[1,2]", "at most 1 item"},
+      {current + limited, "[1,2]", "at most 1 item"},
+      {current + limited, "1", "must have type array"},
+      {seven + limited, "[1,2]", "valid"},
+      {current + cyclic, "[]", "leads back here"},
+      {"{" + cyclic, "[]", "valid"},  // 0.2.0 accepted it
+      {seven + R"("prefixItems":[true]})", "[]", "a keyword of draft 2020-12"},
+      {current + R"("additionalItems":false})", "[]", "in draft 2020-12"},
+  });
 }
 
 BOOST_AUTO_TEST_CASE(numbers_are_compared_exactly) {

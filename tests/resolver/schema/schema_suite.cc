@@ -1,7 +1,7 @@
-// Runs the draft 7 cases of the JSON Schema Test Suite, and fails if any gets a wrong answer. A
+// Runs one folder of the JSON Schema Test Suite, and fails if any gets a wrong answer. A
 // schema that is refused gives no answer; its cases are counted and the cause is printed.
 //
-// usage: schema_suite SUITE/tests/draft7
+// usage: schema_suite SUITE/tests/DRAFT
 
 #include <cstddef>
 #include <cstdio>
@@ -27,10 +27,18 @@ struct Counts {
   std::size_t wrong = 0;
 };
 
-void run_group(const std::string& file, const Json::Object& group, Counts& counts) {
-  const std::string name = fmt::format("{}: {}", file, *group.at("description").text());
+Result<JsonSchema> compile_for(const std::filesystem::path& file, Json source) {
+  // Only their folder names the draft of these schemas.
+  if (file.string().contains("draft7/") && source.object() != nullptr)
+    source.set("$schema", "http://json-schema.org/draft-07/schema#");
+  return JsonSchema::compile(to_json(source));
+}
+
+void run_group(const std::filesystem::path& file, const Json::Object& group, Counts& counts) {
+  const std::string name =
+      fmt::format("{}: {}", file.filename().string(), *group.at("description").text());
   const Json::Array& cases = *group.at("tests").array();
-  const Result<JsonSchema> schema = JsonSchema::compile(to_json(group.at("schema")));
+  const Result<JsonSchema> schema = compile_for(file, group.at("schema"));
   if (!schema) {
     counts.refused += cases.size();
     fmt::print("refused {}: {}\n", name, schema.error().text);
@@ -66,8 +74,7 @@ int run_directory(const std::filesystem::path& directory) {
       fmt::print(stderr, "'{}' is not a file of the suite\n", file.string());
       return 2;
     }
-    for (const Json& group : *groups->array())
-      run_group(file.filename().string(), *group.object(), counts);
+    for (const Json& group : *groups->array()) run_group(file, *group.object(), counts);
   }
   fmt::print("{} correct, {} with a refused schema, {} wrong\n", counts.correct, counts.refused,
              counts.wrong);
@@ -80,7 +87,7 @@ int run_directory(const std::filesystem::path& directory) {
 int main(int argc, char** argv) {
   try {
     if (argc == 2) return waggle::run_directory(argv[1]);
-    (void)std::fputs("usage: schema_suite SUITE/tests/draft7\n", stderr);
+    (void)std::fputs("usage: schema_suite SUITE/tests/DRAFT\n", stderr);
   } catch (const std::exception& error) {
     (void)std::fprintf(stderr, "%s\n", error.what());
   }
