@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "resolver/schema/evaluation.h"
 #include "resolver/schema/schema_document.h"
+#include "resolver/schema/tagged_union.h"
 #include "resolver/schema/valijson_adapter.h"
 #include "resolver/schema/value_rules.h"
 
@@ -102,8 +103,8 @@ class RuleBuilder {
       add<constraints::NotConstraint>("not", "must not match the excluded schema")
           .setSubschema(callback(excluded));
     add_list<constraints::AllOfConstraint>("allOf", "");
-    add_list<constraints::AnyOfConstraint>("anyOf", "must match at least one alternative");
-    add_list<constraints::OneOfConstraint>("oneOf", "must match exactly one alternative");
+    add_union<constraints::AnyOfConstraint>("anyOf", "must match at least one alternative");
+    add_union<constraints::OneOfConstraint>("oneOf", "must match exactly one alternative");
     add_conditional();
     return std::move(rules_);
   }
@@ -303,6 +304,27 @@ class RuleBuilder {
     if (operand == nullptr) return;
     auto& constraint = add<Constraint>(keyword, requirement);
     for (const Json& item : *operand->array()) constraint.addSubschema(callback(&item));
+  }
+
+  // A value with a known tag passes the general rule. A second rule then applies its alternative,
+  // and reports the violation inside it.
+  template <typename Constraint>
+  void add_union(const char* keyword, const char* requirement) {
+    const Json* const operand = find(keyword);
+    if (operand == nullptr) return;
+    add_list<Constraint>(keyword, requirement);
+    Rule& general = rules_.back();
+    const std::optional<TaggedUnion> found = as_tagged_union(document_, *operand->array());
+    if (!found) return;
+    general.test = [tagged = *found, inner = std::move(general.test)](const Json& value,
+                                                                      Evaluation& evaluation) {
+      return tagged.subschema_for(value) || inner(value, evaluation);
+    };
+    const auto test = [tagged = *found](const Json& value, Evaluation& evaluation) {
+      const std::optional<std::size_t> set = tagged.subschema_for(value);
+      return !set || evaluation.satisfies(*set, value);
+    };
+    rules_.push_back({keyword, "", test});
   }
 
   void add_conditional() {

@@ -1,20 +1,25 @@
 #include "resolver/schema/pattern.h"
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include <fmt/format.h>
 #include <re2/re2.h>
 
 #include "base/text.h"
+#include "resolver/schema/pattern_width.h"
 
 namespace waggle::schema {
 namespace {
 
 constexpr std::size_t kPatternBytes = 4096;
 constexpr std::int64_t kPatternMemoryBytes = std::int64_t{1} << 20;
+// A class such as \p{L} compiles to over 1,000 instructions, but one byte visits only a few.
+constexpr std::size_t kInstructionsPerClass = 16;
 
 // RE2's own \s is ASCII only. Both lists end with a range, so that a '-' after them is a literal.
 constexpr std::string_view kSpaceRanges =
@@ -63,8 +68,8 @@ class PatternTranslator {
   Status term() {
     if (take("(?=") || take("(?!") || take("(?<=") || take("(?<!"))
       return failed(Code::kRejected,
-                    "lookahead and lookbehind are not supported; combine patterns with \"allOf\" "
-                    "and \"not\"");
+                    "lookbehind is not supported, and lookahead only directly after a '^' that "
+                    "anchors the whole pattern; combine patterns with \"allOf\" and \"not\"");
     if (take("(?<")) {
       out_ += "(?P<";
     } else if (take(".")) {
@@ -141,29 +146,70 @@ class PatternTranslator {
   bool in_class_ = false;
 };
 
+// Finds `wanted` outside escapes, classes and groups.
+std::size_t find_at_top_level(std::string_view source, char wanted) {
+  int depth = 0;
+  bool in_class = false;
+  for (std::size_t i = 0; i < source.size(); ++i) {
+    const char c = source[i];
+    if (c == '\\')
+      ++i;
+    else if (in_class || c == '[')
+      in_class = c != ']';
+    else if (c == wanted && depth == 0)
+      return i;
+    else if (c == '(' || c == ')')
+      depth += c == '(' ? 1 : -1;
+  }
+  return std::string_view::npos;
+}
+
+// "^(?=a)(?!b)c" matches if "^a" does, "^b" does not, and "^c" does.
+std::vector<std::pair<std::string, bool>> split_lookaheads(std::string_view source) {
+  std::vector<std::pair<std::string, bool>> parts;
+  if (!source.starts_with('^') || find_at_top_level(source, '|') != std::string_view::npos)
+    return {{std::string(source), true}};
+  source.remove_prefix(1);
+  while (source.starts_with("(?=") || source.starts_with("(?!")) {
+    const std::string_view body = source.substr(3);
+    const std::size_t end = find_at_top_level(body, ')');
+    if (end == std::string_view::npos || body.find_first_of("*+?{", end) == end + 1) break;
+    parts.emplace_back(fmt::format("^(?:{})", body.substr(0, end)), source[2] == '=');
+    source = body.substr(end + 1);
+  }
+  parts.emplace_back(fmt::format("^{}", source), true);
+  return parts;
+}
+
 }  // namespace
 
 Result<Pattern> Pattern::compile(std::string_view source) {
   if (source.size() > kPatternBytes)
     return failed(Code::kRejected,
                   fmt::format("it has {} bytes; the limit is {}", source.size(), kPatternBytes));
-  const Result<std::string> translated = PatternTranslator(source).run();
-  if (!translated) return std::unexpected(translated.error());
+  const auto parts = split_lookaheads(source);
   re2::RE2::Options options;
   options.set_log_errors(false);
   options.set_never_capture(true);
-  options.set_max_mem(kPatternMemoryBytes);
-  auto compiled = std::make_shared<const re2::RE2>(*translated, options);
-  if (!compiled->ok()) return failed(Code::kRejected, printable(compiled->error(), 200));
-  return Pattern(std::move(compiled));
+  options.set_max_mem(kPatternMemoryBytes / std::ssize(parts));
+  Pattern pattern;
+  for (const auto& [part, must_match] : parts) {
+    const Result<std::string> translated = PatternTranslator(part).run();
+    if (!translated) return std::unexpected(translated.error());
+    auto compiled = std::make_shared<const re2::RE2>(*translated, options);
+    if (!compiled->ok()) return failed(Code::kRejected, printable(compiled->error(), 200));
+    const auto size = static_cast<std::size_t>(compiled->ProgramSize());
+    const std::size_t width = std::min(size, pattern_width(*translated));
+    pattern.instructions_ += std::min(size, width * kInstructionsPerClass);
+    pattern.conditions_.push_back({std::move(compiled), must_match});
+  }
+  return pattern;
 }
 
 bool Pattern::occurs_in(std::string_view text) const {
-  return re2::RE2::PartialMatch({text.data(), text.size()}, *compiled_);
-}
-
-std::size_t Pattern::instructions() const {
-  return static_cast<std::size_t>(compiled_->ProgramSize());
+  return std::ranges::all_of(conditions_, [&](const Condition& one) {
+    return re2::RE2::PartialMatch({text.data(), text.size()}, *one.expression) == one.must_match;
+  });
 }
 
 }  // namespace waggle::schema

@@ -1,12 +1,13 @@
 #pragma once
 
 // A regular expression of JSON Schema (ECMA-262), translated for RE2. Matching takes time linear in
-// the text and constant stack space, so lookaround and backreferences are not supported.
+// the text and constant stack space, so backreferences and lookbehind are not supported, and
+// lookahead only directly after a leading '^'.
 
 #include <cstddef>
 #include <memory>
 #include <string_view>
-#include <utility>
+#include <vector>
 
 #include "base/status.h"
 
@@ -23,13 +24,19 @@ class Pattern {
 
   // Patterns are not anchored.
   [[nodiscard]] bool occurs_in(std::string_view text) const;
-  // At worst, matching runs this many instructions for each byte.
-  [[nodiscard]] std::size_t instructions() const;
+  // At worst, matching runs about this many instructions for each byte.
+  [[nodiscard]] std::size_t instructions() const { return instructions_; }
 
  private:
-  explicit Pattern(std::shared_ptr<const re2::RE2> compiled) : compiled_(std::move(compiled)) {}
+  struct Condition {
+    std::shared_ptr<const re2::RE2> expression;
+    bool must_match = true;
+  };
 
-  std::shared_ptr<const re2::RE2> compiled_;
+  Pattern() = default;
+
+  std::vector<Condition> conditions_;  // one for each lookahead, and one for the rest
+  std::size_t instructions_ = 0;
 };
 
 }  // namespace waggle::schema

@@ -72,6 +72,9 @@ Seeds seeds() {
                           R"([[[]],[]])")},
       {"strings", seed(R"({"minLength":2,"pattern":"^(?<n>[\\s\\u00e9-]|.\\cA?)+\\p{L}{1,3}$"})",
                        R"("é bee")")},
+      {"unions", seed(R"({"oneOf":[{"properties":{"k":{"const":"a","pattern":"^(?!b)(?=.)a$"}}},)"
+                      R"({"properties":{"k":{"enum":["b","c"]}}}]})",
+                      R"({"k":"a"})")},
   };
 }
 

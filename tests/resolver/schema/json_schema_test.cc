@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
+#include "resolver/schema/pattern_width.h"
 
 namespace waggle {
 namespace {
@@ -175,6 +176,51 @@ BOOST_AUTO_TEST_CASE(the_largest_values_pass_ordinary_schemas) {
   BOOST_TEST(answer(unique, numbers + ",7]").contains("equal items"));
   BOOST_TEST(answer(R"({"items":{"$ref":"#"}})", std::string(64, '[') + std::string(64, ']')) ==
              "valid");
+}
+
+BOOST_AUTO_TEST_CASE(lookahead_works_at_the_start_of_an_anchored_pattern) {
+  const std::string name = R"~({"pattern":"^(?!\\.|[)|])(?=.*(\\d|\\)))(\\w|\\.)+$"})~";
+  expect_answers({
+      {name, R"("a.1")", "valid"},
+      {name, R"(".a1")", "must match"},
+      {name, R"("a.b")", "must match"},
+      {name, R"("a 1")", "must match"},
+      {R"({"pattern":"^(?=a)a|b"})", "1", "lookahead only"},
+      {R"({"pattern":"^(?=a)?b"})", "1", "lookahead only"},
+      {R"({"pattern":"^a(?=b)b"})", "1", "lookahead only"},
+      {R"({"pattern":"^(?=a"})", "1", "invalid pattern"},
+  });
+}
+
+BOOST_AUTO_TEST_CASE(a_pattern_costs_only_what_can_be_active_at_once) {
+  BOOST_TEST(schema::pattern_width(R"(^[\p{L}\]]{1,900}$)") == 1);
+  BOOST_TEST(schema::pattern_width(R"(^\d{8}(?:-\x{41}{4}){3}$|^b)") == 2);
+  BOOST_TEST(schema::pattern_width("a[ab]{900}c") == 902);
+  BOOST_TEST(schema::pattern_width("^[ab]*a[ab]{900}") == 902);
+  BOOST_TEST(schema::pattern_width("^(a|ab){100}") == 300);
+  BOOST_TEST(schema::pattern_width("^a|b{100}") == 101);
+  BOOST_TEST(schema::pattern_width("(?m)^[^a]{100}") >= 100);
+  const std::vector lines(1000, '"' + std::string(990, 'a') + '"');
+  for (const char* pattern : {R"(^[\\p{L}\\p{N}\\p{P}\\s]*$)", "^.{0,1000}$"})
+    BOOST_TEST(answer(fmt::format(R"({{"items":{{"pattern":"{}"}}}})", pattern),
+                      fmt::format("[{}]", fmt::join(lines, ","))) == "valid");
+}
+
+BOOST_AUTO_TEST_CASE(a_tagged_union_tries_only_the_alternative_with_the_tag) {
+  std::string kinds = R"({"items":{"oneOf":[{"properties":{"kind":{"enum":["a","b"]}}})";
+  for (int i = 0; i < 200; ++i)
+    kinds +=
+        fmt::format(R"(,{{"properties":{{"at":{{"minimum":0}},"kind":{{"const":"{}"}}}}}})", i);
+  const std::string tagged = kinds + "]}}";
+  const std::vector<std::string> events(5000, R"({"at":1,"kind":"7"})");
+  expect_answers({
+      {tagged, fmt::format("[{}]", fmt::join(events, ",")), "valid"},
+      {tagged, R"([{"at":-1,"kind":"7"}])", "/0/at must be at least 0 (rule #/items/oneOf/8/"},
+      {tagged, R"([{"kind":"c"}])", "exactly one alternative"},
+      {tagged, R"([{"at":-1}])", "valid"},
+      {kinds + R"(,{"properties":{"kind":{"const":"b"}}}]}})", R"([{"kind":"b"}])", "exactly one"},
+      {kinds + ",true]}}", R"([{"kind":"b"}])", "exactly one"},
+  });
 }
 
 BOOST_AUTO_TEST_CASE(a_value_that_exceeds_a_limit_is_refused) {
