@@ -12,11 +12,14 @@ namespace waggle {
 
 Status set_validation(const KeyRule& rule, Policy& policy) {
   if (!rule.schema.empty()) {
-    Result<JsonSchema> compiled = JsonSchema::compile(rule.schema);
+    Result<JsonSchema> compiled = JsonSchema::compile(rule.schema, rule.check_formats);
     if (!compiled)
       return failed(Code::kRejected,
                     fmt::format("the rule for '{}': {}", rule.prefix, compiled.error().text));
     policy.schema = *std::move(compiled);
+  } else if (rule.check_formats) {
+    return failed(Code::kRejected,
+                  fmt::format("the rule for '{}': check_formats needs a schema", rule.prefix));
   }
   if (!rule.validate) return {};
   policy.validator = std::make_shared<const Validator>(

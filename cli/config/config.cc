@@ -491,6 +491,9 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
     if (const Status read = item.name == "schema" ? inline_schema_file(item.value, path) : Status();
         !read)
       return at(path, item.line, "policy.schema: " + read.error().text);
+  // `check_formats` modifies the schema, wherever it is written.
+  std::ranges::stable_partition(
+      inlined.items, [](const ConfigItem& item) { return item.name != "check_formats"; });
   Policy policy;
   if (Status set = apply_items(policy_settings(), inlined, path, policy); !set) return set;
   if (std::ranges::count(section.items, std::string("prefix"), &ConfigItem::name) == 0)

@@ -87,6 +87,14 @@ const PolicySetting kPolicySettings[] = {
        if (!text) return std::unexpected(text.error());
        return store(JsonSchema::compile(*text), policy.schema);
      }},
+    {"check_formats", "false",
+     "For `schema`: check strings whose `format` is date, date-time, email, uri or uuid.",
+     [](Policy& policy, const RawValue& raw) -> Status {
+       bool check = false;
+       if (Status read = store_switch(raw, check); !read || !check) return read;
+       if (!policy.schema) return failed(Code::kRejected, "this policy has no `schema` to check");
+       return store(JsonSchema::compile(policy.schema->text(), check), policy.schema);
+     }},
     {"strategy", "\"lww\"",
      "How concurrent values are resolved: \"lww\" (last write wins), \"fww\" (first write\n"
      "wins), \"crdt\" (join JSON: numbers by maximum, arrays by union, objects by field),\n"

@@ -72,6 +72,8 @@ struct KeyRule {
   // refuses the write. It runs on the coordinator's thread, perhaps more than once for a write, so
   // it must be quick and deterministic, and must not call the coordinator or an agent.
   std::function<Expected<void>(const StateItem&)> validate = {};
+  // Makes `schema` check strings whose "format" is date, date-time, email, uri or uuid.
+  bool check_formats = false;
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).

@@ -366,6 +366,7 @@ namespace waggle {
 
 // The rules point into the document and the callbacks.
 struct JsonSchema::Compiled {
+  std::string text;
   schema::SchemaDocument document;
   std::deque<valijson::Subschema> callbacks;
   std::vector<schema::RuleSet> sets;
@@ -378,18 +379,24 @@ std::string to_text(const SchemaViolation& violation) {
   return text;
 }
 
-Result<JsonSchema> JsonSchema::compile(std::string_view text) {
+Result<JsonSchema> JsonSchema::compile(std::string_view text, bool check_formats) {
   Result<schema::SchemaDocument> parsed = schema::parse_schema_document(text);
   if (!parsed) return failed(Code::kRejected, "invalid schema: " + parsed.error().text);
   const auto compiled = std::make_shared<Compiled>();
-  auto& [document, callbacks, sets] = *compiled;
+  auto& [source, document, callbacks, sets] = *compiled;
+  source = text;
   document = *std::move(parsed);
+  document.checks_formats = check_formats;
   for (std::size_t i = 0; i < document.subschemas.size(); ++i)
     callbacks.emplace_back().addConstraint(schema::ApplyRuleSet(i));
   callbacks.emplace_back();
   for (const schema::Subschema& subschema : document.subschemas)
     sets.push_back({subschema.location, schema::rules_of(subschema, document, callbacks)});
   return JsonSchema(compiled);
+}
+
+const std::string& JsonSchema::text() const {
+  return compiled_->text;
 }
 
 SchemaVerdict JsonSchema::validate(const Json& value, std::size_t bytes) const {

@@ -32,8 +32,12 @@ struct SchemaVerdict {
 
 class JsonSchema {
  public:
-  // Fails with kRejected for a schema that is invalid or uses an unsupported feature.
-  [[nodiscard]] static Result<JsonSchema> compile(std::string_view text);
+  // Fails with kRejected for a schema that is invalid or uses an unsupported feature. Without
+  // `check_formats`, the keyword "format" is only an annotation.
+  [[nodiscard]] static Result<JsonSchema> compile(std::string_view text,
+                                                  bool check_formats = false);
+  // The text that was compiled.
+  [[nodiscard]] const std::string& text() const;
 
   // Reports one violation. `bytes` is the size of the value, which sets the limit on the steps.
   [[nodiscard]] SchemaVerdict validate(const Json& value, std::size_t bytes) const;

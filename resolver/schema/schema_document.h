@@ -34,6 +34,7 @@ struct SchemaDocument {
   std::map<const Json*, std::size_t> index_of;
   std::map<std::string, Pattern> patterns;  // by their source
   bool ignores_beside_ref = false;          // as draft 7 requires
+  bool checks_formats = false;
 };
 
 // A schema without "$schema" is read as draft 2020-12, but may use the keywords of draft 7 too.

@@ -11,6 +11,7 @@
 
 #include "base/json/json_number.h"
 #include "base/text.h"
+#include "resolver/schema/formats.h"
 #include "resolver/text/text_units.h"
 
 namespace waggle::schema {
@@ -110,6 +111,13 @@ Test has_length(std::size_t low, std::size_t high) {
   };
 }
 
+Test has_format(const StringFormat& format) {
+  return [&format](const Json& value, Evaluation& evaluation) {
+    const std::string* const text = value.text();
+    return text == nullptr || (evaluation.spend(1 + text->size() / 4) && format.accepts(*text));
+  };
+}
+
 std::string_view length_unit(const Json& operand) {
   return count_in(operand) == 1 ? " character" : " characters";
 }
@@ -149,6 +157,9 @@ void add_value_rules(const SchemaDocument& document, const Json::Object& keyword
       add("match", [&pattern](const Json& value, Evaluation& evaluation) {
         return value.text() == nullptr || evaluation.matches(pattern, *value.text());
       });
+    } else if (name == "format" && document.checks_formats) {
+      if (const StringFormat* format = find_format(*operand.text()))
+        rules.push_back({name, std::string(format->requirement), has_format(*format)});
     } else if (name == "uniqueItems" && std::get<bool>(operand.content)) {
       rules.push_back({name, "must not have equal items", has_unique_items});
     }

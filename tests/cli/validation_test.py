@@ -39,6 +39,7 @@ class Validation(IntervalCase):
                  "waggle.toml:3: policy.schema: invalid schema: #/items/$ref"),
                 ('schema = "none.json"', "'etc/none.json': No such file"),
                 ('schema = "."', "not a regular file"),
+                ("check_formats = true", "no `schema`"),
                 ("schema = '{'", "not JSON"),
                 ('schema = {type = "object"}', "JSON Schema in quotes"),
                 ('schema = "good.json"\nsealed = true', "cannot validate")]:
@@ -120,6 +121,16 @@ class Validation(IntervalCase):
         ask(agents[0], "sync", keys=keys, timeout="10s")
         self.assertEqual({one["key"]: one["value"] for one in self.json("state", "ls")["records"]},
                          {"joined": {"a": 1, "b": 1}, "chosen": {"a": 1}})
+
+    def test_formats_are_checked_where_the_policy_asks(self):
+        day = {"format": "date"}
+        self.serve("--memory", config=(
+            policy("free", day) + policy("after", day, "check_formats = true")
+            + policy("before", day).replace("prefix", "check_formats = true\nprefix")))
+        self.out("state", "put", "free", "2030-02-30")
+        for key in ("before", "after"):
+            self.out("state", "put", key, "2030-02-28")
+            self.refused(self.json("state", "put", key, "2030-02-30", code=1), "must be a date")
 
     def test_ephemeral_keys_are_checked(self):
         self.serve("--memory", config=policy("e", PERSON, 'class = "ephemeral"'))

@@ -67,6 +67,14 @@ BOOST_AUTO_TEST_CASE(an_invalid_schema_keeps_the_coordinator_from_opening) {
   BOOST_TEST(hive.error().text.contains("#/type"), hive.error().text);
 }
 
+BOOST_AUTO_TEST_CASE(a_rule_can_check_formats) {
+  BOOST_TEST(!StateSynchronizer::open({.rules = {{.prefix = "day", .check_formats = true}}}));
+  const auto hive = take(StateSynchronizer::open(
+      {.rules = {{.prefix = "day", .schema = R"({"format":"date"})", .check_formats = true}}}));
+  committed(hive->put_state("bees", "day", "2030-02-28"));
+  BOOST_TEST(take(hive->put_state("bees", "day", "2030-02-30")).text.contains("must be a date"));
+}
+
 BOOST_AUTO_TEST_CASE(a_rule_merges_offers_by_character) {
   const auto resolver = take(
       ConflictResolver::make({.strategy = ResolveBy::kMerge, .merge = {.by_character = true}}));

@@ -19,7 +19,7 @@ namespace {
 using namespace testing;
 
 void check_schema_and_value(std::string_view schema_text, std::string_view value_text) {
-  const Result<JsonSchema> schema = JsonSchema::compile(schema_text);
+  const Result<JsonSchema> schema = JsonSchema::compile(schema_text, /*check_formats=*/true);
   WAGGLE_CHECK(schema || (schema.error().code == Code::kRejected && !schema.error().text.empty()));
   const Result<Json> value = parse_json_document(value_text);
   if (!schema || !value) return;
@@ -34,7 +34,8 @@ void check_schema_and_value(std::string_view schema_text, std::string_view value
 
   // Wrapping a schema would change what its references point to.
   const std::string canonical = to_json(*parse_json_document(schema_text));
-  const Result<JsonSchema> opposite = JsonSchema::compile(R"({"not":)" + canonical + "}");
+  const Result<JsonSchema> opposite =
+      JsonSchema::compile(R"({"not":)" + canonical + "}", /*check_formats=*/true);
   if (!opposite || canonical.contains("$ref")) return;
   const SchemaVerdict reversed = opposite->validate(*value, value_text.size());
   const auto hit_limit = [](const SchemaVerdict& one) {
@@ -55,6 +56,9 @@ Seeds seeds() {
       {"draft2020", seed(R"({"prefixItems":[{"$anchor":"a","dependentRequired":{"a":["b"]}}],)"
                          R"("contains":{"$ref":"#a","dependentSchemas":{"b":{}}},"maxContains":2})",
                          R"([{"a":1,"b":2},3])")},
+      {"formats", seed(R"({"items":{"anyOf":[{"format":"date-time"},{"format":"email"},)"
+                       R"({"format":"uri"},{"format":"uuid"}]}})",
+                       R"(["2017-01-01T00:59:60+01:00","a@[IPv6:::1]","a://[::1]/b"])")},
       {"logic", seed(R"({"if":{"minimum":1},"then":{"oneOf":[true,false]},"else":{"not":{}},)"
                      R"("allOf":[{"anyOf":[{"type":"null"},{}]}]})",
                      R"(2)")},

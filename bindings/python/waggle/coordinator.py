@@ -43,6 +43,7 @@ class SwarmCoordinator:
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
                  policies: Mapping[str, ConflictResolver] | None = None,
                  schemas: Mapping[str, Mapping[str, Any] | bool | str] | None = None,
+                 check_formats: bool = False,
                  topology: Literal["mesh", "star"] = "mesh",
                  simulations: Mapping[str, Simulation] | None = None) -> None:
         self._simulations = dict(simulations or {})
@@ -57,6 +58,9 @@ class SwarmCoordinator:
         self._policies = dict(policies or {})
         self._schemas = {prefix: one if isinstance(one, str) else to_json(one)
                          for prefix, one in (schemas or {}).items()}
+        if check_formats and not self._schemas:
+            raise Rejected("check_formats needs schemas")
+        self._check_formats = bool(check_formats)
         for prefix in self._schemas:
             _native.check_policy(to_json(self._policy(prefix)))
         self._server: _native.Coordinator | None = None
@@ -141,7 +145,7 @@ class SwarmCoordinator:
         policy = (resolver or ConflictResolver())._policy(prefix)
         policy["default_strategy"] = resolver is None
         if (schema := _applying_to(prefix, self._schemas)) is not None:
-            policy["schema"] = schema
+            policy.update(schema=schema, check_formats=self._check_formats)
         return policy
 
     def _swarms(self, only: str | None) -> list[str]:

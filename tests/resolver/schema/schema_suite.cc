@@ -1,5 +1,6 @@
-// Runs one folder of the JSON Schema Test Suite, and fails if any gets a wrong answer. A
-// schema that is refused gives no answer; its cases are counted and the cause is printed.
+// Runs one folder of the JSON Schema Test Suite, and fails if any case gets a wrong answer. A
+// schema that is refused gives no answer; its cases are counted and the cause is printed. In a
+// folder named "format", the supported formats are checked and the others skipped.
 //
 // usage: schema_suite SUITE/tests/DRAFT
 
@@ -16,6 +17,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
+#include "resolver/schema/formats.h"
 #include "resolver/schema/json_schema.h"
 
 namespace waggle {
@@ -27,11 +29,15 @@ struct Counts {
   std::size_t wrong = 0;
 };
 
+bool tests_format(const std::filesystem::path& file) {
+  return file.parent_path().filename() == "format";
+}
+
 Result<JsonSchema> compile_for(const std::filesystem::path& file, Json source) {
   // Only their folder names the draft of these schemas.
   if (file.string().contains("draft7/") && source.object() != nullptr)
     source.set("$schema", "http://json-schema.org/draft-07/schema#");
-  return JsonSchema::compile(to_json(source));
+  return JsonSchema::compile(to_json(source), tests_format(file));
 }
 
 void run_group(const std::filesystem::path& file, const Json::Object& group, Counts& counts) {
@@ -67,6 +73,7 @@ int run_directory(const std::filesystem::path& directory) {
   }
   Counts counts;
   for (const std::filesystem::path& file : files) {
+    if (tests_format(file) && schema::find_format(file.stem().string()) == nullptr) continue;
     std::ifstream in(file);
     const Result<Json> groups =
         parse_json_document(std::string(std::istreambuf_iterator<char>(in), {}));
