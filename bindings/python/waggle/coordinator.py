@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any, Literal, Self, TypeVar
 
 from . import _lifetime, _native
+from ._schemas import schema_text
 from ._simulation import SimulationThread
 from .errors import Rejected, Unavailable
 from .operations import Operations
@@ -35,14 +36,15 @@ class _Client(Operations[Reply]):
 class SwarmCoordinator:
     """Starts on first use. Without `data`, its state is kept in memory. Thread-safe.
 
-    `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas that their values
-    must match. `simulations` makes the coordinator the authority of those real-time categories.
+    `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas or pydantic models
+    that their values must match. `check_formats` makes these check dates, UUIDs, email addresses
+    and URIs. `simulations` makes the coordinator the authority of those real-time categories.
     Both topologies mean that every agent reaches all others through the coordinator.
     """
 
     def __init__(self, *, listen: str = "tcp://127.0.0.1:*", data: str | os.PathLike[str] = "",
                  policies: Mapping[str, ConflictResolver] | None = None,
-                 schemas: Mapping[str, Mapping[str, Any] | bool | str] | None = None,
+                 schemas: Mapping[str, Mapping[str, Any] | bool | str | type] | None = None,
                  check_formats: bool = False,
                  topology: Literal["mesh", "star"] = "mesh",
                  simulations: Mapping[str, Simulation] | None = None) -> None:
@@ -56,8 +58,7 @@ class SwarmCoordinator:
         self._listen = listen
         self._data = os.path.expanduser(data)
         self._policies = dict(policies or {})
-        self._schemas = {prefix: one if isinstance(one, str) else to_json(one)
-                         for prefix, one in (schemas or {}).items()}
+        self._schemas = {prefix: schema_text(one) for prefix, one in (schemas or {}).items()}
         if check_formats and not self._schemas:
             raise Rejected("check_formats needs schemas")
         self._check_formats = bool(check_formats)

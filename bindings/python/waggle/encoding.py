@@ -14,11 +14,15 @@ T = TypeVar("T")
 _SCALARS = (str, int, float, type(None))
 
 
+def pydantic_package(kind: type) -> str:
+    """Returns "pydantic" or "pydantic.v1" for a model, and "" for any other class."""
+    return next((base.__module__.rpartition(".")[0] for base in kind.__mro__
+                 if base.__name__ == "BaseModel" and base.__module__.startswith("pydantic")), "")
+
+
 def is_record(value: object) -> bool:
     """True for an instance of a dataclass or of a pydantic model."""
-    bases = type(value).__mro__
-    return dataclasses.is_dataclass(bases[0]) or any(
-        base.__name__ == "BaseModel" and base.__module__.startswith("pydantic") for base in bases)
+    return dataclasses.is_dataclass(type(value)) or bool(pydantic_package(type(value)))
 
 
 @functools.singledispatch

@@ -1,0 +1,54 @@
+"""Converts the entries of a coordinator's `schemas` to JSON Schema text."""
+
+import importlib
+import json
+from decimal import Decimal
+from typing import Any
+
+from .encoding import pydantic_package
+from .errors import Rejected
+from .values import to_json
+
+
+def schema_text(source: Any) -> str:
+    """A pydantic model is described as `encoding.encode` writes its instances."""
+    if isinstance(source, str):
+        return source
+    if pydantic_package(type(source)):
+        raise Rejected(f"pass the class {type(source).__name__} as a schema, not an instance")
+    if not isinstance(source, type):
+        return to_json(source)
+    package = pydantic_package(source)
+    if not package:
+        raise Rejected(f"{source.__name__} is neither a JSON Schema nor a pydantic model")
+    try:
+        return to_json(_model_schema(source, package))
+    except (TypeError, ValueError, RuntimeError) as error:
+        raise Rejected(f"{source.__name__} has no JSON Schema: {error}") from error
+
+
+def _model_schema(model: Any, package: str) -> object:
+    if hasattr(model, "model_json_schema"):
+        return model.model_json_schema(
+            mode="serialization", by_alias=model.model_config.get("serialize_by_alias", False))
+    root = json.loads(model.schema_json(by_alias=False))
+    tools = importlib.import_module(f"{package}.schema")
+    for one, name in tools.get_model_name_map(tools.get_flat_models_from_model(model)).items():
+        schema = root.get("definitions", {}).get(name, root if one is model else {})
+        for field in getattr(one, "__fields__", {}).values():
+            _widen(field, schema.get("properties", {}).get(field.name, {}))
+    return root
+
+
+def _widen(field: Any, schema: dict[str, Any]) -> None:
+    """Adds what pydantic 1 leaves out: null for an Optional, and a string for a Decimal."""
+    parts = schema.get("anyOf") or schema.get("items") or schema.get("additionalProperties") or []
+    for inner, part in zip(field.sub_fields or [], parts if isinstance(parts, list) else [parts]):
+        _widen(inner, part)
+    others = [{"type": "null"}] if field.allow_none else []
+    if schema.get("type") == "number" and Decimal in getattr(field.type_, "__mro__", ()):
+        others.append({"type": "string", "pattern": r"^-?\d+(\.\d+)?(E[+-]\d+)?$"})
+    if others:
+        declared = dict(schema)
+        schema.clear()
+        schema["anyOf"] = [declared, *others]

@@ -1,0 +1,54 @@
+"""pydantic models as schemas. The tests run with pydantic 1 or 2."""
+
+import importlib
+import importlib.util
+import unittest
+from datetime import date
+from decimal import Decimal
+from typing import Any, Literal
+
+import waggle
+from program import Case, main
+
+
+@unittest.skipUnless(importlib.util.find_spec("pydantic"), "pydantic is not installed")
+class ModelsTest(Case):
+    def setUp(self) -> None:
+        super().setUp()
+        pydantic = importlib.import_module("pydantic")
+        cat = pydantic.create_model("Cat", kind=(Literal["cat"], ...), lives=(int | None, None))
+        dog = pydantic.create_model("Dog", kind=(Literal["dog"], ...))
+        self.model = pydantic.create_model(
+            "Visit", pet=(cat | dog, pydantic.Field(discriminator="kind")),
+            room_number=(int, pydantic.Field(alias="roomNumber", ge=1)), day=(date, ...),
+            at=(tuple[float, float], (0, 0)), fee=(Decimal, Decimal("9.50")),
+            weights=(dict[str, list[int | None]], {"a": [1, None]}))
+        self.visit = self.model(pet=cat(kind="cat"), roomNumber=1, day=date(2030, 1, 31))
+
+    def client(self, **options: Any) -> Any:
+        hive = waggle.SwarmCoordinator(schemas={"visit": self.model}, **options)
+        client = self.enterContext(hive).client()
+        client.put("visit", self.visit)
+        return client
+
+    def test_a_model_accepts_its_instances_and_refuses_other_values(self) -> None:
+        client = self.client()
+        for field, value in [("room_number", 0), ("day", None), ("at", [1, "north"]),
+                             ("pet", {"kind": "eel"}), ("pet", {"kind": "cat", "lives": "nine"}),
+                             ("weights", {"a": None})]:
+            with self.subTest(field), self.assertRaisesRegex(waggle.Rejected, f": /{field}"):
+                client.put("visit", {**client.get_record("visit")["value"], field: value})
+
+    def test_formats_are_checked_on_request(self) -> None:
+        self.client().patch("visit", {"day": "soon"})
+        with self.assertRaisesRegex(waggle.Rejected, "/day must be a date"):
+            self.client(check_formats=True).patch("visit", {"day": "soon"})
+
+    def test_an_instance_or_another_class_is_no_schema(self) -> None:
+        for source, cause in [(self.visit, "pass the class Visit"), (date, "date is neither")]:
+            with self.assertRaisesRegex(waggle.Rejected, cause):
+                waggle.SwarmCoordinator(schemas={"visit": source})
+
+
+if __name__ == "__main__":
+    main()
