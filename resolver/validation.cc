@@ -1,12 +1,14 @@
 #include "resolver/validation.h"
 
 #include <exception>
+#include <optional>
 #include <string>
 #include <variant>
 
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "resolver/schema/excerpt.h"
 #include "resolver/schema/value_document.h"
 
 namespace waggle {
@@ -14,25 +16,13 @@ namespace {
 
 constexpr std::uint64_t kWorkPerStep = 8;
 constexpr std::size_t kValidatorTextBytes = 512;
+constexpr std::size_t kRememberedValues = 16'384;  // about 1.3 MB
+constexpr std::size_t kRememberedBytesMin = 1024;  // a smaller value is cheap to check whole
 
 // A common mistake is to put a JSON document as text.
 bool is_json_as_text(const Register* value) {
   return value != nullptr && value->content == ContentType::kText &&
          parse_json_document(value->bytes).has_value();
-}
-
-Status check_schema(const JsonSchema& schema, const Value& value, std::uint64_t& work) {
-  const Result<Json> document = to_document(value);
-  if (!document)
-    return failed(Code::kRejected, document.error().text + ", so the schema cannot check it");
-  const SchemaVerdict verdict = schema.validate(*document, size_of(value));
-  work += verdict.steps * kWorkPerStep;
-  if (!verdict.violation) return {};
-  std::string text = to_text(*verdict.violation);
-  if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
-    text +=
-        "; it was written as text, so pass a JSON value instead of a string, or use --type json";
-  return failed(Code::kRejected, std::move(text));
 }
 
 Status call_validator(const Validator& validator, const Key& key, const Value& value) {
@@ -52,17 +42,59 @@ Status call_validator(const Validator& validator, const Key& key, const Value& v
 
 }  // namespace
 
-Status validate_value(const Policy& policy, const Key& key, const Value& value,
-                      std::uint64_t& work) {
+Status ValueChecker::check(const Policy& policy, const Key& key, const Value& value,
+                           const Value* before, const Op* op) {
   const auto* plain = std::get_if<Register>(&value);
   if (plain != nullptr && plain->content == ContentType::kSealed)
     return failed(Code::kRejected,
                   "the value is sealed, so the coordinator cannot validate it; write it without "
                   "a group key");
-  work += size_of(value);
-  if (policy.schema)
-    if (Status valid = check_schema(*policy.schema, value, work); !valid) return valid;
+  const bool accepted = policy.schema && before != nullptr && op != nullptr &&
+                        accept_change(*policy.schema, key, value, *before, *op);
+  if (!accepted || policy.validator) work_ += size_of(value);
+  if (policy.schema && !accepted)
+    if (Status valid = check_whole(*policy.schema, key, value); !valid) return valid;
   return policy.validator ? call_validator(*policy.validator, key, value) : Status();
+}
+
+Status ValueChecker::check_whole(const JsonSchema& schema, const Key& key, const Value& value) {
+  const Result<Json> document = to_document(value);
+  if (!document)
+    return failed(Code::kRejected, document.error().text + ", so the schema cannot check it");
+  const SchemaVerdict verdict = schema.validate(*document, size_of(value));
+  work_ += verdict.steps * kWorkPerStep;
+  if (!verdict.violation) {
+    remember(key, value, verdict.steps);
+    return {};
+  }
+  std::string text = to_text(*verdict.violation);
+  if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
+    text +=
+        "; it was written as text, so pass a JSON value instead of a string, or use --type json";
+  return failed(Code::kRejected, std::move(text));
+}
+
+bool ValueChecker::accept_change(const JsonSchema& schema, const Key& key, const Value& value,
+                                 const Value& before, const Op& op) {
+  // The stored value may predate the schema, and one that passed may not have been committed.
+  const auto known = passed_.find(hash128(key.value()));
+  if (known == passed_.end() || known->second.content != content_hash(before)) return false;
+  const std::optional<schema::Excerpt> change = schema::excerpt_of(before, op, value);
+  if (!change) return false;
+  const SchemaVerdict verdict = schema.validate(*change, size_of(value), known->second.steps);
+  work_ += json_bytes(change->document) + verdict.steps * kWorkPerStep;
+  if (verdict.violation) return false;
+  known->second = {content_hash(value), known->second.steps + verdict.steps};
+  return true;
+}
+
+void ValueChecker::remember(const Key& key, const Value& value, std::uint64_t steps) {
+  if (std::holds_alternative<Register>(value) || size_of(value) < kRememberedBytesMin) return;
+  auto entry =
+      passed_.insert_or_assign(hash128(key.value()), Passed{content_hash(value), steps}).first;
+  // The neighbour by hash is as good as a random choice.
+  if (passed_.size() > kRememberedValues)
+    passed_.erase(++entry == passed_.end() ? passed_.begin() : entry);
 }
 
 }  // namespace waggle

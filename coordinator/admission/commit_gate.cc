@@ -13,7 +13,6 @@
 #include "protocol/actor.h"
 #include "protocol/keyspace.h"
 #include "protocol/time_to_live.h"
-#include "resolver/validation.h"
 
 namespace waggle::coord {
 namespace {
@@ -267,10 +266,13 @@ Violation CommitGate::check_size(const Candidate& change) const {
 std::optional<WriteRefusal> CommitGate::check_value(const Policy& policy,
                                                     const Candidate& change) const {
   Status valid;
-  if (change.value != nullptr)
-    valid = validate_value(policy, *change.key, *change.value, validation_work_);
-  else if (change.mergeable != nullptr)
-    valid = validate_value(policy, *change.key, *change.mergeable, validation_work_);
+  if (change.value != nullptr) {
+    valid = values_.check(policy, *change.key, *change.value);
+  } else if (change.mergeable != nullptr) {
+    const RecordPtr current = ledger_.find(*change.key);
+    valid = values_.check(policy, *change.key, *change.mergeable,
+                          current && current->live() ? &*current->value : nullptr, change.applied);
+  }
   if (valid) return std::nullopt;
   step_.count("invalid_values_refused");
   return WriteRefusal{

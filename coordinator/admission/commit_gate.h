@@ -17,6 +17,7 @@
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/claims/claims.h"
+#include "resolver/validation.h"
 
 namespace waggle::coord {
 
@@ -61,6 +62,7 @@ struct Candidate {
   const Metadata* metadata = nullptr;
   const Op* op = nullptr;            // of an entry
   const Value* mergeable = nullptr;  // of a resolved value of another type
+  const Op* applied = nullptr;       // if set, it turned the key's current value into `mergeable`
 };
 
 struct WriteRefusal {
@@ -109,7 +111,7 @@ class CommitGate {
   // The keys to delete because the time to live of `due` has passed.
   [[nodiscard]] std::vector<Key> expiring_with(const Key& due) const;
   // A running total of what validation has cost, in bytes of an equally long scan.
-  [[nodiscard]] std::uint64_t validation_work() const { return validation_work_; }
+  [[nodiscard]] std::uint64_t validation_work() const { return values_.work(); }
 
  private:
   [[nodiscard]] std::optional<WriteRefusal> first_refusal(const Attempt& attempt,
@@ -123,7 +125,7 @@ class CommitGate {
   const Ledger& ledger_;
   const Claims& claims_;
   std::vector<KeyspaceRules*> keyspaces_;
-  mutable std::uint64_t validation_work_ = 0;
+  mutable ValueChecker values_;
 };
 
 }  // namespace waggle::coord

@@ -209,6 +209,7 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
     Candidate& change = candidates_.emplace_back(value ? Candidate::of(entry.key, *value)
                                                        : Candidate::deletion(entry.key));
     change.is_signed = entry.signature.has_value();
+    change.applied = &entry.op;
     change.merged = item.verdict.merged;
     change.adds_to_crdt = value && change.value == nullptr && grows(entry.op);
     bytes += change.bytes + entry.key.value().size();

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_pointer.h"
+#include "resolver/schema/excerpt.h"
 #include "resolver/schema/schema_document.h"
 
 namespace waggle::schema {
@@ -28,8 +29,8 @@ std::optional<std::string> path_to(const Json& value, const Json* wanted) {
 }  // namespace
 
 SchemaVerdict Evaluation::run(const std::vector<RuleSet>& sets, const Json& value,
-                              std::uint64_t steps_max) {
-  Evaluation evaluation(sets, steps_max);
+                              std::uint64_t steps_max, const Excerpt* excerpt) {
+  Evaluation evaluation(sets, steps_max, excerpt);
   const bool valid = evaluation.satisfies(0, value);
   SchemaVerdict verdict{{}, std::min(evaluation.steps_, steps_max)};
   if (evaluation.too_deep_) {
@@ -38,6 +39,8 @@ SchemaVerdict Evaluation::run(const std::vector<RuleSet>& sets, const Json& valu
   } else if (evaluation.steps_ > steps_max) {
     verdict.violation.emplace().requirement = fmt::format(
         "needs more than {} steps to validate; simplify the schema or split the value", steps_max);
+  } else if (!valid && excerpt != nullptr) {
+    verdict.violation.emplace();
   } else if (!valid) {
     const auto& [culprit, set, rule, of_name] = evaluation.failure_;
     verdict.violation = {
@@ -55,9 +58,11 @@ bool Evaluation::satisfies(std::size_t set, const Json& value) {
   const std::size_t scan = value.number() ? value.number()->text.size() / kBytesPerStep : 0;
   const Failure earlier = failure_;
   const std::vector<Rule>& rules = sets_[set].rules;
+  const bool abridged = unabridged_size(value).has_value();
   ++depth_;
   const auto broken = std::ranges::find_if(rules, [&](const Rule& rule) {
-    return !spend(rule.steps + scan) || !rule.test(value, *this);
+    return !spend(rule.steps + scan) ||
+           !(abridged ? still_holds(rule, value) : rule.test(value, *this));
   });
   --depth_;
   if (broken == rules.end())
@@ -65,6 +70,25 @@ bool Evaluation::satisfies(std::size_t set, const Json& value) {
   else if (!broken->requirement.empty())
     failure_ = {&value, &sets_[set], &*broken};
   return broken == rules.end();
+}
+
+// No rule that accepts an excerpt negates a subschema, so false can safely stand for "unknown".
+bool Evaluation::still_holds(const Rule& rule, const Json& abridged) {
+  if (rule.needs == Needs::kNothing) return true;
+  const bool enough =
+      rule.needs == Needs::kExcerpt ||
+      (rule.needs == Needs::kExcerptWithoutDuplicates && excerpt_->adds_no_duplicate);
+  return enough && rule.test(abridged, *this);
+}
+
+std::optional<std::uint64_t> Evaluation::unabridged_size(const Json& value) const {
+  if (excerpt_ == nullptr) return std::nullopt;
+  const Json* part = &excerpt_->document;
+  for (const std::uint64_t size : excerpt_->sizes) {
+    if (part == &value) return size;
+    if (part->object() != nullptr) part = &part->object()->begin()->second;
+  }
+  return std::nullopt;
 }
 
 bool Evaluation::matches(const Pattern& pattern, std::string_view text) {

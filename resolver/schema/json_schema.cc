@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <deque>
 #include <span>
+#include <type_traits>
 #include <unordered_map>
 #include <vector>
 
@@ -18,6 +19,7 @@
 
 #include "base/text.h"
 #include "resolver/schema/evaluation.h"
+#include "resolver/schema/excerpt.h"
 #include "resolver/schema/schema_document.h"
 #include "resolver/schema/tagged_union.h"
 #include "resolver/schema/valijson_adapter.h"
@@ -32,6 +34,27 @@ namespace constraints = valijson::constraints;
 constexpr std::uint64_t kStepsMin = 250'000;
 constexpr std::uint64_t kStepsPerByte = 16;
 constexpr std::uint64_t kStepsMax = 4'000'000;
+
+std::uint64_t step_limit(std::size_t bytes) {
+  return std::min(kStepsMax, kStepsMin + kStepsPerByte * bytes);
+}
+
+template <typename Constraint>
+constexpr Needs needs_of() {
+  // A change that removes a field has no excerpt.
+  if (std::is_same_v<Constraint, constraints::RequiredConstraint>) return Needs::kNothing;
+  const bool by_parts = std::is_same_v<Constraint, constraints::TypeConstraint> ||
+                        std::is_same_v<Constraint, constraints::PropertiesConstraint> ||
+                        std::is_same_v<Constraint, constraints::SingularItemsConstraint> ||
+                        std::is_same_v<Constraint, constraints::AllOfConstraint>;
+  return by_parts ? Needs::kExcerpt : Needs::kWholeValue;
+}
+
+// Generators write an optional value as a union with null.
+bool is_nullable(const Json::Array& alternatives) {
+  return alternatives.size() == 2 &&
+         std::ranges::count(alternatives, Json::object({{"type", "null"}})) == 1;
+}
 
 class ApplyRuleSet final : public constraints::PolyConstraint {
  public:
@@ -87,10 +110,6 @@ class RuleBuilder {
   std::vector<Rule> build() {
     add_type();
     add_value_rules(document_, keywords_, rules_);
-    add_count("minItems", "at least", &constraints::MinItemsConstraint::setMinItems);
-    add_count("maxItems", "at most", &constraints::MaxItemsConstraint::setMaxItems);
-    add_count("minProperties", "at least", &constraints::MinPropertiesConstraint::setMinProperties);
-    add_count("maxProperties", "at most", &constraints::MaxPropertiesConstraint::setMaxProperties);
     add_required();
     for (const char* keyword : {"dependencies", "dependentRequired", "dependentSchemas"})
       add_dependencies(keyword);
@@ -124,7 +143,8 @@ class RuleBuilder {
   template <typename Constraint>
   Constraint& add(std::string_view keyword, std::string requirement, std::uint64_t steps = 1) {
     const auto constraint = std::make_shared<Constraint>();
-    rules_.push_back({keyword, std::move(requirement), test_of(constraint), steps});
+    rules_.push_back(
+        {keyword, std::move(requirement), test_of(constraint), needs_of<Constraint>(), steps});
     return *constraint;
   }
 
@@ -138,20 +158,6 @@ class RuleBuilder {
       constraint.addNamedType(constraints::TypeConstraint::jsonTypeFromString(*type.text()));
       requirement += (requirement.empty() ? "must have type " : " or ") + *type.text();
     }
-  }
-
-  template <typename Constraint>
-  void add_count(const char* keyword, std::string_view relation,
-                 void (Constraint::*set)(std::uint64_t)) {
-    const Json* const operand = find(keyword);
-    if (operand == nullptr) return;
-    const std::size_t count = count_in(*operand);
-    const bool of_array = std::string_view(keyword).ends_with("Items");
-    const char* const unit =
-        count == 1 ? (of_array ? "item" : "property") : (of_array ? "items" : "properties");
-    auto& constraint =
-        add<Constraint>(keyword, fmt::format("must have {} {} {}", relation, count, unit));
-    (constraint.*set)(count);
   }
 
   // One rule for each name, so that the message can say which is missing.
@@ -200,7 +206,7 @@ class RuleBuilder {
       }
       return true;
     };
-    rules_.push_back({"propertyNames", "", test});
+    rules_.push_back({"propertyNames", "", test, Needs::kExcerpt});
   }
 
   void add_properties() {
@@ -247,7 +253,7 @@ class RuleBuilder {
       }
       return true;
     };
-    rules_.push_back({"patternProperties", "", test});
+    rules_.push_back({"patternProperties", "", test, Needs::kExcerpt});
   }
 
   void add_items() {
@@ -314,6 +320,7 @@ class RuleBuilder {
     if (operand == nullptr) return;
     add_list<Constraint>(keyword, requirement);
     Rule& general = rules_.back();
+    if (is_nullable(*operand->array())) general.needs = Needs::kExcerpt;
     const std::optional<TaggedUnion> found = as_tagged_union(document_, *operand->array());
     if (!found) return;
     general.test = [tagged = *found, inner = std::move(general.test)](const Json& value,
@@ -354,7 +361,7 @@ std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& doc
     const auto test = [set = *subschema.target](const Json& value, Evaluation& evaluation) {
       return evaluation.satisfies(set, value);
     };
-    rules.insert(rules.begin(), {"$ref", "", test});
+    rules.insert(rules.begin(), {"$ref", "", test, Needs::kExcerpt});
   }
   return rules;
 }
@@ -400,9 +407,14 @@ const std::string& JsonSchema::text() const {
 }
 
 SchemaVerdict JsonSchema::validate(const Json& value, std::size_t bytes) const {
-  return schema::Evaluation::run(
-      compiled_->sets, value,
-      std::min(schema::kStepsMax, schema::kStepsMin + schema::kStepsPerByte * bytes));
+  return schema::Evaluation::run(compiled_->sets, value, schema::step_limit(bytes));
+}
+
+SchemaVerdict JsonSchema::validate(const schema::Excerpt& change, std::size_t bytes,
+                                   std::uint64_t earlier_steps) const {
+  const std::uint64_t limit = schema::step_limit(bytes);
+  return schema::Evaluation::run(compiled_->sets, change.document,
+                                 limit - std::min(limit, earlier_steps), &change);
 }
 
 }  // namespace waggle

@@ -16,6 +16,9 @@
 namespace waggle {
 
 class Json;
+namespace schema {
+struct Excerpt;
+}
 
 struct SchemaViolation {
   std::string path;         // a JSON pointer into the value
@@ -41,6 +44,10 @@ class JsonSchema {
 
   // Reports one violation. `bytes` is the size of the value, which sets the limit on the steps.
   [[nodiscard]] SchemaVerdict validate(const Json& value, std::size_t bytes) const;
+  // Checks a change to a value that was valid within `earlier_steps`, which count toward the limit.
+  // Here a violation means only that the whole value must be checked.
+  [[nodiscard]] SchemaVerdict validate(const schema::Excerpt& change, std::size_t bytes,
+                                       std::uint64_t earlier_steps) const;
 
   // True for copies of one compiled schema.
   friend bool operator==(const JsonSchema&, const JsonSchema&) = default;

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include <fmt/format.h>
@@ -102,13 +104,43 @@ bool has_unique_items(const Json& value, Evaluation& evaluation) {
   });
 }
 
-Test has_length(std::size_t low, std::size_t high) {
-  return [=](const Json& value, Evaluation& evaluation) {
-    const std::string* const text = value.text();
-    if (text == nullptr) return true;
-    const std::size_t length = count_characters(*text);
-    return evaluation.spend(text->size() / kBytesPerStep) && length >= low && length <= high;
+template <typename Content>
+std::optional<std::uint64_t> size_if(const Json& value, Evaluation& evaluation) {
+  const auto* content = std::get_if<Content>(&value.content);
+  if (content == nullptr) return std::nullopt;
+  if (const auto size = evaluation.unabridged_size(value)) return size;
+  if constexpr (std::is_same_v<Content, std::string>)
+    return evaluation.spend(content->size() / kBytesPerStep) ? count_characters(*content) : 0;
+  else
+    return content->size();
+}
+
+struct SizeKeyword {
+  std::string_view name;
+  std::string_view unit;
+  std::string_view units;
+  std::optional<std::uint64_t> (*measure)(const Json&, Evaluation&);  // nothing for other types
+};
+
+constexpr SizeKeyword kSizeKeywords[] = {
+    {"minLength", "character", "characters", size_if<std::string>},
+    {"maxLength", "character", "characters", size_if<std::string>},
+    {"minItems", "item", "items", size_if<Json::Array>},
+    {"maxItems", "item", "items", size_if<Json::Array>},
+    {"minProperties", "property", "properties", size_if<Json::Object>},
+    {"maxProperties", "property", "properties", size_if<Json::Object>},
+};
+
+Rule size_rule(const SizeKeyword& keyword, std::size_t bound) {
+  const bool lower = keyword.name.starts_with("min");
+  const auto test = [=, measure = keyword.measure](const Json& value, Evaluation& evaluation) {
+    const std::optional<std::uint64_t> size = measure(value, evaluation);
+    return !size || (lower ? *size >= bound : *size <= bound);
   };
+  return {keyword.name,
+          fmt::format("must have at {} {} {}", lower ? "least" : "most", bound,
+                      bound == 1 ? keyword.unit : keyword.units),
+          test, Needs::kExcerpt};
 }
 
 Test has_format(const StringFormat& format) {
@@ -116,10 +148,6 @@ Test has_format(const StringFormat& format) {
     const std::string* const text = value.text();
     return text == nullptr || (evaluation.spend(1 + text->size() / 4) && format.accepts(*text));
   };
-}
-
-std::string_view length_unit(const Json& operand) {
-  return count_in(operand) == 1 ? " character" : " characters";
 }
 
 }  // namespace
@@ -133,9 +161,9 @@ std::size_t count_in(const Json& operand) {
 void add_value_rules(const SchemaDocument& document, const Json::Object& keywords,
                      std::vector<Rule>& rules) {
   for (const auto& [name, operand] : keywords) {
-    const auto add = [&](std::string_view verb, Test test, std::string_view unit = "") {
+    const auto add = [&](std::string_view verb, Test test) {
       const std::string quoted = printable(to_json(operand), kOperandBytes);
-      rules.push_back({name, fmt::format("must {} {}{}", verb, quoted, unit), std::move(test)});
+      rules.push_back({name, fmt::format("must {} {}", verb, quoted), std::move(test)});
     };
     if (const auto* keyword = std::ranges::find(kNumberKeywords, name, &NumberKeyword::name);
         keyword != std::end(kNumberKeywords)) {
@@ -148,10 +176,9 @@ void add_value_rules(const SchemaDocument& document, const Json::Object& keyword
       add("be", equals_any({&operand, 1}));
     } else if (name == "enum") {
       add("be one of", equals_any(*operand.array()));
-    } else if (name == "minLength") {
-      add("have at least", has_length(count_in(operand), SIZE_MAX), length_unit(operand));
-    } else if (name == "maxLength") {
-      add("have at most", has_length(0, count_in(operand)), length_unit(operand));
+    } else if (const auto* size = std::ranges::find(kSizeKeywords, name, &SizeKeyword::name);
+               size != std::end(kSizeKeywords)) {
+      rules.push_back(size_rule(*size, count_in(operand)));
     } else if (name == "pattern") {
       const Pattern& pattern = document.patterns.at(*operand.text());
       add("match", [&pattern](const Json& value, Evaluation& evaluation) {
@@ -161,7 +188,8 @@ void add_value_rules(const SchemaDocument& document, const Json::Object& keyword
       if (const StringFormat* format = find_format(*operand.text()))
         rules.push_back({name, std::string(format->requirement), has_format(*format)});
     } else if (name == "uniqueItems" && std::get<bool>(operand.content)) {
-      rules.push_back({name, "must not have equal items", has_unique_items});
+      rules.push_back(
+          {name, "must not have equal items", has_unique_items, Needs::kExcerptWithoutDuplicates});
     }
   }
 }

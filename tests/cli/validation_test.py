@@ -132,6 +132,15 @@ class Validation(IntervalCase):
             self.out("state", "put", key, "2030-02-28")
             self.refused(self.json("state", "put", key, "2030-02-30", code=1), "must be a date")
 
+    def test_appends_to_a_long_list_are_checked_against_all_of_it(self):
+        self.serve("--memory", config=policy("log", {"maxItems": 502, "items": {"maxLength": 4}}))
+        ada = self.attached_agent("ada")
+        for elements in (["step"] * 500, ["more"]):
+            self.assertTrue(ask(ada, "append", key="log", elements=elements)["ok"])
+        self.refused(ask(ada, "append", key="log", elements=["too long"]), "/501 must have")
+        self.refused(ask(ada, "append", key="log", elements=["a", "b"]), "at most 502 items")
+        self.assertTrue(ask(ada, "append", key="log", elements=["last"])["ok"])
+
     def test_ephemeral_keys_are_checked(self):
         self.serve("--memory", config=policy("e", PERSON, 'class = "ephemeral"'))
         put = ("state", "put", "e", "--type", "json", "--ephemeral", "--ttl", "10m")

@@ -2,7 +2,6 @@
 
 #include "resolver/validation.h"
 
-#include <cstdint>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -29,8 +28,7 @@ std::string text_of(const Status& status) {
 }
 
 std::string checked_by(const Policy& policy, const Value& value) {
-  std::uint64_t work = 0;
-  return text_of(validate_value(policy, Key("k"), value, work));
+  return text_of(ValueChecker().check(policy, Key("k"), value));
 }
 
 BOOST_AUTO_TEST_CASE(text_is_a_string_and_opaque_values_are_refused) {
