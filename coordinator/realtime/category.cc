@@ -5,15 +5,63 @@
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
+#include "base/text.h"
 #include "features/realtime/checks.h"
 #include "features/realtime/delta.h"
 #include "protocol/actor.h"
+#include "resolver/validation.h"
 
 namespace waggle::realtime {
 namespace {
 
 bool holds_claim(const Session& session, const Claim& claim) {
   return claim.holder.agent == session.agent && claim.holder.process == session.process;
+}
+
+// The name under which policies, access rules and claims see a key.
+std::string full_key(const std::string& pattern, const std::string& key) {
+  return pattern.substr(0, pattern.size() - 1) + key;
+}
+
+// The rules for an update and for each write of a step function.
+Status check_storable(const coord::StepContext& step, const std::string& key, std::size_t bytes) {
+  if (const Policy& policy = step.policy(key);
+      policy.sealed || policy.signed_writes || policy.vote_permille != 0)
+    return failed(Code::kDenied, fmt::format("'{}' must be {}, and real-time values cannot be", key,
+                                             policy.sealed          ? "sealed"
+                                             : policy.signed_writes ? "signed"
+                                                                    : "written by a vote"));
+  if (const std::size_t limit = step.options().limits.value_bytes; bytes > limit)
+    return failed(
+        Code::kRejected,
+        fmt::format("the value has {} bytes; this coordinator's limit is {}", bytes, limit));
+  return {};
+}
+
+// A real-time state carries no content type.
+ContentType content_of_state(const std::string& state) {
+  if (parse_json_document(state)) return ContentType::kJson;
+  return is_utf8(state) ? ContentType::kText : ContentType::kBytes;
+}
+
+Status check_step_writes(coord::StepContext& step, const std::string& pattern,
+                         const Writes& writes) {
+  for (const auto& [name, state] : writes) {
+    if (!state) continue;
+    const std::string key = full_key(pattern, name);
+    if (Status allowed = check_storable(step, key, state->size()); !allowed) return allowed;
+    const Policy& policy = step.policy(key);
+    if (!policy.validates()) continue;
+    const Status valid =
+        ValueChecker().check(policy, Key(key), Register{content_of_state(*state), *state});
+    if (valid) continue;
+    step.count("invalid_values_refused");
+    return failed(Code::kRejected,
+                  fmt::format("the step function wrote an invalid value for '{}': {}", key,
+                              valid.error().text));
+  }
+  return {};
 }
 
 // Encodes the latest frame of a history once for each base that agents have acknowledged.
@@ -134,22 +182,14 @@ void Category::on_snapshot(PeerStream& stream, std::uint64_t sequence) {
 Status Category::check_permission(const Session& session, const Update& update) {
   if (session.role == Role::kObserver)
     return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
-  const std::string key = pattern_.substr(0, pattern_.size() - 1) + update.key;
+  const std::string key = full_key(pattern_, update.key);
   if (const coord::Violation denied = access_.check(session, Act::kWrite, key))
     return failed(Code::kDenied, *denied);
-  if (const Policy& policy = step_.policy(key);
-      policy.sealed || policy.signed_writes || policy.vote_permille != 0)
-    return failed(Code::kDenied, fmt::format("'{}' must be {}, and real-time values cannot be", key,
-                                             policy.sealed          ? "sealed"
-                                             : policy.signed_writes ? "signed"
-                                                                    : "written by a vote"));
-  if (step_.policy(key).validates())
-    return failed(Code::kDenied,
-                  fmt::format("'{}' must be validated, and real-time values cannot be", key));
-  if (const std::size_t limit = step_.options().limits.value_bytes; update.data.size() > limit)
-    return failed(Code::kRejected,
-                  fmt::format("the value has {} bytes; this coordinator's limit is {}",
-                              update.data.size(), limit));
+  if (Status allowed = check_storable(step_, key, update.data.size()); !allowed) return allowed;
+  if (update.kind != UpdateKind::kInput && step_.policy(key).validates())
+    return failed(Code::kDenied, fmt::format("'{}' must be validated, and real-time values cannot "
+                                             "be unless a step function writes them",
+                                             key));
   const Claim* claim = claims_.over(key);
   if (claim == nullptr || holds_claim(session, *claim)) return {};
   if (update.kind == UpdateKind::kInput && claim->pattern == pattern_) return {};
@@ -189,7 +229,9 @@ void Category::on_input(const Session& session, std::uint64_t sequence, Update u
 }
 
 void Category::finish(const QueuedJob& queued, const StepResult& result) {
-  Answer outcome = store_.commit(result, queued.job.input, tick());
+  const Status allowed = check_step_writes(step_, pattern_, result.writes);
+  Answer outcome =
+      allowed ? store_.commit(result, queued.job.input, tick()) : refusal(allowed.error());
   outcome.compensation = queued.compensation;
   answer(queued.session, queued.sequence, queued.job.input.key, std::move(outcome));
 }

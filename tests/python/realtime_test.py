@@ -61,6 +61,35 @@ class RealtimeTest(Case):
         self.assertEqual((answer.value, answer.compensation["predicted"]), (200, {"value": 3}))
         self.until(lambda: self.shown(ada) == 200, "the prediction is corrected")
 
+    def test_an_embedded_step_function_obeys_the_schema(self):
+        hive = self.enterContext(waggle.SwarmCoordinator(
+            simulations={"game": rules()}, schemas={"realtime/game/": {"maximum": 10}}))
+        ada = self.join("ada", hive)
+        ada.realtime_input("game", "n", 6)
+        with self.assertRaisesRegex(waggle.Rejected, "'realtime/game/n'.*at most 10"):
+            ada.realtime_input("game", "n", 6)
+        self.assertEqual(ada.realtime_input("game", "n", 4)["value"], 10)
+
+    def test_an_agents_step_function_obeys_the_policy_of_every_key_that_it_writes(self):
+        def spread(move, scene):
+            for key, value in move.value.items():
+                scene.put(key, value)
+
+        settings = {"score": "schema = '{\"maximum\": 10}'", "sealed": "sealed = true",
+                    "signed": "signed = true", "voted": 'vote = "simple"'}
+        self.serve("--memory", config="".join(
+            f'[[policy]]\nprefix = "realtime/game/{key}"\n{setting}\n'
+            for key, setting in settings.items()))
+        referee, ada = (self.join(name, self.endpoint) for name in ("referee", "ada"))
+        referee.claim("realtime/game/*")
+        referee.realtime_join("game", rules(spread))
+        for key in settings:
+            with self.assertRaisesRegex((waggle.Rejected, waggle.Denied), f"realtime/game/{key}"):
+                ada.realtime_input("game", "n", {"free": 1, key: 11})
+        ada.realtime_input("game", "n", {"score": 10})
+        stored = ada.realtime_snapshot("game")["entities"]
+        self.assertEqual({one["key"]: one["value"] for one in stored}, {"score": 10})
+
     def test_a_scene_holds_json_and_bytes_and_ends_with_its_step(self):
         scenes = []
 
