@@ -33,6 +33,9 @@ Status inline_schema_file(RawValue& setting, const std::string& config_path) {
   file.read(content.data(), std::ssize(content));
   if (!file.is_open() || file.bad()) return unreadable(std::strerror(errno));
   content.resize(static_cast<std::size_t>(file.gcount()));
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (content.size() <= schema::kSchemaBytes && content.starts_with(kByteOrderMark))
+    content.erase(0, kByteOrderMark.size());
   *text = std::move(content);
   return {};
 }

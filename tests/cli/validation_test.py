@@ -31,7 +31,7 @@ class Validation(IntervalCase):
         def check(setting):
             (folder / "waggle.toml").write_text(f'[[policy]]\nprefix = "a"\n{setting}\n')
             return self.waggle("config", "check", "etc/waggle.toml")
-        (folder / "good.json").write_text(json.dumps(PERSON))
+        (folder / "good.json").write_text(json.dumps(PERSON), encoding="utf-8-sig")
         (folder / "bad.json").write_text('{"items":{"$ref":"other.json"}}')
         self.assertEqual(check('schema = "good.json"').returncode, 0)
         for setting, cause in [
