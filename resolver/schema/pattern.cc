@@ -18,6 +18,7 @@ namespace {
 
 constexpr std::size_t kPatternBytes = 4096;
 constexpr std::int64_t kPatternMemoryBytes = std::int64_t{1} << 20;
+constexpr int kLargePatternWeight = 8;  // enough for \p{L}{1,255}
 // A class such as \p{L} compiles to over 1,000 instructions, but one byte visits only a few.
 constexpr std::size_t kInstructionsPerClass = 16;
 
@@ -197,6 +198,11 @@ Result<Pattern> Pattern::compile(std::string_view source) {
     const Result<std::string> translated = PatternTranslator(part).run();
     if (!translated) return std::unexpected(translated.error());
     auto compiled = std::make_shared<const re2::RE2>(*translated, options);
+    if (compiled->error_code() == re2::RE2::ErrorPatternTooLarge && pattern.weight_ == 1) {
+      pattern.weight_ = kLargePatternWeight;
+      options.set_max_mem(options.max_mem() * kLargePatternWeight);
+      compiled = std::make_shared<const re2::RE2>(*translated, options);
+    }
     if (!compiled->ok()) return failed(Code::kRejected, printable(compiled->error(), 200));
     const auto size = static_cast<std::size_t>(compiled->ProgramSize());
     const std::size_t width = std::min(size, pattern_width(*translated));

@@ -26,6 +26,8 @@ class Pattern {
   [[nodiscard]] bool occurs_in(std::string_view text) const;
   // At worst, matching runs about this many instructions for each byte.
   [[nodiscard]] std::size_t instructions() const { return instructions_; }
+  // The number of ordinary patterns that could take as much memory.
+  [[nodiscard]] std::size_t weight() const { return weight_; }
 
  private:
   struct Condition {
@@ -37,6 +39,7 @@ class Pattern {
 
   std::vector<Condition> conditions_;  // one for each lookahead, and one for the rest
   std::size_t instructions_ = 0;
+  std::size_t weight_ = 1;
 };
 
 }  // namespace waggle::schema

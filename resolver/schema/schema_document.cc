@@ -329,10 +329,14 @@ class SchemaReader {
 
   Status read_pattern(const std::string& source, const std::string& location) {
     if (document_.patterns.contains(source)) return {};
-    if (document_.patterns.size() == kPatterns)
-      return invalid_at(location, fmt::format("there are more than {} patterns", kPatterns));
     Result<Pattern> pattern = Pattern::compile(source);
     if (!pattern) return invalid_at(location, "invalid pattern: " + pattern.error().text);
+    pattern_weight_ += pattern->weight();
+    if (pattern_weight_ > kPatterns)
+      return invalid_at(
+          location,
+          fmt::format("there are more than {} patterns; a very large one counts as several",
+                      kPatterns));
     document_.patterns.emplace(source, *std::move(pattern));
     return {};
   }
@@ -389,6 +393,7 @@ class SchemaReader {
 
   Draft draft_;
   SchemaDocument document_;
+  std::size_t pattern_weight_ = 0;
   std::string uri_;
   std::map<std::string, std::size_t> by_fragment_;  // "#/pointer" and "#name"
   std::vector<std::vector<std::size_t>> in_place_;  // what each subschema applies to its own value

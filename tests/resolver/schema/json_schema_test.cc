@@ -157,6 +157,7 @@ BOOST_AUTO_TEST_CASE(numbers_are_compared_exactly) {
 BOOST_AUTO_TEST_CASE(strings_are_read_as_unicode_to_their_end) {
   expect_answers({
       {R"({"maxLength":2})", R"("a\u0000bc")", "at most 2 characters"},
+      {R"({"pattern":"^[\\p{L} ]{1,100}$"})", R"("Zoë")", "valid"},
       {R"({"pattern":"^a$"})", R"("a\n")", "must match"},
       {R"({"pattern":"^.$"})", R"("\r")", "must match"},
       {R"({"pattern":"^[\\S]$"})", R"("\u00a0")", "must match"},
