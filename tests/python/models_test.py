@@ -21,7 +21,8 @@ class ModelsTest(Case):
         self.model = pydantic.create_model(
             "Visit", pet=(cat | dog, pydantic.Field(discriminator="kind")),
             room_number=(int, pydantic.Field(alias="roomNumber", ge=1)), day=(date, ...),
-            at=(tuple[float, float], (0, 0)), fee=(Decimal, Decimal("9.50")),
+            at=(tuple[float, float], (0, 0)),
+            fee=(pydantic.condecimal(max_digits=12), Decimal("1E-9")),
             weights=(dict[str, list[int | None]], {"a": [1, None]}))
         self.visit = self.model(pet=cat(kind="cat"), roomNumber=1, day=date(2030, 1, 31))
 
@@ -35,7 +36,7 @@ class ModelsTest(Case):
         client = self.client()
         for field, value in [("room_number", 0), ("day", None), ("at", [1, "north"]),
                              ("pet", {"kind": "eel"}), ("pet", {"kind": "cat", "lives": "nine"}),
-                             ("weights", {"a": None})]:
+                             ("weights", {"a": None}), ("fee", "free")]:
             with self.subTest(field), self.assertRaisesRegex(waggle.Rejected, f": /{field}"):
                 client.put("visit", {**client.get_record("visit")["value"], field: value})
 

@@ -9,6 +9,8 @@ from .encoding import pydantic_package
 from .errors import Rejected
 from .values import to_json
 
+_DECIMAL = {"type": "string", "pattern": r"^-?\d+(\.\d+)?(E[+-]\d+)?$"}
+
 
 def schema_text(source: Any) -> str:
     """A pydantic model is described as `encoding.encode` writes its instances."""
@@ -29,8 +31,15 @@ def schema_text(source: Any) -> str:
 
 def _model_schema(model: Any, package: str) -> object:
     if hasattr(model, "model_json_schema"):
+        # Some versions allow any string for a Decimal, and others refuse its exponent.
+        standard = importlib.import_module("pydantic.json_schema").GenerateJsonSchema
+
+        def decimal_schema(_: object, core: dict[str, Any]) -> dict[str, str]:
+            return {"type": "string"} if core.get("allow_inf_nan") else dict(_DECIMAL)
+
         return model.model_json_schema(
-            mode="serialization", by_alias=model.model_config.get("serialize_by_alias", False))
+            mode="serialization", by_alias=model.model_config.get("serialize_by_alias", False),
+            schema_generator=type("Generator", (standard,), {"decimal_schema": decimal_schema}))
     root = json.loads(model.schema_json(by_alias=False))
     tools = importlib.import_module(f"{package}.schema")
     for one, name in tools.get_model_name_map(tools.get_flat_models_from_model(model)).items():
@@ -47,7 +56,7 @@ def _widen(field: Any, schema: dict[str, Any]) -> None:
         _widen(inner, part)
     others = [{"type": "null"}] if field.allow_none else []
     if schema.get("type") == "number" and Decimal in getattr(field.type_, "__mro__", ()):
-        others.append({"type": "string", "pattern": r"^-?\d+(\.\d+)?(E[+-]\d+)?$"})
+        others.append(_DECIMAL)
     if others:
         declared = dict(schema)
         schema.clear()
