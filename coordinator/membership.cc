@@ -259,6 +259,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
     if (is_anonymous(fresh.agent)) fresh.acts_for = std::move(name);
   }
   fresh.rights = access_.rights_of(received, fresh.writer(), hello.swarm);
+  if (received.who != nullptr) access_.history().on_identity_used(*received.who);
   fresh.role = hello.role;
   fresh.origin = std::make_shared<const WriteOrigin>(
       WriteOrigin{principal_of(fresh), hello.user, hello.device});
@@ -452,6 +453,7 @@ void Membership::on_peer_lost(const PeerId& peer) {
 }
 
 void Membership::on_identity_ended(const Identity& who) {
+  access_.history().on_identity_ended(who);
   const std::string why = fmt::format("its key {} is no longer authorized", who.key);
   for (auto& [id, waiting] : waiting_hellos_)
     std::erase_if(waiting, [&](const Received& hello) {

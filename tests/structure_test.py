@@ -50,6 +50,7 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
+    admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
     admission/claim_rights admission/older_agents admission/commit_gate
     admission/dependencies admission/write_rules admission/proposal_rules admission/history_access

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "coordinator/admission/access_history.h"
 #include "coordinator/state/step_context.h"
 #include "protocol/messages/session.h"
 
@@ -44,7 +45,10 @@ class AccessControl {
  public:
   explicit AccessControl(StepContext& step) : step_(step), rules_(step.options().access) {}
 
-  void set_rules(AccessRulesPtr rules) { rules_ = std::move(rules); }
+  void set_rules(AccessRulesPtr rules) {
+    history_.on_rules_replaced(std::exchange(rules_, std::move(rules)));
+  }
+  [[nodiscard]] AccessHistory& history() { return history_; }
   [[nodiscard]] bool has_rules() const { return rules_ != nullptr; }
   [[nodiscard]] RightsPtr rights_of(const IdentityPtr& who, const AgentId& claimed_id,
                                     const SwarmId& swarm) const;
@@ -68,6 +72,7 @@ class AccessControl {
  private:
   StepContext& step_;
   AccessRulesPtr rules_;  // null allows everything
+  AccessHistory history_{step_};
   std::uint64_t denials_ = 0;
 };
 

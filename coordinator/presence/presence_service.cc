@@ -60,6 +60,11 @@ struct PresenceService::Parts {
   }
   presence::Response respond(const Session& session, presence::Call& call);
   Status check_read(const Session& session, const std::string& space);
+  presence::Viewer past_viewer_of(const Session& session) {
+    presence::Viewer viewer = viewer_of(session);
+    viewer.past = access.history().of(session, principal_of(session));
+    return viewer;
+  }
   // Visits the entities that the session can see in the region.
   Status visit_region(
       const Session& session, std::string_view region,
@@ -107,7 +112,8 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
     return presence::no_such_entity(selector.space, selector.around);
   if (space == nullptr) return presence::Response{.matches = {{}, false, step.wall_millis()}};
   const bool past = selector.past;
-  const auto matcher = presence::Matcher::make(*space, std::move(selector), viewer_of(session));
+  const auto matcher = presence::Matcher::make(*space, std::move(selector),
+                                               past ? past_viewer_of(session) : viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
   const std::int64_t now = step.wall_millis();
   return presence::Response{.matches = past ? matcher->visitors(call.nearest, now, scanned)
@@ -124,7 +130,7 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
   const auto matcher = presence::Matcher::make(
       *space,
       {.space = call.space, .max_age = call.max_age, .since = call.since, .until = call.until},
-      viewer_of(session));
+      past_viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
   Result<presence::Trail> trail =
       matcher->trail(call.entity, call.limit, step.wall_millis(), scanned);
@@ -187,6 +193,7 @@ EntityTable::Changed PresenceService::Parts::notify_watchers() {
 }
 
 void PresenceService::Parts::settle() {
+  access.history().advance();
   entities.settle(notify_watchers());
 }
 

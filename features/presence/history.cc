@@ -10,6 +10,7 @@
 #include "features/presence/limits.h"
 #include "features/presence/matcher.h"
 #include "protocol/actor.h"
+#include "protocol/presence_keys.h"
 
 namespace waggle::presence {
 namespace {
@@ -31,23 +32,26 @@ struct Period {
 // What one reader may learn from a track about one period.
 struct TrackView {
   const TrailLog::Track& track;
-  const AgentId& reader;
+  const Viewer& reader;
   Period period;
   std::int64_t now;
+  std::int64_t readable_since;
 
   [[nodiscard]] std::int64_t start_of(const TrailLog::Point& point) const {
-    return std::max(point.since, now - track.length.count());
+    return std::max({point.since, now - track.length.count(), std::min(readable_since, now)});
   }
   [[nodiscard]] bool is_in_period(const TrailLog::Point& point) const {
     return period.overlaps(start_of(point), std::min(point.until, std::max(now, point.since))) &&
-           now < track.expiry_of(point);
+           now < track.expiry_of(point) && readable_since < point.until;
   }
   [[nodiscard]] bool shows(const TrailLog::Point& point) const {
-    return is_in_period(point) && discloses_to(*track.profile, point.rules, reader);
+    return is_in_period(point) && discloses_to(*track.profile, point.rules, reader.agent);
   }
   [[nodiscard]] bool truncated() const {
-    return track.dropped_until >= 0 &&
-           track.dropped_until >= std::max(period.since, now - track.length.count());
+    const std::int64_t first =
+        std::max({period.since, now - track.length.count(), std::int64_t{0}});
+    const bool access_unknown = readable_since > first && readable_since == reader.past.known_since;
+    return access_unknown || track.dropped_until >= std::max(first, readable_since);
   }
 };
 
@@ -85,13 +89,23 @@ void append_point(std::vector<TrailPoint>& points, const TrailPoint& next) {
 
 }  // namespace
 
+std::int64_t Matcher::readable_since(const std::string& entity, const Profile& profile) const {
+  std::int64_t since = viewer_.past.known_since;
+  for (const auto& [rights, until] : viewer_.past.earlier)
+    if (until > since && !rights->allows(Act::kRead, entity_key(selector_.space, entity)))
+      since = until;
+  return since > 0 && same_owner(profile.owner.agent, viewer_.agent) ? 0 : since;
+}
+
 // The details are those of the last point, so the reader must have been able to see that one. The
 // entity can have changed since without adding a point, while it was predicted, absent or withheld.
 bool Matcher::visible(const TrailLog::Track& track, const std::string& name,
                       std::int64_t now) const {
   const Profile& profile = *track.profile;
   const TrailLog::Point& last = track.points.back();
-  if (now >= track.expiry_of(last) || !may_read(name)) return false;
+  if (now >= track.expiry_of(last) || !may_read(name) ||
+      last.until <= readable_since(name, profile))
+    return false;
   if (!profile.settings->privacy || same_owner(profile.owner.agent, viewer_.agent)) return true;
   const Entity* entity = space_->find(name);
   if (entity != nullptr && is_withheld(*entity)) return false;
@@ -114,7 +128,11 @@ Result<Trail> Matcher::trail(const std::string& entity, std::size_t limit, std::
     return failed(Code::kRejected,
                   fmt::format(R"(entity '{}' keeps no trail; its owner must set "trail")", entity));
   }
-  const TrackView view{found->second, viewer_.agent, {selector_, now}, now};
+  const TrackView view{found->second,
+                       viewer_,
+                       {selector_, now},
+                       now,
+                       readable_since(entity, *found->second.profile)};
   Trail result{{}, view.track.profile->own_details->accuracy, view.truncated()};
   scanned += view.track.points.size();
   for (const TrailLog::Point& point : view.track.points)
@@ -141,7 +159,7 @@ Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scan
   };
   for (const auto& [name, track] : space_->trails().tracks()) {
     scanned += track.points.size();
-    const TrackView view{track, viewer_.agent, period, now};
+    const TrackView view{track, viewer_, period, now, readable_since(name, *track.profile)};
     // These tests come first, because distances and privacy checks cost much more.
     const auto is_candidate = [&](const TrailLog::Point& point) {
       return bounds_.contains(point.point) && view.is_in_period(point);
@@ -169,7 +187,9 @@ Matches Matcher::visitors(std::size_t count, std::int64_t now, std::size_t& scan
         *entity.name == selector_.around || !visible(entity) || !passes_filters(profile))
       return;
     const std::optional<double> metres = locate(entity.position, point);
-    if (metres && period.overlaps(is_steady(profile) ? entity.updated : now, now))
+    const std::int64_t readable = std::min(readable_since(*entity.name, profile), now);
+    if (metres &&
+        period.overlaps(is_steady(profile) ? std::max(entity.updated, readable) : now, now))
       add({*entity.name, entity.position, entity.velocity, *metres, entity.updated,
            details_of(profile)});
   });

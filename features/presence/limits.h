@@ -23,5 +23,6 @@ inline constexpr std::size_t kRelays = 8;         // the greatest max_propagatio
 // Beyond these, the oldest positions of trails are dropped.
 inline constexpr std::size_t kTrailPoints = 1'024;         // per entity
 inline constexpr std::size_t kSwarmTrailPoints = 500'000;  // without the current positions
+inline constexpr std::size_t kTrailRuleReloads = 64;       // readers see no further back
 
 }  // namespace waggle::limits

@@ -56,6 +56,9 @@ class Matcher {
   [[nodiscard]] bool visible(const TrailLog::Track& track, const std::string& name,
                              std::int64_t now) const;
   [[nodiscard]] bool may_read(const std::string& entity) const;
+  // Since when the viewer has had access to the entity without a break; 0 if it always had.
+  [[nodiscard]] std::int64_t readable_since(const std::string& entity,
+                                            const Profile& profile) const;
   [[nodiscard]] const std::shared_ptr<const Details>& details_of(const Profile& profile) const;
   [[nodiscard]] bool passes_filters(const Profile& profile) const;
   [[nodiscard]] bool is_recent(std::int64_t updated, std::int64_t now) const;

@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "features/presence/limits.h"
+#include "features/presence/past_access.h"
 #include "features/presence/profile.h"
 #include "protocol/access.h"
 
@@ -15,6 +16,7 @@ struct Viewer {
   AgentId agent;
   RightsPtr rights = Rights::all();
   bool sees_predictions = true;  // false if it would mistake them for real data
+  PastAccess past{};             // set only for queries about the past
 };
 
 // One bit for each of an entity's context rules.
