@@ -111,6 +111,7 @@ Json convert_typed(const Parameter& parameter, Json value) {
     case kInteger:
     case kNatural:
     case kPositive:
+    case kTime:
       return as_integer(std::move(value));
     case kCursor:
       return value.is_number() ? as_integer(std::move(value)) : std::move(value);

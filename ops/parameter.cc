@@ -11,6 +11,7 @@
 #include "ops/durations.h"
 #include "ops/nearest.h"
 #include "ops/op_fields.h"
+#include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {
@@ -115,6 +116,9 @@ TypeRule rule_for(ParameterType type) {
       return {is_numeric, "a number", R"({"type":"number"})"};
     case kDuration:
       return {is_string, "a duration such as \"10s\"", R"({"type":"string","examples":["10s"]})"};
+    case kTime:
+      return {is_string_or<is_integer>, "an RFC 3339 timestamp or Unix milliseconds",
+              R"({"type":["string","integer"],"format":"date-time"})"};
     case kCursor:
       return {is_string_or<is_at_least<0>>, "a revision, or a cursor EPOCH@REVISION",
               R"({"type":["string","integer"],"minimum":0})"};
@@ -214,6 +218,10 @@ Status Parameter::check(const Json& value) const {
   if (type == ParameterType::kDuration) {
     if (const auto millis = parse_duration(*value.text()); !millis)
       return std::unexpected(millis.error());
+  }
+  if (type == ParameterType::kTime && is_string(value)) {
+    if (const auto micros = parse_timestamp(*value.text()); !micros)
+      return std::unexpected(micros.error());
   }
   if (choices.empty() || std::ranges::find(choices, *value.text()) != choices.end()) return {};
   return wrong(fmt::format("'{}' is not one of {}{}", printable(*value.text(), 64),

@@ -25,6 +25,7 @@ enum class ParameterType : std::uint8_t {
   kNumber,
   kAmount,     // a whole or decimal number that a counter can hold exactly
   kDuration,   // a string such as "10s"
+  kTime,       // an RFC 3339 timestamp, or Unix milliseconds
   kCursor,     // a revision, or the string EPOCH@REVISION
   kValue,      // any JSON value; CLI: the argument's bytes, as a string
   kJson,       // any JSON value; CLI: JSON if the argument parses, otherwise a string

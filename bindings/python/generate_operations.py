@@ -67,6 +67,8 @@ def annotation(schema: Schema) -> str:
         return f"Literal{json.dumps(schema['enum'])}"
     if is_duration(schema):
         return "Duration"
+    if schema.get("format") == "date-time":
+        return "datetime | str | int"
     if isinstance(kind, list):
         return " | ".join(annotation({**schema, "type": one}) for one in kind)
     if kind == "array":

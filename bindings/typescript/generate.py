@@ -77,6 +77,8 @@ class TypeWriter:
             if name not in self.referenced:
                 self.referenced.append(name)
             return self.name_of(name)
+        if self.arguments and schema.get("format") == "date-time":
+            return "string | number | bigint | Date"
         kind = schema.get("type")
         choices = schema.get("oneOf") or schema.get("anyOf")
         if isinstance(kind, list):

@@ -15,7 +15,7 @@ struct SynonymFlags {
 constexpr std::array kSynonymFlags = {
     SynonymFlags{{"--as", "--id"}, {"NAME", "AGENT"}},
     SynonymFlags{{"--data", "--store"}, {"DIR"}},
-    SynonymFlags{{"--since", "--from"}, {"CURSOR", "REVISION", "UNIX_MS"}},
+    SynonymFlags{{"--since", "--from"}, {"CURSOR", "REVISION", "TIMESTAMP"}},
     SynonymFlags{{"--can", "--capability", "--capabilities", "--needs"}, {"NAME", "NAME,..."}},
 };
 

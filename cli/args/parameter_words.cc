@@ -125,6 +125,8 @@ Result<Json> convert_words(const Parameter& parameter, const std::vector<std::st
   switch (parameter.type) {
     case kInteger:
       return integer_word(word, INT64_MIN, INT64_MAX);
+    case kTime:
+      return integer_word(word, INT64_MIN, INT64_MAX).value_or(word);
     case kNatural:
       return integer_word(word, 0, limits::kNumberMax);
     case kPositive:

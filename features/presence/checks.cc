@@ -148,6 +148,9 @@ Status check_rule(const ContextRule& rule) {
     return invalid(R"(give at least one condition: "during", "zone", "roles" or "statuses")");
   for (const std::string& status : rule.statuses)
     if (Status valid = check_name("status", status); !valid) return valid;
+  // The rule would never apply. A timetable that has ended is refused anyway.
+  for (const TimeWindow& window : rule.during)
+    if (Status valid = check_unix_millis("until", window.until); !valid) return valid;
   return first_error({check_timetable(rule.during), rule.zone ? check_zone(*rule.zone) : Status(),
                       check_texts("roles", rule.roles), check_texts("statuses", rule.statuses)});
 }
@@ -233,6 +236,8 @@ Status check_prediction(const Prediction& prediction) {
 }
 
 Status check_period(std::int64_t since, std::int64_t until, Duration max_age) {
+  if (Status valid = check_unix_millis("since", since); !valid) return valid;
+  if (Status valid = check_unix_millis("until", until); !valid) return valid;
   if (until != 0 && since > until) return invalid(R"("since" is later than "until")");
   return check_duration("max_age", max_age);
 }
@@ -299,6 +304,13 @@ Status check_name(std::string_view what, std::string_view name) {
   return invalid(fmt::format(
       "invalid {} name '{}': use 1 to {} bytes of UTF-8 without spaces, '/', '*' or '?'", what,
       printable(name, limits::kIdBytes), limits::kIdBytes));
+}
+
+Status check_unix_millis(std::string_view name, std::int64_t millis) {
+  // As seconds, these are the years 2001 to 2286.
+  if (millis < 1'000'000'000 || millis >= 10'000'000'000) return {};
+  return invalid(
+      fmt::format(R"("{}" is in Unix milliseconds, but {} looks like seconds)", name, millis));
 }
 
 Status check_position(const Position& position) {

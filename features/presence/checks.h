@@ -2,6 +2,7 @@
 
 // Validation of presence input. Agents and the coordinator both run it. Errors are kRejected.
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -11,6 +12,8 @@ namespace waggle::presence {
 
 // The name of a space, entity, watch, type or status. `what` names it in the error.
 [[nodiscard]] Status check_name(std::string_view what, std::string_view name);
+// Fails for a timestamp that is almost certainly in Unix seconds, and so would silently mean 1970.
+[[nodiscard]] Status check_unix_millis(std::string_view name, std::int64_t millis);
 [[nodiscard]] Status check_position(const Position& position);
 [[nodiscard]] Status check_settings(const Settings& settings);
 // Also checks what can be told only once the changes are merged with the earlier settings.

@@ -58,10 +58,10 @@ std::vector<Parameter> selector_parameters(const std::vector<Parameter>& more) {
           {"min_confidence", kNumber, "--min-confidence N",
            "Only entities with this confidence or more"},
           {"max_age", kDuration, "--max-age TIME", "Only entities updated within this time"},
-          {"since", kInteger, "--since UNIX_MS",
-           "Only entities last updated at or after this Unix millisecond"},
-          {"until", kInteger, "--until UNIX_MS",
-           "Only entities last updated at or before this Unix millisecond"},
+          {"since", kTime, "--since TIMESTAMP",
+           "Only entities last updated at or after this time (RFC 3339 or Unix ms)"},
+          {"until", kTime, "--until TIMESTAMP",
+           "Only entities last updated at or before this time (RFC 3339 or Unix ms)"},
           {"resolution", kNumber, "--resolution METRES", "Round positions to a grid of this size"},
           {"time_resolution", kDuration, "--time-resolution TIME",
            "Round timestamps down to this step"},
@@ -81,8 +81,8 @@ Result<presence::Selector> selector_from(const Arguments& arguments) {
   selector->attributes = attributes_from(arguments);
   selector->min_confidence = number_from(arguments, "min_confidence").value_or(0);
   selector->max_age = duration_from(arguments, "max_age");
-  selector->since = arguments.integer("since");
-  selector->until = arguments.integer("until");
+  selector->since = period_bound_from(arguments, "since");
+  selector->until = period_bound_from(arguments, "until");
   selector->past = arguments.flag("past");
   selector->resolution = number_from(arguments, "resolution").value_or(0);
   selector->time_resolution = duration_from(arguments, "time_resolution");

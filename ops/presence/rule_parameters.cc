@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "features/presence/checks.h"
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
@@ -35,7 +36,7 @@ Result<std::int64_t> window_bound(const Arguments& window, std::string_view name
     millis = *micros / 1'000;
   } else if (!given->integer(millis)) {
     return wrong_type(name, "Unix milliseconds or an RFC 3339 timestamp", *given);
-  } else if (const Status valid = check_unix_millis(name, millis); !valid) {
+  } else if (const Status valid = presence::check_unix_millis(name, millis); !valid) {
     return std::unexpected(valid.error());
   }
   // It would mean that the window never ends.

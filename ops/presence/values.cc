@@ -4,10 +4,10 @@
 #include <limits>
 #include <utility>
 
-#include <fmt/format.h>
-
+#include "features/presence/checks.h"
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
+#include "ops/timestamp.h"
 
 namespace waggle::cli {
 namespace {
@@ -28,17 +28,12 @@ Result<Arguments> nested_arguments(const Operation& schema, const Json& object) 
   return std::move(checked->arguments);
 }
 
-Status check_unix_millis(std::string_view name, std::int64_t millis) {
-  // As seconds, these are the years 2001 to 2286.
-  if (millis < 1'000'000'000 || millis >= 10'000'000'000) return {};
-  return wrong(
-      fmt::format(R"("{}" is in Unix milliseconds, but {} looks like seconds)", name, millis));
-}
-
-Status check_period_unit(const Arguments& arguments) {
-  for (const char* name : {"since", "until"})
-    if (Status valid = check_unix_millis(name, arguments.integer(name)); !valid) return valid;
-  return {};
+std::int64_t period_bound_from(const Arguments& arguments, std::string_view name) {
+  const Json* given = arguments.find(name);
+  if (given == nullptr || given->text() == nullptr) return arguments.integer(name);
+  const std::int64_t millis = parse_timestamp(*given->text()).value() / 1'000;
+  // No update is as old as 1970, but such a time must not pass for seconds or for an open bound.
+  return millis > 0 && presence::check_unix_millis(name, millis) ? millis : 1;
 }
 
 std::optional<double> number_from(const Arguments& arguments, std::string_view name) {

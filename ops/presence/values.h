@@ -17,10 +17,8 @@ namespace waggle::cli {
 // Validates a nested object in the same way as the arguments of an operation.
 [[nodiscard]] Result<Arguments> nested_arguments(const Operation& schema, const Json& object);
 
-// Fails for a timestamp that is almost certainly in Unix seconds, and so would silently mean 1970.
-[[nodiscard]] Status check_unix_millis(std::string_view name, std::int64_t millis);
-// The same for "since" and "until".
-[[nodiscard]] Status check_period_unit(const Arguments& arguments);
+// "since" or "until" in Unix milliseconds; 0 if it is not given.
+[[nodiscard]] std::int64_t period_bound_from(const Arguments& arguments, std::string_view name);
 
 [[nodiscard]] std::optional<double> number_from(const Arguments& arguments, std::string_view name);
 [[nodiscard]] std::vector<double> numbers_from(const Arguments& arguments, std::string_view name);

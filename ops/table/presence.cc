@@ -41,19 +41,16 @@ Status build_presence_remove(Request& request) {
 
 Status build_presence_trail(Request& request) {
   const Arguments& arguments = request.arguments;
-  if (Status valid = check_period_unit(arguments); !valid) return valid;
   return set_presence_command(
-      request,
-      presence::make_call(presence::TrailQuery{
-          arguments.text("space"), arguments.text("entity"), duration_from(arguments, "max_age"),
-          arguments.integer("since"), arguments.integer("until"), arguments.natural("limit")}));
+      request, presence::make_call(presence::TrailQuery{
+                   arguments.text("space"), arguments.text("entity"),
+                   duration_from(arguments, "max_age"), period_bound_from(arguments, "since"),
+                   period_bound_from(arguments, "until"), arguments.natural("limit")}));
 }
 
 Status build_presence_near(Request& request) {
   if (request.arguments.flag("past") && request.arguments.flag("extrapolate"))
     return wrong(R"("extrapolate" needs current positions, and does not go with "past")");
-  if (request.arguments.flag("past"))
-    if (Status valid = check_period_unit(request.arguments); !valid) return valid;
   Result<presence::Selector> selector = selector_from(request.arguments);
   if (!selector) return std::unexpected(selector.error());
   return set_presence_command(request, presence::make_call(presence::QueryCall{
@@ -169,10 +166,10 @@ std::vector<Operation> presence_rows() {
        .parameters = {space_parameter(),
                       Parameter{"entity", kString, "ENTITY", "Entity name"}.required(),
                       {"max_age", kDuration, "--max-age TIME", "Only positions within this time"},
-                      {"since", kInteger, "--since UNIX_MS",
-                       "Only positions at or after this Unix millisecond"},
-                      {"until", kInteger, "--until UNIX_MS",
-                       "Only positions at or before this Unix millisecond"},
+                      {"since", kTime, "--since TIMESTAMP",
+                       "Only positions at or after this time (RFC 3339 or Unix ms)"},
+                      {"until", kTime, "--until TIMESTAMP",
+                       "Only positions at or before this time (RFC 3339 or Unix ms)"},
                       {"limit", kPositive, "--limit N", "Only the N latest positions"}},
        .example = R"({"space":"yard","entity":"cart"})",
        .cli_example = "cart --space yard --max-age 1m",

@@ -20,6 +20,7 @@ OMITTED: Any = object()
 
 _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "capabilities",
                              "paths"})
+_NESTED_DURATIONS = frozenset({"every", "for", "retention", "min_interval"})
 
 
 class Reply(dict[str, Any]):
@@ -73,7 +74,7 @@ def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = 
             call[name] = [make_call(entry.get("op"), entry, ["ttl"]) for entry in call[name]]
         elif name == "not_before":
             call[name] = _start_time(call[name])
-        elif name in ("privacy", "timetable"):
+        elif name in ("privacy", "timetable", "coalesce", "since", "until"):
             call[name] = _with_times_as_text(call[name])
         elif name in ("why", "output") and isinstance(call[name], str):
             # A failure must be reported even if UTF-8 cannot encode its text.
@@ -128,7 +129,7 @@ def _with_times_as_text(value: Any, name: str = "") -> Any:
         return {key: _with_times_as_text(item, key) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_with_times_as_text(item) for item in value]
-    if name in ("every", "for", "retention") and isinstance(value, (int, float, timedelta)):
+    if name in _NESTED_DURATIONS and isinstance(value, (int, float, timedelta)):
         return _duration_text(value)
     return _start_time(value) if isinstance(value, datetime) else value
 

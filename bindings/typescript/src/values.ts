@@ -51,7 +51,7 @@ function withoutRoundingError(amount: number): number {
 
 /** Converts the durations inside presence settings. */
 function withDurationsAsText(value: Json, name = ""): Json {
-  if (typeof value === "number" && ["every", "for", "retention"].includes(name))
+  if (typeof value === "number" && ["every", "for", "retention", "min_interval"].includes(name))
     return durationText(value);
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map((one) => withDurationsAsText(one));
@@ -71,7 +71,7 @@ function convert(args: object, durations: readonly string[]): object {
     if (typeof value === "number" && (name === "amount" || (name === "value" && isCounter)))
       return [name, withoutRoundingError(value)];
     if (name === "not_before" && typeof value === "number") return [name, durationText(value)];
-    if (name === "privacy" || name === "timetable")
+    if (name === "privacy" || name === "timetable" || name === "coalesce")
       return [name, withDurationsAsText(parseJson(toJson(value)))];
     if (name === "entries" && Array.isArray(value))
       return [name, value.map((entry) => convert(Object(entry), ["ttl"]))];
