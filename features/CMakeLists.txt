@@ -1,9 +1,23 @@
 pkg_check_modules(geographiclib REQUIRED IMPORTED_TARGET GLOBAL geographiclib)
+find_path(WAGGLE_CCTZ_INCLUDE cctz/time_zone.h REQUIRED)
+find_library(WAGGLE_CCTZ cctz REQUIRED)
+find_program(WAGGLE_ZIC zic PATHS /usr/sbin REQUIRED)
+find_file(WAGGLE_TZDATA tzdata.zi PATHS /usr/share/zoneinfo REQUIRED
+  DOC "The time zone database to compile in")
+
+set(zones "${CMAKE_CURRENT_BINARY_DIR}/time_zone_data.cc")
+add_custom_command(OUTPUT "${zones}"
+  COMMAND ${CMAKE_COMMAND} "-DZIC=${WAGGLE_ZIC}" "-DTZDATA=${WAGGLE_TZDATA}" "-DOUTPUT=${zones}"
+          -P "${CMAKE_CURRENT_SOURCE_DIR}/presence/time_zone_data.cmake"
+  DEPENDS "${WAGGLE_TZDATA}" presence/time_zone_data.cmake presence/time_zone_data.cc.in
+  VERBATIM)
+waggle_apart("${zones}")
 
 waggle_sources(sources)
-add_library(waggle_features STATIC ${sources})
+add_library(waggle_features STATIC ${sources} "${zones}")
 target_link_libraries(waggle_features
   PUBLIC waggle_resolver
-  PRIVATE PkgConfig::geographiclib)
+  PRIVATE PkgConfig::geographiclib "${WAGGLE_CCTZ}")
+target_include_directories(waggle_features SYSTEM PRIVATE "${WAGGLE_CCTZ_INCLUDE}")
 # Distances, the order of their ties and interpolated states must not depend on the processor.
 target_compile_options(waggle_features PRIVATE -ffp-contract=off)

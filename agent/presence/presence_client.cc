@@ -160,7 +160,7 @@ bool Client::add_merged_moves(PresenceRequest& request, Instant now, Actions& ac
   request.writes = wire.updates.size();
   request.payload = encode(Call{std::move(wire)});
   // Sent separately, only the moves of entities with newer settings fail.
-  if (is_unsupported(request.payload)) complete_merged({Code::kUnsupported}, actions);
+  if (!check_form(request.payload, form_)) complete_merged({Code::kUnsupported}, actions);
   return true;
 }
 
@@ -209,8 +209,8 @@ void Client::add_calls(PresenceRequest& request, Instant now, Actions& actions) 
     } else if (const std::string bytes = encode(call); bytes.size() > kItemBytes) {
       complete(next, {Code::kRejected, "the call is too large; set fewer entities at once"}, now,
                actions);
-    } else if (is_unsupported(bytes)) {
-      complete(next, {Code::kUnsupported, extension_unsupported_error().text}, now, actions);
+    } else if (const Status readable = check_form(bytes, form_); !readable) {
+      complete(next, {readable.error().code, readable.error().text}, now, actions);
     } else {
       request.payload += bytes;
       request.writes += writes_in(call);

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
-#include <string_view>
+#include <string>
 #include <vector>
 
 #include "agent/presence/own_entities.h"
@@ -50,9 +50,6 @@ class Client {
   [[nodiscard]] std::vector<const SetCall*> mergeable_moves() const;
   bool add_merged_moves(PresenceRequest& request, Instant now, Actions& actions);
   void add_calls(PresenceRequest& request, Instant now, Actions& actions);
-  [[nodiscard]] bool is_unsupported(std::string_view call) const {
-    return form_ == Form::kOriginal && is_extended(call);
-  }
   void complete_merged(const Response& response, Actions& actions);
   void complete(const Pending& pending, Response response, Instant now, Actions& actions);
   void report_internal_failure(const Call& call, const std::string& text);

@@ -41,8 +41,9 @@ class PresenceService final : public Service {
     } else if (link_.lacks(kFeaturePresence)) {
       client_->fail_all(presence::unsupported_error(), step_.now(), step_.actions());
     } else {
-      const presence::Form form =
-          link_.lacks(kFeatureExtendedPresence) ? presence::Form::kOriginal : presence::Form::kAny;
+      presence::Form form = presence::Form::kAny;
+      if (link_.lacks(presence::kFeatureLocalTime)) form = presence::Form::kExtended;
+      if (link_.lacks(kFeatureExtendedPresence)) form = presence::Form::kOriginal;
       client_->flush(link_.session(), form, step_.now(), step_.actions());
     }
   }

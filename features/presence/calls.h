@@ -25,13 +25,6 @@ inline constexpr const char* kWatchExpired = "the watch expired";
   return {Code::kUnsupported, "this coordinator does not support presence; upgrade it"};
 }
 
-// For a call that needs the extended form of features/presence/codec.h.
-[[nodiscard]] inline Error extension_unsupported_error() {
-  return {Code::kUnsupported,
-          "this coordinator does not support context rules, anonymizers, propagation, trails, "
-          "timetables or predicted updates; upgrade it"};
-}
-
 // Null means that nothing is set.
 using SettingsPtr = std::shared_ptr<const Settings>;
 

@@ -10,6 +10,7 @@
 #include "features/presence/codec.h"
 #include "features/presence/geometry.h"
 #include "features/presence/limits.h"
+#include "features/presence/time_zone.h"
 #include "features/presence/timetable.h"
 
 namespace waggle::presence {
@@ -114,20 +115,37 @@ Status check_items(std::string_view what, const std::vector<Item>& items, std::s
   return {};
 }
 
+Status check_calendar(const TimeWindow& window) {
+  if (window.time_zone.empty())
+    return window.weekdays.empty()
+               ? Status()
+               : invalid(R"("weekdays" needs a "time_zone", such as Europe/Berlin or UTC)");
+  if (!window.weekdays.empty() && std::ranges::max(window.weekdays) > Weekday::kSunday)
+    return invalid("unknown weekday");
+  if (!window.weekdays.empty() && window.every > kOneDay)
+    return invalid(R"(with "weekdays", "every" must be at most one day)");
+  return check_time_zone(window.time_zone);
+}
+
 Status check_window(const TimeWindow& window) {
-  if (window == TimeWindow{}) return invalid(R"(give "from", "until", or "every" and "for")");
+  if (window == TimeWindow{.time_zone = window.time_zone})
+    return invalid(R"(give "from", "until", "weekdays", or "every" and "for")");
+  if (Status valid = check_calendar(window); !valid) return valid;
   if (std::min(window.from, window.until) < 0 || std::max(window.from, window.until) > kLatestTime)
     return invalid(R"("from" and "until" must be between the years 1970 and 9999)");
   if (window.until != 0 && window.until <= window.from)
     return invalid(R"("until" must be later than "from")");
-  if (window.every == Duration())
-    return window.length == Duration()
-               ? Status()
-               : invalid(R"("for" needs "every"; end a single window with "until")");
-  if (window.every < kShortestPeriod || window.every.count() > kLongestWait.count)
+  if (window.every == Duration() && window.length == Duration()) return {};
+  const Duration period = period_of(window);
+  if (period == Duration())
+    return invalid(R"("for" needs "every"; end a single window with "until")");
+  if (period < kShortestPeriod || period.count() > kLongestWait.count)
     return invalid(R"("every" must be between one second and one year)");
-  if (window.length <= Duration() || window.length >= window.every)
-    return invalid(R"("every" needs a "for" that is positive and shorter than it)");
+  if (window.length <= Duration() || window.length >= period)
+    return invalid(
+        window.every == Duration()
+            ? R"(with "weekdays", "for" must be shorter than a day; leave it out for whole days)"
+            : R"("every" needs a "for" that is positive and shorter than it)");
   return {};
 }
 

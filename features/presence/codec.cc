@@ -21,7 +21,12 @@ namespace {
 static_assert(kPayloadBytes + kItemBytes < limits::kFrameBytes);
 
 // The number 0, spelled with more bytes than ByteReader accepts.
-constexpr std::string_view kExtendedMark{"\x80\x00", 2};
+constexpr std::string_view mark_of(Form form) {
+  using namespace std::string_view_literals;
+  if (form == Form::kOriginal) return {};
+  return form == Form::kExtended ? "\x80\x00"sv : "\x80\x80\x00"sv;
+}
+
 // Of the lists in an entity's settings; features/presence/checks.h has the real limits.
 constexpr std::size_t kShortListItems = 256;
 
@@ -113,7 +118,7 @@ auto members(MaybeConst<TrailPoint> auto& v) {
   return std::tie(v.position, v.velocity, v.since, v.until);
 }
 
-// The members that follow those above in the extended form. DO NOT CHANGE.
+// The members that follow those above in later forms. DO NOT CHANGE.
 auto additions(MaybeConst<Privacy> auto& v) {
   return std::tie(v.rules, v.anonymizer);
 }
@@ -135,6 +140,11 @@ auto additions(MaybeConst<SetCall> auto& v) {
 auto additions(MaybeConst<Response> auto& v) {
   return std::tie(v.withheld, v.trail.points, v.trail.accuracy, v.trail.truncated);
 }
+auto additions(MaybeConst<TimeWindow> auto& v) {
+  return std::tie(v.time_zone, v.weekdays);
+}
+template <typename T>
+constexpr Form kFormOfAdditions = std::is_same_v<T, TimeWindow> ? Form::kAny : Form::kExtended;
 template <typename T>
 concept HasAdditions = requires(T& value) { additions(value); };
 
@@ -154,7 +164,8 @@ using LastShared = std::tuple<SettingsPtr, std::shared_ptr<const Details>>;
 // The largest valid value of each enumeration.
 constexpr std::tuple kHighestEnumerators{
     Sharing::kFollows,    SetMode::kUpdateOnly, RuleEffect::kAllow,         System::kPair,
-    PowerMode::kAdaptive, EventKind::kEnded,    ConsistencyLevel::kSpatial, Code::kInternal};
+    PowerMode::kAdaptive, EventKind::kEnded,    ConsistencyLevel::kSpatial, Code::kInternal,
+    Weekday::kSunday};
 template <typename T>
 constexpr T highest(T) {
   return std::get<T>(kHighestEnumerators);
@@ -172,23 +183,25 @@ class Encoder {
  public:
   template <typename T>
   static std::string run(const T& value, Form form = Form::kAny) {
-    Encoder original;
-    original.put(value);
-    if (!original.incomplete_ || form == Form::kOriginal) return original.out_.take();
-    Encoder extended;
-    extended.extended_ = true;
-    extended.out_.raw(kExtendedMark);
-    extended.put(value);
-    return extended.out_.take();
+    for (Form tried = Form::kOriginal;;) {
+      Encoder encoder;
+      encoder.form_ = tried;
+      if (tried != Form::kOriginal) encoder.out_.raw(mark_of(tried));
+      encoder.put(value);
+      const Form wanted = std::min(encoder.needed_, form);
+      if (wanted <= tried) return encoder.out_.take();
+      tried = wanted;
+    }
   }
 
  private:
+  void need(Form form) { needed_ = std::max(needed_, form); }
   template <typename T>
-  void put_addition(const T& member) {
-    if (extended_) {
+  void put_addition(const T& member, Form added_in) {
+    if (form_ >= added_in) {
       put(member);
     } else if (is_set(member)) {
-      incomplete_ = true;
+      need(added_in);
     }
   }
   template <typename T>
@@ -196,9 +209,12 @@ class Encoder {
     if constexpr (std::is_class_v<T>) {
       std::apply([this](const auto&... member) { (this->put(member), ...); }, members(value));
       if constexpr (HasAdditions<T>)
-        std::apply([this](const auto&... member) { (this->put_addition(member), ...); },
-                   additions(value));
-      if constexpr (std::is_same_v<T, TrailQuery>) incomplete_ = true;
+        std::apply(
+            [this](const auto&... member) {
+              (this->put_addition(member, kFormOfAdditions<T>), ...);
+            },
+            additions(value));
+      if constexpr (std::is_same_v<T, TrailQuery>) need(Form::kExtended);
     } else if (static_cast<std::uint64_t>(value) < 0x80) {
       out_.u8(static_cast<std::uint8_t>(value));  // the same byte, but inlined
     } else {
@@ -255,8 +271,8 @@ class Encoder {
 
   ByteWriter out_;
   LastShared last_;
-  bool extended_ = false;
-  bool incomplete_ = false;  // the value needs the extended form
+  Form form_ = Form::kOriginal;
+  Form needed_ = Form::kOriginal;  // by what was left out
 };
 
 class Decoder {
@@ -280,8 +296,8 @@ class Decoder {
 
  private:
   void begin_item() {
-    extended_ = in_.ahead(kExtendedMark.size()) == kExtendedMark;
-    if (extended_) std::ignore = in_.take(kExtendedMark.size());
+    form_ = form_of(in_.ahead(mark_of(Form::kAny).size()));
+    std::ignore = in_.take(mark_of(form_).size());
   }
   template <typename T>
   T next() {
@@ -302,7 +318,7 @@ class Decoder {
       const auto get_all = [this](auto&... member) { (this->get(member), ...); };
       std::apply(get_all, members(value));
       if constexpr (HasAdditions<T>) {
-        if (extended_) std::apply(get_all, additions(value));
+        if (form_ >= kFormOfAdditions<T>) std::apply(get_all, additions(value));
       }
     } else {
       value = static_cast<T>(in_.number(static_cast<std::uint64_t>(highest(T{}))));
@@ -334,6 +350,8 @@ class Decoder {
   void get(std::vector<T>& values) {
     if constexpr (std::is_same_v<T, std::string>) {
       values.resize(in_.number(std::min(in_.remaining(), limits::kFrameBytes / 2)));
+    } else if constexpr (std::is_same_v<T, Weekday>) {
+      values.resize(in_.number(in_.remaining()));
     } else if constexpr (std::is_same_v<T, TimeWindow> || std::is_same_v<T, ContextRule>) {
       values.resize(in_.number(std::min(in_.remaining(), kShortListItems)));
     } else {
@@ -361,7 +379,7 @@ class Decoder {
 
   ByteReader in_;
   LastShared last_;
-  bool extended_ = false;
+  Form form_ = Form::kOriginal;
   std::size_t elements_left_ = 8 * limits::kEntitiesPerCall;
 };
 
@@ -372,11 +390,22 @@ bool is_complete(const Sighting& sighting) {
 }  // namespace
 
 Form form_for(std::uint64_t features) {
-  return (features & kFeatureExtendedPresence) != 0 ? Form::kAny : Form::kOriginal;
+  if ((features & kFeatureExtendedPresence) == 0) return Form::kOriginal;
+  return (features & kFeatureLocalTime) != 0 ? Form::kAny : Form::kExtended;
 }
 
-bool is_extended(std::string_view item) {
-  return item.starts_with(kExtendedMark);
+Form form_of(std::string_view item) {
+  if (item.starts_with(mark_of(Form::kAny))) return Form::kAny;
+  return item.starts_with(mark_of(Form::kExtended)) ? Form::kExtended : Form::kOriginal;
+}
+
+Status check_form(std::string_view call, Form known) {
+  if (form_of(call) <= known) return {};
+  return failed(Code::kUnsupported,
+                known == Form::kExtended
+                    ? "this coordinator does not support time zones or weekdays; upgrade it"
+                    : "this coordinator does not support context rules, anonymizers, propagation, "
+                      "trails, timetables or predicted updates; upgrade it");
 }
 
 std::string encode(const Call& call) {

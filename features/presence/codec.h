@@ -3,9 +3,8 @@
 // The payloads of presence messages, and the stored form of durable entities. Decoding checks only
 // the structure; features/presence/checks.h checks the values.
 //
-// An item has the original form unless it uses something that was added later. It then has the
-// extended form, which needs kFeatureExtendedPresence. That form starts with two bytes that older
-// decoders refuse, so they never misread it.
+// An item has the oldest form that can hold it. Each later form needs a feature bit, and starts
+// with bytes that older decoders refuse, so they never misread it.
 
 #include <cstddef>
 #include <cstdint>
@@ -21,10 +20,19 @@ namespace waggle::presence {
 inline constexpr std::size_t kPayloadBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kItemBytes = std::size_t{3} << 20;
 
-// kOriginal leaves the additions out, for a reader that does not know them.
-enum class Form : std::uint8_t { kOriginal, kAny };
+// Only in a Welcome: the coordinator reads every form.
+inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
+
+// Oldest first. Encoding for an older form leaves out what its readers do not know.
+enum class Form : std::uint8_t {
+  kOriginal,
+  kExtended,  // kFeatureExtendedPresence
+  kAny,       // kFeatureLocalTime
+};
 [[nodiscard]] Form form_for(std::uint64_t features);
-[[nodiscard]] bool is_extended(std::string_view item);
+[[nodiscard]] Form form_of(std::string_view item);
+// Fails with kUnsupported unless a coordinator that reads `known` can read the call.
+[[nodiscard]] Status check_form(std::string_view call, Form known);
 
 // A request or a reply is the concatenation of its encoded items.
 [[nodiscard]] std::string encode(const Call& call);

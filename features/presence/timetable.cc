@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "features/presence/time_zone.h"
+
 namespace waggle::presence {
 namespace {
 
@@ -10,29 +12,59 @@ std::int64_t window_end(const TimeWindow& window) {
 }
 
 bool is_periodic(const TimeWindow& window) {
-  return window.every != Duration();
+  return period_of(window) != Duration();
 }
 
-// The time since the current period began. REQUIRES: is_periodic(window), time >= window.from.
-std::int64_t phase_at(const TimeWindow& window, std::int64_t time) {
-  return (time - window.from) % window.every.count();
+std::int64_t floor_remainder(std::int64_t time, Duration period) {
+  return (time % period.count() + period.count()) % period.count();
+}
+
+bool is_chosen_day(const TimeWindow& window, std::int64_t local) {
+  constexpr std::int64_t kFirstMonday = 4 * kOneDay.count();
+  const auto day =
+      static_cast<Weekday>(floor_remainder(local - kFirstMonday, 7 * kOneDay) / kOneDay.count());
+  return window.weekdays.empty() || std::ranges::count(window.weekdays, day) > 0;
+}
+
+struct WindowPhase {
+  bool open;
+  std::int64_t remaining;  // for at least this long, unless the clocks change
+};
+
+// The state depends only on what the window's clock shows. REQUIRES: is_periodic(window).
+WindowPhase phase_at(const TimeWindow& window, std::int64_t time) {
+  const auto on_clock = [&](std::int64_t moment) {
+    return window.time_zone.empty() ? moment : to_local_time(window.time_zone, moment);
+  };
+  const bool whole_days = window.length == Duration();
+  const Duration period = period_of(window);
+  const Duration length = whole_days ? period : window.length;
+  const std::int64_t origin = whole_days || window.from == 0 ? 0 : on_clock(window.from);
+  const std::int64_t local = on_clock(time);
+  const std::int64_t elapsed = floor_remainder(local - origin, period);
+  const bool open = elapsed < length.count() && is_chosen_day(window, local - elapsed);
+  return {open, (open ? length : period).count() - elapsed};
 }
 
 std::int64_t next_edge(const TimeWindow& window, std::int64_t time) {
   if (time >= window_end(window)) return kNever;
   if (time < window.from) return window.from;
   if (!is_periodic(window)) return window_end(window);
-  const std::int64_t phase = phase_at(window, time);
-  const Duration edge = phase < window.length.count() ? window.length : window.every;
-  return std::min(time - phase + edge.count(), window_end(window));
+  const std::int64_t edge = std::min(time + phase_at(window, time).remaining, window_end(window));
+  if (window.time_zone.empty()) return edge;
+  return std::min(edge, next_clock_change(window.time_zone, time).value_or(kNever));
 }
 
 }  // namespace
 
+Duration period_of(const TimeWindow& window) {
+  return window.every == Duration() && !window.weekdays.empty() ? kOneDay : window.every;
+}
+
 bool is_open(const Timetable& timetable, std::int64_t time) {
   return timetable.empty() || std::ranges::any_of(timetable, [time](const TimeWindow& window) {
            return time >= window.from && time < window_end(window) &&
-                  (!is_periodic(window) || phase_at(window, time) < window.length.count());
+                  (!is_periodic(window) || phase_at(window, time).open);
          });
 }
 

@@ -9,10 +9,13 @@
 namespace waggle::presence {
 
 inline constexpr std::int64_t kNever = INT64_MAX;
+inline constexpr Duration kOneDay{86'400'000};
 
+// Zero if the window does not repeat.
+[[nodiscard]] Duration period_of(const TimeWindow& window);
 // An empty timetable is always open.
 [[nodiscard]] bool is_open(const Timetable& timetable, std::int64_t time);
-// The first moment after `time` at which a window opens, closes or ends, or kNever.
+// The first moment after `time` at which a window can open, close or end, or kNever.
 [[nodiscard]] std::int64_t next_change(const Timetable& timetable, std::int64_t time);
 // The moment at which its last window ends, or kNever.
 [[nodiscard]] std::int64_t end_of(const Timetable& timetable);

@@ -49,6 +49,16 @@ struct Box {
   friend bool operator==(const Box&, const Box&) = default;
 };
 
+enum class Weekday : std::uint8_t {
+  kMonday,
+  kTuesday,
+  kWednesday,
+  kThursday,
+  kFriday,
+  kSaturday,
+  kSunday
+};
+
 // The time from `from` up to, but not including, `until`. With `every`, only the first `length` of
 // each period counts, and the first period starts at `from`.
 struct TimeWindow {
@@ -56,6 +66,11 @@ struct TimeWindow {
   std::int64_t until = 0;  // 0: no end
   Duration every{};        // 0: it does not repeat
   Duration length{};
+  // An IANA name such as "Europe/Berlin". Periods and their length then follow that zone's clock.
+  std::string time_zone{};
+  // Only the periods that start on these days count. Needs `time_zone`. `every` then defaults to a
+  // day, and without `length` the window is open on the whole of these days.
+  std::vector<Weekday> weekdays{};
   friend bool operator==(const TimeWindow&, const TimeWindow&) = default;
 };
 // Open while at least one of its windows is.

@@ -178,7 +178,8 @@ std::vector<Parameter> entity_parameters() {
            "Up to N other entities relay its broadcast"},
           {"trail", kDuration, "--trail TIME", "Keep its earlier positions this long; 0s for none"},
           {"timetable", kJson, "--timetable JSON",
-           "When it is present: a list of objects of from, until, every and for"},
+           "When it is present: a list of objects of from, until, every, for, time_zone and "
+           "weekdays"},
           {"predicted", kFlag, "--predicted", "A prediction; needs confidence and predicted_for"},
           {"predicted_for", kDuration, "--predicted-for TIME",
            "The last real state applies again after this time"},

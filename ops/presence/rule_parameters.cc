@@ -1,10 +1,16 @@
+// Reads timetables and context rules from JSON.
 
+#include <algorithm>
+#include <array>
+#include <cctype>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "features/presence/checks.h"
 #include "features/presence/region.h"
+#include "features/presence/time_zone.h"
 #include "ops/op_fields.h"
 #include "ops/presence/parameters.h"
 #include "ops/presence/values.h"
@@ -25,15 +31,41 @@ Result<std::vector<Item>> read_each(std::string_view what, const Json& given,
   return items;
 }
 
+// With a time zone, a timestamp can leave out its offset, and then its seconds or its time of day.
+Result<std::int64_t> window_time(const std::string& text, const std::string& zone) {
+  const Result<std::int64_t> micros = parse_timestamp(text);
+  if (micros) return *micros / 1'000;
+  if (zone.empty()) return std::unexpected(micros.error());
+  for (const char* omitted : {"Z", ":00Z", "T00:00:00Z"}) {
+    const Result<std::int64_t> local = parse_timestamp(text + omitted);
+    if (!local) continue;
+    if (const auto time = presence::from_local_time(zone, *local / 1'000)) return *time;
+    return wrong(fmt::format("{} does not exist in {}, because the clocks skip it", text, zone));
+  }
+  return std::unexpected(micros.error());
+}
+
+// Takes a day's name, or at least its first three letters.
+Result<presence::Weekday> weekday_from(const std::string& given) {
+  constexpr std::array<std::string_view, 7> kDays{"monday", "tuesday",  "wednesday", "thursday",
+                                                  "friday", "saturday", "sunday"};
+  const auto lower = [](unsigned char c) { return std::tolower(c); };
+  for (std::size_t day = 0; given.size() >= 3 && day < kDays.size(); ++day)
+    if (std::ranges::equal(given, kDays.at(day).substr(0, given.size()), {}, lower))
+      return static_cast<presence::Weekday>(day);
+  return wrong(fmt::format(R"(unknown weekday '{}'; give a list such as ["mon","tue"])",
+                           printable(given, 64)));
+}
+
 // Unix milliseconds; 0 if the bound is not given.
 Result<std::int64_t> window_bound(const Arguments& window, std::string_view name) {
   const Json* given = window.find(name);
   std::int64_t millis = 0;
   if (given == nullptr) return millis;
   if (given->text() != nullptr) {
-    const Result<std::int64_t> micros = parse_timestamp(*given->text());
-    if (!micros) return micros;
-    millis = *micros / 1'000;
+    const Result<std::int64_t> time = window_time(*given->text(), window.text("time_zone"));
+    if (!time) return time;
+    millis = *time;
   } else if (!given->integer(millis)) {
     return wrong_type(name, "Unix milliseconds or an RFC 3339 timestamp", *given);
   } else if (const Status valid = presence::check_unix_millis(name, millis); !valid) {
@@ -51,15 +83,32 @@ Result<presence::TimeWindow> time_window_from(const Json& object) {
                                  .parameters = {{"from", kJson, "", ""},
                                                 {"until", kJson, "", ""},
                                                 {"every", kDuration, "", ""},
-                                                {"for", kDuration, "", ""}}};
+                                                {"for", kDuration, "", ""},
+                                                {"time_zone", kString, "", ""},
+                                                {"weekdays", kNames, "", ""}}};
   const Result<Arguments> given = nested_arguments(kSchema, object);
   if (!given) return std::unexpected(given.error());
+  const std::string zone = given->text("time_zone");
+  if (given->has("time_zone"))
+    if (const Status known = presence::check_time_zone(zone); !known)
+      return std::unexpected(known.error());
   const Result<std::int64_t> from = window_bound(*given, "from");
   if (!from) return std::unexpected(from.error());
   const Result<std::int64_t> until = window_bound(*given, "until");
   if (!until) return std::unexpected(until.error());
-  return presence::TimeWindow{*from, *until, duration_from(*given, "every"),
-                              duration_from(*given, "for")};
+  // It would count as not given, so that periods start at local midnight.
+  if (*from == 0 && given->has("from") && !zone.empty() && presence::to_local_time(zone, 0) != 0)
+    return wrong(R"(with "time_zone", "from" must be later than 1970-01-01T00:00:00Z)");
+  presence::TimeWindow window{*from, *until, duration_from(*given, "every"),
+                              duration_from(*given, "for"), zone};
+  if (given->has("weekdays") && given->has("for") && window.length == presence::Duration())
+    return wrong(R"("for" must be positive; leave it out for whole days)");
+  for (const std::string& name : given->texts("weekdays")) {
+    const Result<presence::Weekday> day = weekday_from(name);
+    if (!day) return std::unexpected(day.error());
+    window.weekdays.push_back(*day);
+  }
+  return window;
 }
 
 Result<presence::Zone> zone_from(const Json& object) {

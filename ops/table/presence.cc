@@ -85,8 +85,8 @@ Result<presence::Response> ask_presence(ClientExecutor& executor, const presence
   const std::uint64_t features = executor.client().welcome().features;
   if ((features & kFeaturePresence) == 0) return std::unexpected(presence::unsupported_error());
   std::string bytes = presence::encode(call);
-  if (presence::is_extended(bytes) && presence::form_for(features) == presence::Form::kOriginal)
-    return std::unexpected(presence::extension_unsupported_error());
+  if (const Status readable = presence::check_form(bytes, presence::form_for(features)); !readable)
+    return std::unexpected(readable.error());
   const Result<std::string> payload = executor.client().ask_presence(
       {{}, {}, presence::writes_in(call), std::move(bytes)}, executor.options().timeout_millis);
   if (!payload) {

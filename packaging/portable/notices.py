@@ -10,7 +10,7 @@ from shared_libraries import output
 
 # Header-only and static libraries, whose code is inside our binaries.
 COMPILED_IN = ("cppzmq-dev", "libboost1.74-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev",
-               "libvalijson-dev", "nlohmann-json3-dev", "pybind11-dev")
+               "libvalijson-dev", "nlohmann-json3-dev", "pybind11-dev", "tzdata")
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 INTRODUCTION = """\
 Third-party software in this package

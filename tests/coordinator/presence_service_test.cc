@@ -57,7 +57,7 @@ class PresenceBench : public CoreBench {
       const auto* reply = one != nullptr ? get_if<PresenceReply>(one->message.get()) : nullptr;
       if (reply == nullptr) continue;
       const std::string& agent = one->peer.value();
-      BOOST_TEST((agent != "older" || !is_extended(reply->payload)));
+      BOOST_TEST((agent != "older" || form_of(reply->payload) == Form::kOriginal));
       receive(agent, PresenceAck{reply->session, reply->number});
       if (reply->request) {
         response = decode_responses(reply->payload).value().front();

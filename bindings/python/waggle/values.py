@@ -4,7 +4,7 @@ import json
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
-from datetime import datetime, timedelta
+from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
 from math import ceil, isfinite
 from os import PathLike
@@ -123,15 +123,19 @@ def _start_time(when: datetime | Duration) -> str:
     return when if isinstance(when, str) else _duration_text(when)
 
 
-def _with_times_as_text(value: Any, name: str = "") -> Any:
+def _with_times_as_text(value: Any, name: str = "", has_zone: bool = False) -> Any:
     """Converts the durations and timestamps inside presence settings."""
     if isinstance(value, Mapping):
-        return {key: _with_times_as_text(item, key) for key, item in value.items()}
+        has_zone = value.get("time_zone") is not None
+        return {key: _with_times_as_text(item, key, has_zone) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_with_times_as_text(item) for item in value]
     if name in _NESTED_DURATIONS and isinstance(value, (int, float, timedelta)):
         return _duration_text(value)
-    return _start_time(value) if isinstance(value, datetime) else value
+    if isinstance(value, datetime):
+        # A naive time is on the clock of the window's zone, if it has one.
+        return value.isoformat() if has_zone else _start_time(value)
+    return str(value) if isinstance(value, tzinfo) else value
 
 
 def _element(item: Any) -> Any:

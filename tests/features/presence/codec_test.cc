@@ -30,11 +30,13 @@ BOOST_AUTO_TEST_CASE(each_addition_survives_and_stops_an_older_decoder_at_the_fi
   std::vector<Call> calls{{TrailQuery{"s", "e"}},
                           {QueryCall{{.space = "s", .past = true}}},
                           {SetCall{.space = "s", .prediction = Prediction{}}}};
-  for (const Settings& settings : {Settings{.privacy = Privacy{.rules = {rule}}},
-                                   {.privacy = Privacy{.anonymizer = "a"}},
-                                   {.max_propagation = 0},
-                                   {.trail = Duration()},
-                                   {.timetable = Timetable{}}}) {
+  for (const Settings& settings :
+       {Settings{.privacy = Privacy{.rules = {rule}}},
+        {.privacy = Privacy{.anonymizer = "a"}},
+        {.max_propagation = 0},
+        {.trail = Duration()},
+        {.timetable = Timetable{{.time_zone = "UTC", .weekdays = {Weekday::kSunday}}}},
+        {.timetable = Timetable{}}}) {
     calls.push_back({SetCall{"s", {{{"e"}, std::make_shared<const Settings>(settings)}}}});
     const Call decoded = decode_calls(encode(calls.back())).value().at(0);
     BOOST_TEST((*std::get<SetCall>(decoded.what).updates.at(0).remembered == settings));
@@ -43,7 +45,7 @@ BOOST_AUTO_TEST_CASE(each_addition_survives_and_stops_an_older_decoder_at_the_fi
   for (const Call& call : calls) {
     const std::string bytes = encode(call);
     ByteReader older("payload", bytes);
-    BOOST_TEST((is_extended(bytes) && older.number() == 0 && older.failed()));
+    BOOST_TEST((form_of(bytes) != Form::kOriginal && older.number() == 0 && older.failed()));
     const std::vector<Call> mixed = decode_calls((plain + bytes).append(plain)).value();
     BOOST_TEST((encode(mixed.at(1)) == bytes && encode(mixed.at(2)) == plain));
   }
@@ -53,7 +55,7 @@ BOOST_AUTO_TEST_CASE(a_reply_for_an_older_reader_leaves_the_additions_out) {
   const Sighting relayed{"e", Position::xy(1, 2), {}, 3, 4, std::make_shared<const Details>(), 2};
   const Response response{.matches = {{relayed}}};
   BOOST_TEST(decode_responses(encode(response)).value().at(0).matches.entities.at(0).hops == 2);
-  BOOST_TEST(!is_extended(encode(response, Form::kOriginal)));
+  BOOST_TEST((form_of(encode(response, Form::kOriginal)) == Form::kOriginal));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

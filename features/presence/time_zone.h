@@ -1,0 +1,24 @@
+#pragma once
+
+// Named time zones. A local time counts milliseconds from 1970-01-01T00:00 on the zone's clock.
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace waggle::presence {
+
+// Ignores case. Fails with kRejected. The other functions require a name that has passed.
+[[nodiscard]] Status check_time_zone(std::string_view zone);
+
+[[nodiscard]] std::int64_t to_local_time(std::string_view zone, std::int64_t time);
+// The first moment at which the clock shows that time. Empty if a clock change skips it.
+[[nodiscard]] std::optional<std::int64_t> from_local_time(std::string_view zone,
+                                                          std::int64_t local);
+// The first moment after `time` at which the zone's offset from UTC can change.
+[[nodiscard]] std::optional<std::int64_t> next_clock_change(std::string_view zone,
+                                                            std::int64_t time);
+
+}  // namespace waggle::presence
