@@ -26,9 +26,12 @@ void Router::on_received(const Received& received) {
     return;
   }
   session->heard = step_.now();
-  const Swarm* swarm = swarms_.find(session->swarm);
+  Swarm* const swarm = swarms_.find(session->swarm);
   const Revision head = swarm != nullptr ? swarm->ledger.head() : Revision();
   std::optional<Admitted> admitted = limiter_.admit(*session, received, head);
+  if (const auto* request = get_if<PresenceRequest>(&message);
+      request != nullptr && !admitted && swarm != nullptr)
+    swarm->presence.on_rate_limited(*session, *request);
   if (admitted && admit_while_rejoining(step_, *session, message, *admitted))
     dispatch(*session, message, *admitted);
 }

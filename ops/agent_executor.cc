@@ -122,7 +122,12 @@ void AgentExecutor::run(Json call, const ReplyHandler& on_reply) {
 Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
   if (closing_ || (leave_ && request.control && request.control != SessionControl::kStopWaiting))
     return failed(Code::kUnavailable, "the agent is leaving");
+  if (std::optional<Error> refusal = std::exchange(request.refusal, std::nullopt)) {
+    (void)submit(std::move(request), {}, [](const Reply&) {});
+    return std::unexpected(*std::move(refusal));
+  }
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
+  if (request.on_failure) entry.on_failure = std::make_shared<Command>(*request.on_failure);
   if (request.control) {
     control(request, std::move(entry));
     return RequestId();
@@ -176,9 +181,24 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     if (during_handler || offline_reason_) wake();
   }
   if (taken) return id;
+  if (open.on_failure) post_on_failure(*open.on_failure);
   scheduler_.finish(id);
   open_.take(id);
   return std::unexpected(std::move(taken.error()));
+}
+
+void AgentExecutor::note_refused(const Json& call) {
+  const Json* name = call.find("op");
+  const Operation* row =
+      name != nullptr && name->text() != nullptr ? find_operation(*name->text()) : nullptr;
+  if (row == nullptr || row->on_failure == nullptr) return;
+  if (const std::optional<Command> command = row->on_failure(call)) post_on_failure(*command);
+}
+
+void AgentExecutor::post_on_failure(const Command& command) {
+  if (closing_ || runtime_->post(command)) return;
+  runtime_->inspect([](const Agent&) {});  // waits until the full queue has been taken
+  (void)runtime_->post(command);
 }
 
 CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool direct) {
@@ -319,6 +339,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   } else if (!runtime_->post(std::move(command))) {
     return agent_overloaded();
   }
+  entry.on_failure.reset();
   open_.mark(entry, is_write, unqueued);
   return {};
 }
@@ -524,6 +545,7 @@ void AgentExecutor::reply(RequestId request, const Reply& answer) {
   if (found == nullptr) return emit(answer.body);
   open_.mark(*found, found->is_write, /*unqueued=*/false);
   if (!answer.last) return found->on_reply(answer);
+  if (found->on_failure) post_on_failure(*found->on_failure);
   scheduler_.finish(request);
   open_.take(request).on_reply(answer);
 }

@@ -90,6 +90,8 @@ class AgentExecutor {
   void run(Json call, const ReplyHandler& on_reply);
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
   [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
+  // The owner refuses this call without submitting it; see Request::on_failure.
+  void note_refused(const Json& call);
 
   [[nodiscard]] int fd() const { return queue_.fd(); }
   // Makes fd() readable. Thread-safe.
@@ -142,6 +144,7 @@ class AgentExecutor {
     std::vector<Observed::Write> writes{};           // only if hosted
     std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call
     std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
+    std::shared_ptr<Command> on_failure{};           // until the core has the call
   };
 
   AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks,
@@ -157,6 +160,7 @@ class AgentExecutor {
   Status start(RequestId id, Request request, bool direct);
   Status start_command(RequestId id, Request request);
   Status start_call(RequestId id, Request request);
+  void post_on_failure(const Command& command);
   void start_due_calls();
   void retry_as_call(RequestId request);
   void on_call_result(RequestId request, Result<Reply> result);

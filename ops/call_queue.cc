@@ -49,6 +49,7 @@ CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment a
                                  Observer observe) {
   calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe)});
   if (waiting_bytes_ >= bytes_max_) {
+    executor_.note_refused(call);
     waiting_.push_back({last_id_, std::nullopt, 0});
   } else {
     const std::size_t bytes = json_bytes(call);

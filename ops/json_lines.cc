@@ -10,9 +10,21 @@
 namespace waggle::cli {
 namespace {
 
-// Splits the outer object into members by counting brackets and parses the one named "id", so a
-// caller that waits for its id gets the error about another member (NaN, a lone surrogate).
-Json recover_id(std::string_view line) {
+// Adds a member such as "name":1 if it identifies the call. A value that does not parse becomes
+// `false`, except that an id is then left out.
+void recover_member(std::string_view member, Json& call) {
+  for (const std::string_view name : {"id", "op", "space", "entity", "entities", "privacy"}) {
+    if (!member.starts_with(fmt::format("\"{}\"", name)) || call.find(name) != nullptr) continue;
+    const Result<Json> parsed = parse_json(fmt::format("{{{}}}", member));
+    if (parsed || name != "id")
+      call.set(std::string(name), parsed ? *parsed->find(name) : Json(false));
+  }
+}
+
+// Splits the outer object into members by counting brackets. After an error in one member (NaN, a
+// lone surrogate), the caller still gets its id back, and Operation::on_failure still applies.
+Json recover_call(std::string_view line) {
+  Json call = Json::Object{};
   std::size_t depth = 0;
   std::size_t start = 0;
   bool in_string = false;
@@ -29,27 +41,29 @@ Json recover_id(std::string_view line) {
       std::string_view member = line.substr(start, i - start);
       member.remove_prefix(std::min(member.find('"'), member.size()));
       start = i + 1;
-      if (!member.starts_with(R"("id")")) continue;
-      const Result<Json> parsed = parse_json(fmt::format("{{{}}}", member));
-      return parsed ? *parsed->find("id") : Json();
+      recover_member(member, call);
     } else if (depth > 1 && (c == '}' || c == ']')) {
       --depth;
     }
   }
-  return {};
+  return call;
 }
 
 }  // namespace
 
 ParsedLine parse_line(std::string_view line, const AgentId& agent) {
-  Result<Json> call = parse_json(line);
-  if (!call)
-    return {recover_id(line),
-            wrong(R"(expected one JSON object per line, such as {"op":"get","key":"plan"}: )" +
-                  call.error().text)};
-  Json id = call->find("id") != nullptr ? *call->find("id") : Json();
-  call->erase("id");
-  return {std::move(id), make_request(*std::move(call), agent)};
+  Result<Json> parsed = parse_json(line);
+  Json call = parsed ? std::move(*parsed) : recover_call(line);
+  Json id = call.find("id") != nullptr ? *call.find("id") : Json();
+  call.erase("id");
+  if (parsed) return {std::move(id), make_request(std::move(call), agent)};
+  const std::string error =
+      R"(expected one JSON object per line, such as {"op":"get","key":"plan"}: )" +
+      parsed.error().text;
+  call.set(std::string(kConversionError), error);
+  Result<Request> refused = make_request(std::move(call), agent);
+  if (!refused) return {std::move(id), wrong(error)};
+  return {std::move(id), std::move(refused)};
 }
 
 }  // namespace waggle::cli

@@ -39,6 +39,28 @@ std::unexpected<Error> not_an_object(const Json& value) {
   return wrong(fmt::format("expected a JSON object, found {}", value.kind()));
 }
 
+Result<Request> validate_and_build(const Operation& operation, Json arguments,
+                                   const AgentId& agent) {
+  if (operation.on_failure != nullptr)
+    if (const Json* error = arguments.find(kConversionError);
+        error != nullptr && error->text() != nullptr)
+      return wrong(*error->text());
+  for (const auto& [name, value] : arguments.members())
+    if (const Status valid = check_argument(operation, name, value); !valid)
+      return std::unexpected(valid.error());
+  Request request{&operation, Arguments(std::move(arguments)), agent};
+  for (const Parameter& parameter : operation.parameters) {
+    if (parameter.is_cli_only || request.arguments.has(parameter.name)) continue;
+    if (parameter.is_required)
+      return wrong(fmt::format("the field \"{}\" is missing", parameter.name));
+    if (!parameter.default_value.is_null())
+      request.arguments.set(parameter.name, parameter.default_value);
+  }
+  if (operation.build == nullptr) return request;
+  if (const Status built = operation.build(request); !built) return std::unexpected(built.error());
+  return request;
+}
+
 }  // namespace
 
 const std::vector<Operation>& operations() {
@@ -81,19 +103,14 @@ Result<Request> make_request(const Operation& operation, Json arguments, const A
   if (operation.needs_agent && agent.empty())
     return wrong(fmt::format("only an agent can run \"{}\"; use waggle agent run", operation.name));
   arguments = normalize_arguments(operation, std::move(arguments));
-  for (const auto& [name, value] : arguments.members())
-    if (const Status valid = check_argument(operation, name, value); !valid)
-      return std::unexpected(valid.error());
-  Request request{&operation, Arguments(std::move(arguments)), agent};
-  for (const Parameter& parameter : operation.parameters) {
-    if (parameter.is_cli_only || request.arguments.has(parameter.name)) continue;
-    if (parameter.is_required)
-      return wrong(fmt::format("the field \"{}\" is missing", parameter.name));
-    if (!parameter.default_value.is_null())
-      request.arguments.set(parameter.name, parameter.default_value);
-  }
-  if (operation.build == nullptr) return request;
-  if (const Status built = operation.build(request); !built) return std::unexpected(built.error());
+  std::optional<Command> on_failure;
+  if (operation.on_failure != nullptr) on_failure = operation.on_failure(arguments);
+  Result<Request> request = validate_and_build(operation, std::move(arguments), agent);
+  if (!on_failure) return request;
+  if (!request)
+    request = Request{
+        .operation = &operation, .agent = agent, .command = on_failure, .refusal = request.error()};
+  request->on_failure = std::move(on_failure);
   return request;
 }
 

@@ -45,6 +45,11 @@ struct Request {
   std::optional<SessionControl> control{};
   std::string not_found{};  // a client reports this error if the write changes nothing
 
+  // From Operation::on_failure. It runs if the call fails before it reaches a core.
+  std::optional<Command> on_failure{};
+  // Set if such a call is invalid. An executor then runs only `on_failure`, and fails with this.
+  std::optional<Error> refusal{};
+
   // For an agent's call that depends on the outcomes of earlier calls on its keys. Once those are
   // answered, this returns the request that runs instead.
   std::function<Result<Request>()> rebuild{};
@@ -94,6 +99,9 @@ struct Operation {
   // apply, an agent runs the Command and a client runs `call`.
   Status (*build)(Request&) = nullptr;
   Result<Reply> (*call)(ClientExecutor&, const Request&) = nullptr;
+  // Makes the command that records the failure of a call, if later calls depend on that. The
+  // arguments may be invalid.
+  std::optional<Command> (*on_failure)(const Json& arguments) = nullptr;
 
   // What a call touches, which decides the calls that it waits for. One of table/touches.h; a row
   // with `build` has touches::command by default.
@@ -138,7 +146,12 @@ struct Operation {
 // The JSON Schema of an operation's arguments.
 [[nodiscard]] Json arguments_schema(const Operation& operation);
 
-// Validates the arguments, adds defaults and runs `build`. Fails with kRejected.
+// A front end that cannot convert the arguments of a call with `on_failure` still passes the call
+// on, with the text of its error in this argument.
+inline constexpr std::string_view kConversionError = "conversion_error";
+
+// Validates the arguments, adds defaults and runs `build`. Fails with kRejected, but see
+// Request::refusal.
 [[nodiscard]] Result<Request> make_request(const Operation& operation, Json arguments,
                                            const AgentId& agent = {});
 // The same for {"op":NAME, ...arguments}.

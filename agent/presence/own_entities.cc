@@ -68,7 +68,7 @@ void OwnEntities::begin_request(Instant now) {
 }
 
 std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now,
-                                                   SetCall& wire) {
+                                                   SetCall& wire, bool may_hold) {
   // A held update is older than the prediction. Sent afterwards, it would replace it.
   if (call.prediction && release_held(call, now)) return std::nullopt;
   auto& entities = spaces_[call.space];
@@ -100,8 +100,9 @@ std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant 
     next = {move.position ? move.position : latest.position,
             move.position ? move.velocity : latest.velocity, last_merge.second, made};
     const bool coalescing = !entity->durable && coalesces(entity->sent.settings);
-    held = coalescing && !call.prediction && !entity->predicted && entity->request != request_ &&
-           entity->sent.position && now < entity->ends && is_acceptable(entity->sent, next) &&
+    held = may_hold && coalescing && !call.prediction && !entity->predicted &&
+           entity->request != request_ && entity->sent.position && now < entity->ends &&
+           is_acceptable(entity->sent, next) &&
            now < entity->sent_at + hold_time(entity->sent, next);
     // Plain moves of one entity can share a request, because each replaces the one before.
     if (coalescing || call.prediction || next.settings != latest.settings)

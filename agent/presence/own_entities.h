@@ -35,7 +35,7 @@ class OwnEntities {
   // Appends the updates that are not held to `wire`. Returns nothing if the call depends on the
   // outcome of an earlier one in this request, or if a held update must be sent before it.
   [[nodiscard]] std::optional<Plan> plan(const SetCall& call, Instant made, Instant now,
-                                         SetCall& wire);
+                                         SetCall& wire, bool may_hold = true);
   // REQUIRES: at least one call, all of the same space.
   void prefetch(const std::vector<const SetCall*>& calls);
   void confirm(const SetCall& call, const Plan& plan, const Response& response);

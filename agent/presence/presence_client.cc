@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/limits.h"
+#include "features/presence/blocking.h"
 #include "features/presence/checks.h"
 #include "features/presence/limits.h"
 
@@ -30,21 +31,38 @@ void Client::submit(const PresenceCommand& command, Instant now, Actions& action
     paused_ = pause->paused;
     return;
   }
+  const std::uint64_t number = ++calls_made_;
   Status valid = check_call(*call);
-  if (valid && (queue_.size() >= limits::kWaitingRequests || pending_writes_ >= limits::kEntities))
+  if (valid && is_full())
     valid = failed(Code::kOverloaded,
                    "too many presence calls are pending; wait for replies and retry");
   if (!valid) {
-    actions.deliver.emplace_back(CommandFailed{command.request, valid.error()});
+    // The coordinator must know too, because the next update may come from another process.
+    if (std::optional<BlockCall> blocked = block(*call, number); blocked && !is_full())
+      queue_.push_back({make_call(*std::move(blocked)), {}, now, number});
+    if (command.request)
+      actions.deliver.emplace_back(CommandFailed{command.request, valid.error()});
     return;
   }
+  if (std::holds_alternative<BlockCall>(call->what)) block(*call, number);
   if (const auto* watch = std::get_if<WatchCall>(&call->what);
       watch != nullptr && watch->name.empty())
     call = make_call(
         WatchCall{fmt::format("~{}", ++unnamed_watches_), watch->selector, watch->delivery});
   if (command.request) pending_writes_ += writes_in(*call);
-  queue_.push_back({std::move(call), command.request, now});
+  queue_.push_back({std::move(call), command.request, now, number});
   timeout_at_ = std::min(timeout_at_, now + kCallTimeout);
+}
+
+bool Client::is_full() const {
+  return queue_.size() >= limits::kWaitingRequests || pending_writes_ >= limits::kEntities;
+}
+
+std::optional<BlockCall> Client::block(const Call& call, std::uint64_t number) {
+  std::optional<BlockCall> blocked = block_on_failure(call);
+  const std::deque<Pending>& oldest = in_flight_.empty() ? queue_ : in_flight_;
+  if (blocked) blocked_.add(*blocked, number, oldest.empty() ? number : oldest.front().number);
+  return blocked;
 }
 
 void Client::flush(SessionId session, Form form, Instant now, Actions& actions) {
@@ -122,7 +140,8 @@ std::vector<const SetCall*> Client::mergeable_moves() const {
     const auto* set = std::get_if<SetCall>(&pending.call->what);
     const bool plain = set != nullptr && set->updates.size() == 1 && !set->settings &&
                        !set->prediction && set->mode == SetMode::kCreateOrUpdate &&
-                       !pending.internal && !pending.separate;
+                       !pending.internal && !pending.separate &&
+                       blocked_.find(*set, pending.number) == nullptr;
     if (!plain || moves.size() == limits::kPresenceCalls ||
         pending.made - queue_.front().made > kMergeSpread)
       break;
@@ -195,30 +214,42 @@ void Client::add_calls(PresenceRequest& request, Instant now, Actions& actions) 
     if (!in_flight_.empty() && next.call->what.index() != in_flight_.front().call->what.index())
       break;
     if (!next.internal && entities_.restoring()) break;
-    std::optional<Call> planned;
-    if (const auto* set = std::get_if<SetCall>(&next.call->what);
-        set != nullptr && !next.internal) {
-      SetCall wire;
-      next.plan = entities_.plan(*set, next.made, now, wire);
-      if (!next.plan) break;
-      planned = Call{std::move(wire)};
-    }
-    const Call& call = planned ? *planned : *next.call;
-    if (planned && writes_in(call) == 0) {
-      complete(next, {}, now, actions);
-    } else if (const std::string bytes = encode(call); bytes.size() > kItemBytes) {
-      complete(next, {Code::kRejected, "the call is too large; set fewer entities at once"}, now,
-               actions);
-    } else if (const Status readable = check_form(bytes, form_); !readable) {
-      complete(next, {readable.error().code, readable.error().text}, now, actions);
-    } else {
-      request.payload += bytes;
-      request.writes += writes_in(call);
-      next.sent = true;
-      in_flight_.push_back(std::move(next));
-    }
+    if (!add_call(next, request, now, actions)) break;
     queue_.pop_front();
   }
+}
+
+bool Client::add_call(Pending& next, PresenceRequest& request, Instant now, Actions& actions) {
+  std::optional<Call> planned;
+  if (const auto* set = std::get_if<SetCall>(&next.call->what); set != nullptr && !next.internal) {
+    const std::string* blocked = blocked_.find(*set, next.number);
+    if (blocked != nullptr && !gives_privacy(*set)) {
+      if (!in_flight_.empty()) return false;  // one of those calls may unblock it
+      const Error error = update_blocked(set->space, *blocked).error();
+      complete(next, {error.code, error.text}, now, actions);
+      return true;
+    }
+    SetCall wire;
+    // Only a call that is sent unblocks its entities at the coordinator.
+    next.plan = entities_.plan(*set, next.made, now, wire, /*may_hold=*/blocked == nullptr);
+    if (!next.plan) return false;
+    planned = Call{std::move(wire)};
+  }
+  const Call& call = planned ? *planned : *next.call;
+  if (planned && writes_in(call) == 0) {
+    complete(next, {}, now, actions);
+  } else if (const std::string bytes = encode(call); bytes.size() > kItemBytes) {
+    complete(next, {Code::kRejected, "the call is too large; set fewer entities at once"}, now,
+             actions);
+  } else if (const Status readable = check_form(bytes, form_); !readable) {
+    complete(next, {readable.error().code, readable.error().text}, now, actions);
+  } else {
+    request.payload += bytes;
+    request.writes += writes_in(call);
+    next.sent = true;
+    in_flight_.push_back(std::move(next));
+  }
+  return true;
 }
 
 void Client::on_reply(const PresenceReply& reply, Instant now, Actions& actions) {
@@ -265,7 +296,9 @@ bool Client::on_error(const ErrorReply& error, Instant now, Actions& actions) {
 
 void Client::complete(const Pending& pending, Response response, Instant now, Actions& actions) {
   const auto& what = pending.call->what;
+  if (response.code == Code::kCommitted) blocked_.on_success(*pending.call, pending.number);
   if (response.code != Code::kCommitted) {
+    block(*pending.call, pending.number);
     if (pending.internal) report_internal_failure(*pending.call, response.text);
   } else if (pending.plan) {
     entities_.confirm(std::get<SetCall>(what), *pending.plan, response);

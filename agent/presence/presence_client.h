@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/presence/blocked_entities.h"
 #include "agent/presence/own_entities.h"
 #include "agent/presence/watch_views.h"
 #include "features/presence/codec.h"
@@ -37,12 +38,16 @@ class Client {
     CallPtr call;
     RequestId request{};  // 0: nobody waits for the response
     Instant made{};
-    bool internal = false;  // restores or flushes earlier state
+    std::uint64_t number = 0;  // in the order of the application's calls; 0 if internal
+    bool internal = false;     // restores or flushes earlier state
     bool sent = false;
     bool separate = false;  // was part of a merged call that failed
     std::optional<OwnEntities::Plan> plan{};
   };
 
+  [[nodiscard]] bool is_full() const;
+  // Blocks the entities of a failed call, if it has privacy settings.
+  std::optional<BlockCall> block(const Call& call, std::uint64_t number);
   void change_session(SessionId session, Instant now);
   void requeue_in_flight();
   void queue_due_entities(Instant now);
@@ -50,6 +55,8 @@ class Client {
   [[nodiscard]] std::vector<const SetCall*> mergeable_moves() const;
   bool add_merged_moves(PresenceRequest& request, Instant now, Actions& actions);
   void add_calls(PresenceRequest& request, Instant now, Actions& actions);
+  // False if the call must wait for the next request. Otherwise it is in flight or complete.
+  bool add_call(Pending& next, PresenceRequest& request, Instant now, Actions& actions);
   void complete_merged(const Response& response, Actions& actions);
   void complete(const Pending& pending, Response response, Instant now, Actions& actions);
   void report_internal_failure(const Call& call, const std::string& text);
@@ -59,6 +66,8 @@ class Client {
   void deliver_events(Actions& actions);
 
   OwnEntities entities_;
+  BlockedEntities blocked_;
+  std::uint64_t calls_made_ = 0;
   WatchViews watches_;
   std::vector<WatchEvent> events_;  // not delivered yet
   std::uint64_t unnamed_watches_ = 0;

@@ -17,6 +17,7 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
+#include "features/presence/blocking.h"
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
 #include "features/tree/calls.h"
@@ -738,9 +739,12 @@ Expected<void> SwarmAgent::wait_attached(milliseconds timeout) {
 }
 
 Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(presence::Call call) {
-  PresenceCommand command{{}, presence::make_call(std::move(call.what))};
-  return transformed(parts_->ask_for<PresenceDelivery>(std::move(command), "a presence call"),
-                     &PresenceDelivery::response);
+  const presence::CallPtr made = presence::make_call(std::move(call.what));
+  auto answer = parts_->ask_for<PresenceDelivery>(PresenceCommand{{}, made}, "a presence call");
+  // The core may not have seen the call, for example if it was made in a callback.
+  if (auto block = answer ? std::nullopt : presence::block_on_failure(*made))
+    (void)parts_->runtime->post(PresenceCommand{{}, presence::make_call(*std::move(block))});
+  return transformed(std::move(answer), &PresenceDelivery::response);
 }
 
 SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {

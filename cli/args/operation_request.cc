@@ -290,6 +290,7 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   const AgentId agent(operation.needs_agent ? line.arguments.text("agent") : std::string());
   Result<Request> request = make_request(operation, arguments.json(), agent);
   if (!request) return usage_error(request.error());
+  if (auto& refusal = request->refusal) refusal->text = with_flag_names(refusal->text, line);
   // Report a malformed write without waiting for a connection.
   if (const auto* write = request->command ? get_if<WriteCommand>(&*request->command) : nullptr) {
     if (const Status valid = check_entries(write->entries); !valid)

@@ -287,6 +287,15 @@ Status complete_claim_arguments(CommandFunction* function, Arguments& arguments)
   return words.empty() ? failed(Code::kRejected, "COMMAND is required") : Status();
 }
 
+Result<Json> option_value(const Parameter& parameter, const std::vector<std::string>& words,
+                          std::string_view source) {
+  if (words.size() > 1 && !takes_many_words(parameter))
+    return failed(Code::kRejected, fmt::format("{} is given more than once", source));
+  Result<Json> value = parameter_value(parameter, words);
+  if (!value) return failed(Code::kRejected, fmt::format("{}: {}", source, value.error().text));
+  return value;
+}
+
 }  // namespace
 
 Result<Arguments> collect_arguments(const DeclaredCommand& command) {
@@ -306,11 +315,14 @@ Result<Arguments> collect_arguments(const DeclaredCommand& command) {
       if (option->as<bool>()) arguments.set(parameter.name, !source.starts_with("--no-"));
       continue;
     }
-    if (words.size() > 1 && !takes_many_words(parameter))
-      return failed(Code::kRejected, fmt::format("{} is given more than once", source));
-    Result<Json> value = parameter_value(parameter, words);
-    if (!value) return failed(Code::kRejected, fmt::format("{}: {}", source, value.error().text));
-    arguments.set(parameter.name, *std::move(value));
+    Result<Json> value = option_value(parameter, words, source);
+    if (!value) {
+      if (command.operation == nullptr || command.operation->on_failure == nullptr ||
+          parameter.is_cli_only)
+        return std::unexpected(value.error());
+      arguments.set(kConversionError, value.error().text);
+    }
+    arguments.set(parameter.name, std::move(value).value_or(Json("")));
   }
   if (command.operation != nullptr && command.operation->names_claim)
     if (const Status complete = complete_claim_arguments(command.run, arguments); !complete)

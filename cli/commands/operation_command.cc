@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "cli/args/operation_request.h"
 #include "cli/process/output.h"
+#include "ops/presence/parameters.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
 #include "protocol/calls/claims.h"
@@ -229,10 +230,15 @@ int run_operation(const CommandLine& line, const Config& config) {
     return run_claim(line, config, *request);
 
   const auto client = dial(config);
-  if (!client) return fail(client.error(), line.json);
+  if (!client) {
+    Error error = request->refusal.value_or(client.error());
+    if (request->on_failure) error = with_unblocked_warning(std::move(error));
+    return request->refusal ? fail_usage(error.text, line.json) : fail(error, line.json);
+  }
   ClientOptions options = client_options(config);
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
+  if (request->refusal) return fail_usage(executor.execute(*request).error().text, line.json);
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
   return run_connected(call, functions);
 }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "features/presence/blocking.h"
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
@@ -26,6 +27,11 @@ std::unexpected<Error> not_the_owner(const std::string& space, const std::string
       fmt::format(
           "entity '{}' in space '{}' belongs to another agent; only its owner may change it",
           entity, space));
+}
+
+Key marker_of(const std::string& space, const presence::Move& move,
+              const presence::Profile& profile) {
+  return privacy_marker(space, move.entity, owner_name(profile.owner.agent));
 }
 
 // A durable entity is stored as the call that creates it.
@@ -108,6 +114,8 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   if (!system) return std::unexpected(system.error());
   const Result<std::vector<Planned>> planned = plan(session, call, existing, *system);
   if (!planned) return std::unexpected(planned.error());
+  if (const Status unblocked = check_unblocked(call, *planned); !unblocked)
+    return std::unexpected(unblocked.error());
   const Result<PredictedProfiles> predicted = plan_prediction(call, *planned);
   if (!predicted) return std::unexpected(predicted.error());
   if (const Status room = check_room(*planned, existing == nullptr || existing->size() == 0); !room)
@@ -118,7 +126,7 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
       stored.insert(one.move->entity);
   if (const Status storable = check_commit(stored.size()); !storable)
     return std::unexpected(storable.error());
-  Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call.space, *planned);
+  Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call, *planned);
   if (!markers) return std::unexpected(markers.error());
   if (session.role == Role::kMember) markers_.trim_to_spare_room(*markers);
   if (!markers->empty() && !step_.writable())
@@ -162,13 +170,52 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
   return system;
 }
 
+// A privacy marker covers the time when the entity does not exist.
+void EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_store) {
+  if (session.role == Role::kObserver || call.entities.size() > limits::kBlockedEntities) return;
+  const AgentId agent = owner_name(owner_of(session).agent);
+  presence::Space* const space = find_mutable(call.space);
+  std::vector<Key> markers;
+  std::vector<Markers::Edit> edits;
+  for (const std::string& name : call.entities) {
+    presence::Entity* entity = space != nullptr ? space->find(name) : nullptr;
+    if (entity != nullptr && same_owner(entity->profile->owner.agent, agent))
+      presence::Space::set_blocked(*entity, true);
+    markers.push_back(privacy_marker(call.space, name, agent));
+    if (may_store && session.rights->allows(Act::kWrite, presence::entity_key(call.space, name)))
+      edits.push_back({markers.back(), true});
+  }
+  markers_.trim_to_spare_room(edits);
+  markers_.commit(edits);
+  for (Key& marker : markers)
+    if (unstored_blocks_.size() < limits::kBlockedEntities && !markers_.has(marker))
+      unstored_blocks_.insert(std::move(marker));
+}
+
+Status EntityTable::check_unblocked(const presence::SetCall& call,
+                                    const std::vector<Planned>& planned) const {
+  if (presence::gives_privacy(call)) return {};
+  for (const Planned& one : planned) {
+    const bool blocked =
+        one.entity != nullptr
+            ? one.entity->blocked()
+            : !unstored_blocks_.empty() &&
+                  unstored_blocks_.contains(marker_of(call.space, *one.move, *one.profile));
+    if (blocked) return presence::update_blocked(call.space, one.move->entity);
+  }
+  return {};
+}
+
 // An agent remembers its settings until its process ends. Its entities are marked only while there
 // is spare room, so that a large private fleet can still be set.
 Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
-    const Session& session, const std::string& space, const std::vector<Planned>& planned) const {
+    const Session& session, const presence::SetCall& call,
+    const std::vector<Planned>& planned) const {
+  const std::string& space = call.space;
   std::vector<Markers::Edit> edits;
   const auto may_change_marker = [&](const Planned& one) {
-    return one.entity == nullptr || one.entity->profile != one.profile;
+    return one.entity == nullptr || one.entity->profile != one.profile || one.entity->blocked() ||
+           one.profile->durable();
   };
   // Spares the moves of an agent a lookup each. A marker is renewed only daily.
   const auto updated_today = [this](const presence::Entity& entity) {
@@ -182,16 +229,15 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
     if (is_private ? member && !may_change_marker(one) && updated_today(*one.entity)
                    : !any_marked || !may_change_marker(one))
       continue;
-    Key marker = privacy_marker(space, one.move->entity, owner_name(one.profile->owner.agent));
+    Key marker = marker_of(space, *one.move, *one.profile);
     if (!markers_.is_due({marker, is_private})) continue;
-    if (!privacy)
+    if (!is_private && !presence::gives_privacy(call))
       return failed(
           Code::kRejected,
-          fmt::format(
-              "entity '{}' in space '{}' was private, and lost its settings when it "
-              "expired, or its agent or the coordinator restarted; give its privacy settings "
-              "again, or empty ones (--privacy '{{}}') to make it public",
-              one.move->entity, space));
+          fmt::format("entity '{}' in space '{}' was private or meant to be, but has no privacy "
+                      "settings after a failed call, its expiry or a restart; give its privacy "
+                      "settings again, or empty ones (--privacy '{{}}') to make it public",
+                      one.move->entity, space));
     edits.push_back({std::move(marker), is_private});
   }
   return edits;
@@ -218,6 +264,11 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
       space.update(entity, *one.move, one.profile, when);
     }
     entity.generation = generation_;
+    if (presence::gives_privacy(call)) {
+      presence::Space::set_blocked(entity, false);
+      if (!unstored_blocks_.empty())
+        unstored_blocks_.erase(marker_of(call.space, *one.move, *one.profile));
+    }
     if (one.had_trail) space.trails().mark_incomplete(*entity.name, first_use_ - 1);
     if (!entity.position) withheld.insert(*entity.name);
   }
@@ -360,6 +411,9 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   if (const Status storable = check_commit(stored.size()); !storable)
     return std::unexpected(storable.error());
   markers_.commit(markers);
+  if (!call.force && !unstored_blocks_.empty())
+    for (const std::string& name : call.entities)
+      unstored_blocks_.erase(privacy_marker(call.space, name, agent));
   if (space == nullptr) return presence::Response{};
   if (std::ranges::any_of(present,
                           [&](const auto& name) { return is_unreported(space->find(name)); }))
@@ -471,6 +525,7 @@ Status EntityTable::load(const Record& record) {
 
 void EntityTable::on_clear() {
   markers_.on_clear();
+  unstored_blocks_.clear();
   for (auto& [name, space] : spaces_) {
     space.erase_if(&presence::Profile::durable);
     space.trails().shorten(0);

@@ -30,6 +30,9 @@ class EntityTable {
   [[nodiscard]] Result<presence::Response> set(const Session& session, presence::SetCall& call);
   [[nodiscard]] Result<presence::Response> remove(const Session& session,
                                                   const presence::RemoveCall& call);
+  // Refuses the owner's updates of these entities until one gives privacy settings. With
+  // `may_store`, that outlasts a restart if the session may write them and the store has room.
+  void block(const Session& session, const presence::BlockCall& call, bool may_store);
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
@@ -88,9 +91,12 @@ class EntityTable {
   // Converts the call's positions to the coordinate system of its space, and returns that system.
   [[nodiscard]] Result<presence::System> adopt_system(presence::SetCall& call,
                                                       const presence::Space* space) const;
+  [[nodiscard]] Status check_unblocked(const presence::SetCall& call,
+                                       const std::vector<Planned>& planned) const;
   // Fails if the call would bring back a private entity without its privacy settings.
   [[nodiscard]] Result<std::vector<Markers::Edit>> plan_privacy_markers(
-      const Session& session, const std::string& space, const std::vector<Planned>& planned) const;
+      const Session& session, const presence::SetCall& call,
+      const std::vector<Planned>& planned) const;
   // Returns the entities that are withheld because their anonymizer failed, sorted.
   std::vector<std::string> apply(const presence::SetCall& call, const std::vector<Planned>& planned,
                                  const PredictedProfiles& predicted, presence::Space& space);
@@ -123,6 +129,7 @@ class EntityTable {
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
   Markers markers_{step_, ledger_};
+  std::set<Key> unstored_blocks_;   // the privacy markers that block() could not commit
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

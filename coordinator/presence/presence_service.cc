@@ -10,6 +10,7 @@
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/presence/entity_table.h"
 #include "coordinator/presence/presence_reader.h"
+#include "features/presence/blocking.h"
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
 #include "features/presence/limits.h"
@@ -51,6 +52,10 @@ struct PresenceService::Parts {
   CallResult run(const Session& session, const presence::RemoveCall& call) {
     return entities.remove(session, call);
   }
+  CallResult run(const Session& session, const presence::BlockCall& call) {
+    entities.block(session, call, /*may_store=*/true);
+    return presence::Response{};
+  }
   CallResult run(const Session& session, presence::QueryCall& call);
   CallResult run(const Session& session, const presence::TrailQuery& call);
   CallResult run(const Session& session, presence::WatchCall& call);
@@ -91,6 +96,8 @@ presence::Response PresenceService::Parts::respond(const Session& session, prese
                              : CallResult(std::unexpected(valid.error()));
   if (outcome) return *std::move(outcome);
   step.count("presence_refused");
+  if (const auto block = presence::block_on_failure(call))
+    entities.block(session, *block, /*may_store=*/true);
   return {outcome.error().code, outcome.error().text};
 }
 
@@ -239,6 +246,14 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
   const std::size_t cost = payload.size() + parts_->scanned * kBytesPerItemScanned;
   reader.stream().send(request.request, std::move(payload));
   return cost;
+}
+
+void PresenceService::on_rate_limited(const Session& session, const PresenceRequest& request) {
+  // An agent retries, and remembers its own failures. A client makes one call per request.
+  if (session.role != Role::kClient || request.writes == 0) return;
+  const Result<std::vector<presence::Call>> calls = calls_of(request);
+  if (const auto block = calls ? presence::block_on_failure(calls->front()) : std::nullopt)
+    parts_->entities.block(session, *block, /*may_store=*/false);
 }
 
 void PresenceService::on_ack(const PresenceAck& ack) {

@@ -24,6 +24,8 @@ class PresenceService final : public SwarmService, public KeyspaceHandler {
 
   // Returns the cost of the reply in bytes, for the rate limiter.
   std::size_t on_request(const Session& session, const PresenceRequest& request);
+  // The request will not run. If it has privacy settings, this blocks its entities.
+  void on_rate_limited(const Session& session, const PresenceRequest& request);
   void on_ack(const PresenceAck& ack);
 
   // The owners of the entities that the session can see in the region.

@@ -76,10 +76,18 @@ struct UnwatchCall {
 struct PauseCall {
   bool paused = false;
 };
+// Reports that a call with privacy settings failed before it got here. Updates of its entities are
+// then refused until one gives privacy settings, or the entity is removed.
+struct BlockCall {
+  std::string space;
+  std::vector<std::string> entities{};
+};
 
 struct Call {
   // DO NOT CHANGE the order: it is part of the wire format.
-  std::variant<SetCall, RemoveCall, QueryCall, WatchCall, UnwatchCall, PauseCall, TrailQuery> what;
+  std::variant<SetCall, RemoveCall, QueryCall, WatchCall, UnwatchCall, PauseCall, TrailQuery,
+               BlockCall>
+      what;
 };
 using CallPtr = std::shared_ptr<const Call>;
 
@@ -88,9 +96,10 @@ template <typename What>
   return std::make_shared<const Call>(Call{std::move(what)});
 }
 
-// The number of entities that the call sets or removes.
+// The number of entities that the call sets, blocks or removes.
 [[nodiscard]] inline std::uint64_t writes_in(const Call& call) {
   if (const auto* set = std::get_if<SetCall>(&call.what)) return set->updates.size();
+  if (const auto* block = std::get_if<BlockCall>(&call.what)) return block->entities.size();
   const auto* remove = std::get_if<RemoveCall>(&call.what);
   return remove != nullptr ? remove->entities.size() : 0;
 }

@@ -276,6 +276,14 @@ Status check_arguments(const RemoveCall& call) {
   return first_error({check_name("space", call.space), check_count(call.entities.size())});
 }
 
+// It can name more entities than a SetCall, whose failure may be due to just that.
+Status check_arguments(const BlockCall& call) {
+  if (call.entities.size() > limits::kBlockedEntities) return check_count(call.entities.size());
+  for (const std::string& entity : call.entities)
+    if (Status valid = check_name("entity", entity); !valid) return valid;
+  return check_name("space", call.space);
+}
+
 Status check_arguments(const QueryCall& call) {
   const Selector& selector = call.selector;
   if (call.nearest > limits::kEntitiesPerCall)

@@ -114,6 +114,9 @@ auto members(MaybeConst<PredictionMark> auto& v) {
 auto members(MaybeConst<TrailQuery> auto& v) {
   return std::tie(v.space, v.entity, v.max_age, v.since, v.until, v.limit);
 }
+auto members(MaybeConst<BlockCall> auto& v) {
+  return std::tie(v.space, v.entities);
+}
 auto members(MaybeConst<TrailPoint> auto& v) {
   return std::tie(v.position, v.velocity, v.since, v.until);
 }
@@ -215,6 +218,7 @@ class Encoder {
             },
             additions(value));
       if constexpr (std::is_same_v<T, TrailQuery>) need(Form::kExtended);
+      if constexpr (std::is_same_v<T, BlockCall>) need(Form::kAny);
     } else if (static_cast<std::uint64_t>(value) < 0x80) {
       out_.u8(static_cast<std::uint8_t>(value));  // the same byte, but inlined
     } else {

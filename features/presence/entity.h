@@ -49,7 +49,8 @@ struct Entity : PointIndex::Item {
   struct Extras {
     RuleSet rules = 0;  // those in force
     bool off_timetable = false;
-    std::optional<Alarms::iterator> alarm;  // when those two can change
+    bool blocked = false;                   // see features/presence/blocking.h
+    std::optional<Alarms::iterator> alarm;  // when `rules` or `off_timetable` can change
     std::unique_ptr<Predicted> predicted;
     BroadcastIndex::Node broadcast;
   };
@@ -72,6 +73,7 @@ struct Entity : PointIndex::Item {
   [[nodiscard]] const ProfilePtr& real_profile() const {
     return predicted() != nullptr ? predicted()->profile : profile;
   }
+  [[nodiscard]] bool blocked() const { return extras && extras->blocked; }
   [[nodiscard]] bool absent() const { return !position || (extras && extras->off_timetable); }
 };
 

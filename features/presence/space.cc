@@ -249,6 +249,10 @@ void Space::hide(Entity& entity) {
   trails_.close(*entity.name, now_.wall_millis);
 }
 
+void Space::set_blocked(Entity& entity, bool blocked) {
+  if (entity.blocked() != blocked) extras_of(entity).blocked = blocked;
+}
+
 void Space::erase(Entity& entity) {
   leave_group(entity);
   hide(entity);

@@ -61,6 +61,7 @@ class Space {
   void predict(Entity& entity, const Move& move, const ProfilePtr& real,
                const ProfilePtr& predicted, const Now& when, Millis duration);
   // Its trail stays, unless it is durable.
+  static void set_blocked(Entity& entity, bool blocked);
   void erase(Entity& entity);
   void erase_if(const std::function<bool(const Profile&)>& selected);
   // Drops the trails that have outlived their entity, which releases their profiles.

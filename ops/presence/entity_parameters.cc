@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "features/presence/blocking.h"
 #include "ops/op_fields.h"
 #include "ops/operation.h"
 #include "ops/presence/parameters.h"
@@ -200,6 +201,26 @@ Result<presence::SetCall> set_call_from(const Arguments& arguments) {
   if (settings != presence::Settings{})
     call.settings = std::make_shared<const presence::Settings>(std::move(settings));
   return call;
+}
+
+std::optional<presence::BlockCall> block_call_from(const Json& arguments) {
+  const Json* privacy = arguments.find("privacy");
+  if (privacy == nullptr || *privacy == Json(Json::Object())) return std::nullopt;
+  const auto name_in = [](const Json& object, std::string_view field) -> std::string {
+    const Json* name = object.find(field);
+    if (name == nullptr) return {};
+    return name->text() != nullptr ? *name->text() : name->dump();
+  };
+  presence::BlockCall block{name_in(arguments, "space"), {name_in(arguments, "entity")}};
+  if (const Json* list = arguments.find("entities"); list != nullptr && list->array() != nullptr)
+    for (const Json& item : *list->array()) block.entities.push_back(name_in(item, "entity"));
+  return presence::with_valid_names(std::move(block));
+}
+
+Error with_unblocked_warning(Error error) {
+  error.text +=
+      "; give the privacy settings with the next update, or it may be published without them";
+  return error;
 }
 
 }  // namespace waggle::cli

@@ -2,6 +2,7 @@
 
 // The groups of parameters that presence operations share, each with the function that reads it.
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,10 @@ namespace waggle::cli {
 
 [[nodiscard]] std::vector<Parameter> entity_parameters();
 [[nodiscard]] Result<presence::SetCall> set_call_from(const Arguments& arguments);
+// The entities to block if a presence_set fails. Its arguments may be invalid.
+[[nodiscard]] std::optional<presence::BlockCall> block_call_from(const Json& arguments);
+// Adds a warning to the error of such a call, for when the coordinator could not be told.
+[[nodiscard]] Error with_unblocked_warning(Error error);
 
 // `more` is appended.
 [[nodiscard]] std::vector<Parameter> selector_parameters(const std::vector<Parameter>& more);

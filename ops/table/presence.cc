@@ -32,6 +32,12 @@ Status build_presence_set(Request& request) {
   return set_presence_command(request, presence::make_call(*std::move(call)));
 }
 
+std::optional<Command> block_entities(const Json& arguments) {
+  std::optional<presence::BlockCall> block = block_call_from(arguments);
+  if (!block) return std::nullopt;
+  return PresenceCommand{{}, presence::make_call(*std::move(block))};
+}
+
 Status build_presence_remove(Request& request) {
   const Arguments& arguments = request.arguments;
   return set_presence_command(
@@ -81,6 +87,7 @@ Status build_region_claim(Request& request) {
   return set_claim_command(request, kVerb, *std::move(region));
 }
 
+// Fails only if there is no response; the response itself can be a refusal.
 Result<presence::Response> ask_presence(ClientExecutor& executor, const presence::Call& call) {
   const std::uint64_t features = executor.client().welcome().features;
   if ((features & kFeaturePresence) == 0) return std::unexpected(presence::unsupported_error());
@@ -99,14 +106,18 @@ Result<presence::Response> ask_presence(ClientExecutor& executor, const presence
   }
   Result<std::vector<presence::Response>> responses = presence::decode_responses(*payload);
   if (!responses) return std::unexpected(responses.error());
-  presence::Response& response = responses->front();
-  if (response.code != Code::kCommitted) return failed(response.code, response.text);
-  return std::move(response);
+  return std::move(responses->front());
 }
 
 Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
   const auto response = ask_presence(executor, *get_as<PresenceCommand>(*request.command).call);
-  if (!response) return std::unexpected(response.error());
+  if (request.refusal || !response || response->code != Code::kCommitted) {
+    const Error error = request.refusal.value_or(response ? Error{response->code, response->text}
+                                                          : response.error());
+    const bool blocked = response && presence::form_for(executor.client().welcome().features) ==
+                                         presence::Form::kAny;
+    return std::unexpected(request.on_failure && !blocked ? with_unblocked_warning(error) : error);
+  }
   Result<Json> body = request.operation->presence_reply(request.arguments, *response);
   if (!body) return std::unexpected(body.error());
   return Reply{*std::move(body)};
@@ -130,6 +141,7 @@ std::vector<Operation> presence_rows() {
            "its settings. If it was private, it can be set again only with --privacy.",
        .build = build_presence_set,
        .call = call_presence,
+       .on_failure = block_entities,
        .presence_reply = presence_set_json},
       {.name = "presence_remove",
        .command = "presence rm",

@@ -62,6 +62,22 @@ def to_json(value: object) -> str:
 
 def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = ()) -> Call:
     """Converts a method's arguments. None means "not given", except for `value`."""
+    if arguments.get("privacy") is None:
+        return _convert_call(op, arguments, durations)
+    try:
+        call = _convert_call(op, arguments, durations)
+        to_json(call)
+        return call
+    except (Rejected, TypeError, ValueError) as error:
+        # The call must fail in the library, which then refuses unprotected updates.
+        moves = [arguments, *(arguments.get("entities") or ())]
+        names = [move.get("entity") for move in moves if isinstance(move, Mapping)]
+        return {"op": op, "space": arguments.get("space"), "privacy": False,
+                "entities": [{"entity": name} for name in names if name is not None],
+                "conversion_error": str(error)}
+
+
+def _convert_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str]) -> Call:
     call = {name: value for name, value in arguments.items() if value is not None}
     call.pop("self", None)
     for name in list(call):

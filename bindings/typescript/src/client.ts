@@ -9,6 +9,7 @@ import { type CallOptions, OPERATIONS, Operations } from "./generated/operations
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
+import { PrivacyGuard } from "./privacy_guard.js";
 import { encodeArguments, type Input, type Value, valueOf } from "./values.js";
 
 const CLOSE_GRACE = 5_000;
@@ -44,6 +45,7 @@ export class Client extends Operations {
   protected readonly connection: Connection;
   protected calls: Calls;
   protected runningHandlers = 0; // of state requests
+  private readonly privacyGuard = new PrivacyGuard();
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
 
   constructor(options: ClientOptions) {
@@ -61,9 +63,11 @@ export class Client extends Operations {
     if ("0" in others)
       throw new Rejected(`${name} expected an object of options, not text or a list`);
     this.connection.closed.throwIfAborted();
-    signal?.throwIfAborted();
-    const encoded = encodeArguments(others, OPERATIONS[name].durations);
-    return (await this.calls.run(name, encoded, { signal })) as Replies[Name];
+    return (await this.privacyGuard.run(name, others as object, signal, (stop) => {
+      stop?.throwIfAborted();
+      const encoded = encodeArguments(others, OPERATIONS[name].durations);
+      return this.calls.run(name, encoded, { signal: stop });
+    })) as Replies[Name];
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */

@@ -81,10 +81,13 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
 }
 
 void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
-  if (waiting_.size() + calls_->size() >= kMemberCallsMax || waiting_bytes_ >= kMemberCallBytesMax)
+  if (waiting_.size() + calls_->size() >= kMemberCallsMax ||
+      waiting_bytes_ >= kMemberCallBytesMax) {
+    executor_->note_refused(call.json);
     return on_result(
         failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
         nullptr);
+  }
   const std::size_t bytes = json_bytes(call.json);
   const Instant deadline = call.numbered ? Instant::never() : monotonic_now() + timeout_;
   ReadVersions::Basis basis = versions_.basis_of(call.json);
@@ -127,6 +130,7 @@ void MemberAgent::start_waiting() {
     if (connected()) {
       start(std::move(next));
     } else {
+      executor_->note_refused(next.call.json);
       next.on_result(failure_json({Code::kUnavailable,
                                    fmt::format("the member is not connected: {}; nothing was done",
                                                offline_reason_.value_or(Error{}).text)}),
