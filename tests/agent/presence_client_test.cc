@@ -41,6 +41,11 @@ struct ClientBench {
     std::string payload;
     const std::vector<Call> calls = decode_calls(asked.payload).value();
     for (const Call& call : calls) {
+      if (std::holds_alternative<BlockCall>(call.what)) {
+        sent += "block ";
+        payload += encode(Response{});
+        continue;
+      }
       const auto& set = std::get<SetCall>(call.what);
       for (const Update& update : set.updates)
         sent += update.move.entity +
@@ -68,6 +73,10 @@ struct ClientBench {
   RequestId request;
   std::uint64_t replies = 0;
 };
+
+SettingsPtr with_privacy(Privacy privacy) {
+  return std::make_shared<const Settings>(Settings{.privacy = std::move(privacy)});
+}
 
 BOOST_FIXTURE_TEST_SUITE(presence_client_test, ClientBench)
 
@@ -122,6 +131,39 @@ BOOST_AUTO_TEST_CASE(an_entity_is_not_restored_after_its_timetable_has_ended) {
   BOOST_TEST(exchange() == "a1 ");
   BOOST_TEST(restored_after(Millis{499}) == "a1 ");
   BOOST_TEST(restored_after(Millis{1}) == "");
+}
+
+BOOST_AUTO_TEST_CASE(failed_privacy_blocks_exactly_the_updates_before_the_next_that_succeeds) {
+  submit("a", 1);
+  submit("a", 2, with_privacy({.precision = -1}));
+  submit("a", 3);
+  submit("b", 3);
+  submit("a", 4, with_privacy({.precision = 1}));
+  submit("a", 5);
+  submit("a", 6, with_privacy({.precision = -1}));
+  submit("a", 7);
+  submit("a", 8);
+  BOOST_TEST(exchange() == "a1 block b3 a4 a5 block ");
+}
+
+BOOST_AUTO_TEST_CASE(a_rule_in_local_time_fails_closed_with_an_older_coordinator) {
+  form = Form::kExtended;
+  submit("a", 1, with_privacy({.rules = {{.during = {{.from = 1, .time_zone = "UTC"}}}}}));
+  submit("a", 2);
+  submit("b", 3, with_privacy({.rules = {{.during = {{.from = 1}}}}}));
+  BOOST_TEST(exchange() == "b3 ");
+  BOOST_TEST((get_as<CommandFailed>(actions.deliver.at(0)).error.code == Code::kUnsupported));
+}
+
+BOOST_AUTO_TEST_CASE(privacy_that_timed_out_blocks_updates_unless_it_still_took_effect) {
+  submit("sent", 1, with_privacy({.precision = 1}));
+  client.flush(session, form, now, actions);
+  actions.send.clear();
+  submit("unsent", 1, with_privacy({.precision = 1}));
+  now = now + kCallTimeout;
+  submit("sent", 2);
+  submit("unsent", 2);
+  BOOST_TEST(exchange() == "sent1 sent2 ");
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -90,6 +90,63 @@ class EntitiesOfAgents(PresenceCase):
         self.assertEqual(self.json("status")["swarms"][0]["revision"], 1)
 
 
+class FailedPrivacy(PresenceCase):
+    BLUR = {"precision": 100}
+
+    def test_updates_queued_behind_any_failure_are_refused_until_privacy_is_set(self):
+        ada, bob = self.swarm("ada", "bob")
+        nowhere = {"effect": "deny", "during": {"weekdays": "sun", "time_zone": "Mars/Base"}}
+        for number, fields in enumerate([
+                {"privacy": {"precison": 100}}, {"privacy": {"precision": -1}},
+                {"privacy": {"anonymizer": "unknown"}}, {"privacy": {"rules": [nowhere]}},
+                {"privacy": {"noise": float("nan")}}, {"ttl": 5}, {"at": [1, 2, 3]}]):
+            space = f"s{number}"
+            self.put(ada, "old", 1, 1, space=space, power_mode="low_power")
+            for entity in "old", "new":
+                move = {"op": "presence_set", "space": space, "entity": entity, "at": [12, 34]}
+                ada.send({**move, "privacy": self.BLUR, **fields}, move)
+                self.assertIn("privacy", ada.ask(id=next(self.ids), **move).get("text", ""), fields)
+            self.assertEqual([one["position"] for one in self.near(bob, space=space)], [[1, 1]])
+            self.put(ada, "new", 12, 34, space=space, privacy=self.BLUR)
+            self.put(ada, "new", 112, 34, space=space)
+            self.succeed(ada, "presence_remove", space=space, entity="old")
+            self.put(ada, "old", 2, 2, space=space)
+            self.assertEqual([one["position"] for one in self.near(bob, space=space)],
+                             [[150, 50], [2, 2]])
+
+    def test_a_failure_blocks_the_next_process_of_its_agent_and_no_other_agent(self):
+        ada, bob = self.swarm("ada", "bob")
+        self.put(bob, "b", 1, 1)
+        self.ask(ada, "presence_set", privacy="blur", entities=[{"entity": n} for n in "abc"])
+        ada.close_input()
+        ada.wait()
+        ada = self.attached_agent("ada")
+        self.assertIn("privacy", self.ask(ada, "presence_set", entity="a", at=[1, 1])["text"])
+        for name in "bc":
+            self.put(bob, name, 2, 2)
+
+    def test_a_failed_command_blocks_later_ones_also_after_a_restart(self):
+        self.swarm()
+        move = "presence set --space yard --at 12,34".split()
+        self.out(*move, "weak", "--privacy", '{"precision":1}')
+        self.out(*move, "dock", "--durable", "--privacy", "{}")
+        failures = {"weak": (2, "{"), "unset": (2, ""), "dock": (1, '{"noise":9}'),
+                    "flag": (2, '{"noise":9}', "--ttl", "soon"), "new": (1, '{"anonymizer":"x"}')}
+        for name, (code, *words) in failures.items():
+            self.expect(code, *move, name, "--privacy", *words)
+            self.assertIn("privacy", self.expect(1, *move, name).stderr)
+        self.restart_coordinator()
+        for name in failures:
+            self.assertIn("privacy", self.expect(1, *move, name).stderr)
+            self.out(*move, name, "--privacy", "{}")
+            self.out(*move, name)
+
+    def test_a_command_warns_if_it_cannot_tell_the_coordinator(self):
+        self.serve().end()
+        done = self.expect(2, *"presence set a --space yard --privacy blur --timeout 200ms".split())
+        self.assertIn("may be published", done.stderr)
+
+
 class AreaProposals(PresenceCase):
     def propose(self, agent, name):
         self.succeed(agent, "propose", proposal_id=name, title="meet", at=[1234, 5678], radius=2)

@@ -80,7 +80,7 @@ class ContextRules(PresenceCase):
                 ({"privacy": deny(during={"until": int(time.time())})}, "looks like seconds"),
                 ({"timetable": "daily"}, "expected a JSON object"),
                 ({"broadcast_radius": 5, "max_propagation": 9}, "between 0 and 8")]:
-            reply = self.ask(ada, "presence_set", entity="e", position=[1, 1], **fields)
+            reply = self.ask(ada, "presence_set", entity=f"e{next(self.ids)}", at=[1, 1], **fields)
             self.assertEqual(reply.get("code"), "rejected", fields)
             self.assertIn(cause, reply["text"])
         self.assertEqual(self.near(ada), [])

@@ -62,7 +62,7 @@ class Entities(PresenceCase):
                              ({"durable": True, "privacy": {"noise": 1}}, "privacy")]:
             self.assertIn(text, self.ask(ada, "presence_set", entity="r1", **fields)["text"])
         many = [{"entity": name, "position": [0, 0]} for name in ("r1", "r2", "r3")]
-        self.assertIn("too many", self.ask(ada, "presence_set", entities=many)["text"])
+        self.assertIn("too many", self.ask(ada, "presence_set", entities=many, privacy={})["text"])
         for op in "presence_set", "presence_remove":
             self.assertEqual(self.ask(bob, op, entity="r1")["code"], "denied")
         for words, text in ("--at nan,0", "finite"), ("--at 0,0 --radius -1", "radius"):

@@ -1,5 +1,7 @@
 """Trails, queries about the past, and predicted updates."""
 
+import signal
+
 import program
 from presence_case import AREA, PresenceCase
 
@@ -34,11 +36,6 @@ class Trails(PresenceCase):
         self.put(bob, "cart", 2, 0, trail="1h")
         self.assertEqual([one["position"] for one in self.points(bob, "cart")], [[2, 0]])
 
-    def test_a_period_in_unix_seconds_is_refused(self):
-        ada, = self.swarm("ada")
-        for op, fields in ("presence_near", {"past": True}), ("presence_trail", {"entity": "a"}):
-            self.assertIn("seconds", self.ask(ada, op, until=1_800_000_000, **fields)["text"])
-
     def test_clear_erases_the_trail_of_a_durable_entity(self):
         self.swarm()
         self.out(*"presence set dock --space yard --at 1,1 --durable --trail 1h".split())
@@ -68,6 +65,91 @@ class Trails(PresenceCase):
         self.assertTrue(self.succeed(ada, "presence_near", past=True)["truncated"])
         since = self.points(ada, "new")[0]["since_ms"]
         self.assertNotIn("truncated", self.succeed(ada, "presence_near", past=True, since=since))
+
+
+class GainingAccess(PresenceCase):
+    def setUp(self):
+        super().setUp()
+        self.write_rules("bus")
+        self.coordinator = self.serve("--access-rules", "rules.toml")
+        self.ada, self.bob = self.attached_agent("ada"), self.attached_agent("bob")
+        for x in 1, 2:
+            for name in "bus", "van":
+                self.put(self.ada, name, x, 0, trail="1h")
+
+    def write_rules(self, entities):
+        (self.directory / "rules.toml").write_text(
+            '[[rule]]\nagents = ["ada"]\nallow = ["read", "write"]\n[[rule]]\nagents = ["bob"]\n'
+            f'keys = ["~presence/yard/{entities}"]\nallow = ["read"]\n')
+
+    def let_bob_read(self, entities):
+        self.write_rules(entities)
+        self.coordinator.signal(signal.SIGHUP)
+        self.until(lambda: ("van" in self.names(self.bob)) == (entities == "*"), "the reload")
+
+    def trail(self, agent, entity):
+        points = self.succeed(agent, "presence_trail", entity=entity)["points"]
+        return [point["position"][0] for point in points]
+
+    def test_a_reload_discloses_nothing_from_before_it(self):
+        self.put(self.ada, "post", 1, 0)
+        denied_at = self.near(self.ada)[1]["updated_ms"]
+        self.put(self.ada, "gone", 1, 0, trail="1h", ttl="50ms")
+        self.until(lambda: "gone" not in self.names(self.ada), "it expires")
+        self.let_bob_read("*")
+        self.assertEqual([self.trail(self.bob, "van"), self.trail(self.bob, "bus"),
+                          self.trail(self.ada, "van")], [[2], [1, 2], [1, 2]])
+        self.assertEqual(self.names(self.bob, past=True, at=[1, 0], radius=0.1), ["bus", "post"])
+        self.assertEqual(self.names(self.bob, past=True, until=denied_at), ["bus"])
+        self.assertEqual(self.ask(self.bob, "presence_trail", entity="gone")["code"], "not_found")
+
+    def test_access_that_returns_does_not_disclose_the_break(self):
+        self.let_bob_read("*")
+        self.let_bob_read("bus")
+        for x in 3, 4:
+            self.put(self.ada, "van", x, 0)
+        self.let_bob_read("*")
+        self.assertEqual(self.trail(self.bob, "van"), [4])
+
+    def test_a_restart_with_other_rules_discloses_only_the_current_position(self):
+        self.coordinator.end()
+        self.write_rules("*")
+        self.serve("--access-rules", "rules.toml", listen=self.endpoint)
+        self.assertEqual((self.trail(self.ada, "van"), self.trail(self.bob, "van")), ([2], [2]))
+
+
+class NewKeys(PresenceCase):
+    def authorize(self, name):
+        self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
+                 "--authorized-keys", "authorized_keys")
+
+    def reload(self, coordinator):
+        since = len(coordinator.err.lines)
+        coordinator.signal(signal.SIGHUP)
+        coordinator.wait_for_message("HUP received", since)
+
+    def presence(self, name, *words):
+        return self.json("presence", *words, "van", "--space", "yard", "--key", f"{name}.key",
+                         "--coordinator-key", "hive.key.pub")
+
+    def test_a_key_gets_no_trail_from_while_it_was_not_authorized(self):
+        for name in "hive", "ada", "old", "new", "back":
+            self.out("keys", "new", f"{name}.key")
+        for name in "ada", "old":
+            self.authorize(name)
+        keys = self.directory / "authorized_keys"
+        without_back = keys.read_text()
+        self.authorize("back")
+        coordinator = self.serve("--key", "hive.key")
+        keys.write_text(without_back)
+        self.reload(coordinator)
+        for x in 1, 2:
+            self.presence("ada", "set", f"--at={x},0", "--trail=1h")
+        for name in "new", "back":
+            self.authorize(name)
+        self.reload(coordinator)
+        self.assertEqual([len(self.presence(name, "trail")["points"])
+                          for name in ("old", "new", "back")], [2, 1, 1])
 
 
 class Predictions(PresenceCase):

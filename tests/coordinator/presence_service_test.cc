@@ -41,6 +41,19 @@ class PresenceBench : public CoreBench {
                                   .settings = std::make_shared<const Settings>(settings),
                                   .prediction = std::move(prediction)}});
   }
+  // Reloads the access rules. Agents that lose their session join again.
+  void let_reader_read(const std::string& entities) {
+    auto rules = std::make_shared<AccessRules>();
+    BOOST_REQUIRE(rules->add({.agents = {"owner"}, .allow = {Act::kRead, Act::kWrite}}));
+    BOOST_REQUIRE(rules->add(
+        {.agents = {"reader"}, .keys = {"~presence/s/" + entities}, .allow = {Act::kRead}}));
+    feed(AccessChanged{rules});
+    close();
+    std::vector<std::string> ended;
+    for (const char* agent : {"owner", "reader"})
+      if (to<NoSession>(agent) != nullptr) ended.emplace_back(agent);
+    for (const std::string& agent : ended) sessions_[agent] = join(agent).session;
+  }
   // Sleeps only until the time that the coordinator asks for.
   void sleep_until_woken() {
     wait((last.wake_at - now.monotonic).count);
@@ -202,6 +215,54 @@ BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_att
   }
   BOOST_TEST((call("reader", {TrailQuery{"s", "0"}}).code == Code::kNotFound));
   BOOST_TEST(call("reader", {TrailQuery{"s", "1499"}}).trail.points.size() == 1U);
+}
+
+BOOST_AUTO_TEST_CASE(a_clock_that_steps_back_does_not_disclose_points_from_before_access) {
+  let_reader_read("other");
+  for (const double x : {1, 2, 3}) {
+    wait(10);
+    set("e", x, {.trail = Duration(60'000)});
+  }
+  now.wall_millis -= 1'000;
+  let_reader_read("*");
+  const Trail trail = call("reader", {TrailQuery{"s", "e"}}).trail;
+  BOOST_TEST((trail.points.size() == 1 && trail.points[0].position == Position::xy(3, 0)));
+}
+
+BOOST_AUTO_TEST_CASE(points_stay_hidden_once_the_rules_that_hid_them_are_forgotten) {
+  let_reader_read("other");
+  for (const double x : {1, 2}) set("e", x, {.trail = Duration(60'000)});
+  for (std::size_t i = 0; i <= limits::kTrailRuleReloads; ++i) let_reader_read("*");
+  const Trail trail = call("reader", {TrailQuery{"s", "e"}}).trail;
+  BOOST_TEST((trail.points.size() == 1 && trail.truncated));
+}
+
+BOOST_AUTO_TEST_CASE(privacy_that_a_rate_limit_refuses_blocks_the_updates_of_a_client) {
+  CoordinatorOptions options = defaults();
+  options.limits.writes = 1;
+  CoreBench limited(options);
+  limited.receive("client", hello("~client-1", 1, Role::kClient));
+  limited.close();
+  BOOST_REQUIRE(limited.to<Welcome>("client") != nullptr);
+  const SessionId session = limited.to<Welcome>("client")->session;
+  RequestId request;
+  const auto send = [&](const Settings& settings) {
+    const Call move{
+        SetCall{"s", {{{"e", Position::xy(1, 2)}}}, std::make_shared<const Settings>(settings)}};
+    request = request.next();
+    Received received{PeerId("client"),
+                      make_message(PresenceRequest{session, request, 1, encode(move)})};
+    received.bytes = 1;
+    limited.feed(std::move(received));
+    limited.close();
+    const auto* reply = limited.to<PresenceReply>("client");
+    return reply != nullptr ? decode_responses(reply->payload).value().at(0).code
+                            : Code::kOverloaded;
+  };
+  for (int burst = 0; burst < 2; ++burst) BOOST_TEST((send({}) == Code::kCommitted));
+  BOOST_TEST((send({.privacy = Privacy{.noise = 9}}) == Code::kOverloaded));
+  limited.wait(2'000);
+  BOOST_TEST((send({}) == Code::kRejected));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

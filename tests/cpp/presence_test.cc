@@ -99,6 +99,20 @@ BOOST_AUTO_TEST_CASE(a_prediction_is_marked_until_a_real_update_replaces_it) {
   BOOST_TEST(!take(world.query({"yard"})).entities.at(0).predicted);
 }
 
+BOOST_AUTO_TEST_CASE(unix_seconds_are_refused_and_failed_privacy_blocks_updates) {
+  constexpr std::int64_t kSeconds = 1'800'000'000;
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  Presence world(*ada);
+  BOOST_TEST(!world.query({.space = "town", .since = kSeconds}));
+  const presence::Move move{"e", Position::xy(1, 2)};
+  BOOST_TEST(!world.set("town", move,
+                        {.privacy = presence::Privacy{.rules = {{.during = {{0, kSeconds}}}}}}));
+  BOOST_TEST(!world.set("town", move));
+  take(world.set("town", move, {.privacy = presence::Privacy{}}));
+  take(world.set("town", move));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace waggle::test

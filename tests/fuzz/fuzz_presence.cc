@@ -96,6 +96,11 @@ Seeds seeds() {
                                     .trail = Duration(300),
                                     .timetable = windows})},
       {"seed_rules", history_seed({.privacy = ruled, .trail = Duration(900)})},
+      {"seed_local_time",
+       encode(Call{BlockCall{"s", {"a"}}}) +
+           history_seed(
+               {.privacy = Privacy{},
+                .timetable = Timetable{{.time_zone = "CET", .weekdays = {Weekday::kThursday}}}})},
       {"seed_extended_response",
        presence::encode(Response{
            .matches = {{guess}}, .trail = {{{Position::xy(1, 2), {}, 3, 4}}}, .withheld = {"a"}})},

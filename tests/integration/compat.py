@@ -161,6 +161,18 @@ class Compat(program.Case):
         seen = reader.ask(id=3, op="presence_near", space="s")["entities"]
         self.assertEqual([one["entity"] for one in seen], ["plain"])
 
+    def test_a_rule_in_local_time_fails_closed_with_the_other_coordinator(self):
+        self.require_presence()
+        with run_by(OTHER):
+            self.serve()
+        owner, reader = self.join(THIS, "owner"), self.join(THIS, "reader")
+        call = {"op": "presence_set", "space": "s", "entity": "hidden", "at": [1, 2]}
+        rule = {"effect": "deny", "during": {"from": "2020-01-01", "time_zone": "Asia/Tokyo"}}
+        reply = owner.ask(id=1, **call, privacy={"rules": [rule]})
+        self.assertTrue(reply.get("ok") or reply["code"] == "unsupported", reply)
+        owner.ask(id=2, **call)
+        self.assertEqual(reader.ask(id=3, op="presence_near", space="s")["entities"], [])
+
     def require_realtime(self):
         with run_by(OTHER):
             if "snapshot" not in self.waggle("realtime", "--help").stdout.split():

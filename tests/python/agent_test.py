@@ -6,6 +6,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta
 from unittest import mock
+from zoneinfo import ZoneInfo
 
 import waggle
 from program import PATIENCE, Case, main
@@ -228,6 +229,27 @@ class AgentTest(Case):
                                   timetable={"from": start, "every": 24 * hour, "for": 7200})
         found = self.ada.presence_near("yard", at=(0, 0)).entities
         self.assertEqual([entity["entity"] for entity in found], ["open"])
+
+    def test_presence_takes_python_durations_zones_and_period_bounds(self):
+        hour, zone = timedelta(hours=1), ZoneInfo("Pacific/Kiritimati")
+        window = {"from": datetime.now(zone).replace(tzinfo=None) - hour, "every": "1d",
+                  "for": 2 * hour, "time_zone": zone}
+        for name, interval in zip("abcd", (hour, 3600, 3600.5, "1h")):
+            self.ada.presence_set("yard", name, at=(0, 0), timetable=window,
+                                  coalesce={"min_interval": interval})
+            self.assertEqual(self.ada.presence_set("yard", name, at=(1, 0))["coalesced"], 1)
+        earlier = datetime.now() - 2 * hour
+        self.assertEqual(len(self.ada.presence_near("yard", since=earlier).entities), 4)
+        self.assertEqual(self.ada.presence_near("yard", until=earlier).entities, [])
+
+    def test_privacy_that_fails_in_python_blocks_updates(self):
+        for name, privacy, cause in [("a", {"retention": float("inf")}, "not a duration"),
+                                     ("b", {"deny": object()}, "not a JSON type"),
+                                     ("c", {"precison": 1}, "precison")]:
+            with self.assertRaisesRegex(waggle.Rejected, cause):
+                self.ada.presence_set("yard", name, at=(1, 2), privacy=privacy)
+            with self.assertRaisesRegex(waggle.Rejected, "give its privacy settings"):
+                self.ada.presence_set("yard", name, at=(1, 2))
 
     def test_presence_is_queried_and_watched(self):
         self.ada.presence_set("yard", "r1", position=(3, 4))

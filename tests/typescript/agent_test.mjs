@@ -298,3 +298,50 @@ await scenario("a subscribed change counts as received once it is taken", async 
   for await (const { changes } of events) if (changes[0]?.value === "south") break;
   await ada.put("plan", "east", { if_unchanged: true });
 });
+
+await scenario(
+  "updates are refused after privacy has failed, wherever it failed",
+  async (swarm) => {
+    for (const [space, owner] of Object.entries({
+      a: await swarm.agent("ada"),
+      b: swarm.client(),
+    })) {
+      const set = (options) =>
+        owner.presenceSet(space, { entity: "van", at: [12, 34], ...options });
+      const privacy = { precision: 100 };
+      for (const failing of [
+        { privacy: { precison: 100 } },
+        { privacy, ttl: "soon" },
+        { privacy, signal: AbortSignal.abort() },
+      ]) {
+        await Promise.all([
+          assert.rejects(set(failing)),
+          assert.rejects(set(), /privacy settings/),
+        ]);
+        await Promise.all([set({ privacy, coalesce: { min_interval: 1 } }), set()]);
+      }
+      const { entities } = await owner.presenceNear(space, { since: new Date(2020, 0) });
+      assert.deepEqual(entities[0].position, [50, 50]);
+    }
+  },
+);
+
+await scenario(
+  "an update queued behind privacy that a proxy refuses is not sent",
+  async (swarm) => {
+    const { fetch } = globalThis;
+    globalThis.fetch = async (url, request) =>
+      request.body?.includes("privacy") ? new Response("", { status: 413 }) : fetch(url, request);
+    try {
+      const client = swarm.client();
+      const move = { entity: "van", at: [12, 34] };
+      await Promise.all([
+        assert.rejects(client.presenceSet("yard", { ...move, privacy: { precision: 100 } })),
+        assert.rejects(client.presenceSet("yard", move), /privacy settings/),
+      ]);
+      assert.deepEqual((await client.presenceNear("yard")).entities, []);
+    } finally {
+      globalThis.fetch = fetch;
+    }
+  },
+);
