@@ -391,33 +391,34 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.GrantReply)
     def claim(
-        self, pattern: str | None = None, *, path: str | None = None, checkpoint: Any = None,
-        ttl: Duration | None = None, wait: Duration | None = None, renew: bool | None = None,
-        caller: str | None = None,
+        self, pattern: str | None = None, *, path: str | Sequence[str] | None = None,
+        checkpoint: Any = None, ttl: Duration | None = None, wait: Duration | None = None,
+        renew: bool | None = None, caller: str | None = None,
     ) -> R:
         """Claim exclusive write access to keys or files."""
         return self._call("claim", locals(), "ttl", "wait")
 
     @returns(replies.ClaimReply)
     def claim_renew(
-        self, pattern: str | None = None, *, path: str | None = None, token: int | None = None,
-        ttl: Duration | None = None, checkpoint: Any = None,
+        self, pattern: str | None = None, *, path: str | Sequence[str] | None = None,
+        token: int | None = None, ttl: Duration | None = None, checkpoint: Any = None,
     ) -> R:
         """Renew a claim."""
         return self._call("claim_renew", locals(), "ttl")
 
     @returns(replies.ClaimReply)
     def claim_release(
-        self, pattern: str | None = None, *, path: str | None = None, token: int | None = None,
-        checkpoint: Any = None,
+        self, pattern: str | None = None, *, path: str | Sequence[str] | None = None,
+        token: int | None = None, checkpoint: Any = None,
     ) -> R:
         """Release a claim."""
         return self._call("claim_release", locals())
 
     @returns(replies.ClaimReply)
     def claim_handover(
-        self, pattern: str | None = None, to: str | None = None, *, path: str | None = None,
-        token: int | None = None, ttl: Duration | None = None, checkpoint: Any = None,
+        self, pattern: str | None = None, to: str | None = None, *,
+        path: str | Sequence[str] | None = None, token: int | None = None,
+        ttl: Duration | None = None, checkpoint: Any = None,
     ) -> R:
         """Transfer a claim to an agent."""
         return self._call("claim_handover", locals(), "ttl")
@@ -566,13 +567,13 @@ class Operations(ABC, Generic[R]):
         weights: Mapping[str, float] | None = None, labels: Mapping[str, str] | None = None,
         groups: int | None = None, byzantine: int | None = None, algorithm: str | None = None,
         cap: float | None = None, writes: Sequence[Mapping[str, Any]] | None = None,
-        options: Sequence[str] | None = None, method: Literal["approval", "runoff"] | None = None,
-        write_choice: str | None = None, supersedes: str | None = None,
-        final_votes: bool | None = None, open_for: Duration | None = None,
-        metadata: Mapping[str, str] | None = None, space: str | None = None,
-        at: Sequence[float] | None = None, position: Sequence[float] | None = None,
-        lat: float | None = None, lon: float | None = None, radius: float | None = None,
-        box: Sequence[float] | None = None, wgs84: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, options: Sequence[str] | None = None,
+        method: Literal["approval", "runoff"] | None = None, write_choice: str | None = None,
+        supersedes: str | None = None, final_votes: bool | None = None,
+        open_for: Duration | None = None, metadata: Mapping[str, str] | None = None,
+        space: str | None = None, at: Sequence[float] | None = None,
+        position: Sequence[float] | None = None, lat: float | None = None, lon: float | None = None,
+        radius: float | None = None, box: Sequence[float] | None = None, wgs84: bool | None = None,
     ) -> R:
         """Put a proposal to a vote."""
         return self._call("propose", locals(), "open_for")
@@ -639,18 +640,19 @@ class Operations(ABC, Generic[R]):
         status: str | Sequence[str] | None = None,
         attributes: Mapping[str, str | float | bool] | None = None,
         min_confidence: float | None = None, max_age: Duration | None = None,
-        since: int | None = None, until: int | None = None, resolution: float | None = None,
-        time_resolution: Duration | None = None, attribute_resolution: float | None = None,
-        k: int | None = None, extrapolate: bool | None = None, geojson: bool | None = None,
-        past: bool | None = None,
+        since: datetime | str | int | None = None, until: datetime | str | int | None = None,
+        resolution: float | None = None, time_resolution: Duration | None = None,
+        attribute_resolution: float | None = None, k: int | None = None,
+        extrapolate: bool | None = None, geojson: bool | None = None, past: bool | None = None,
     ) -> R:
         """Find entities, nearest first."""
         return self._call("presence_near", locals(), "max_age", "time_resolution")
 
     @returns(replies.PresenceTrailReply)
     def presence_trail(
-        self, space: str, entity: str, *, max_age: Duration | None = None, since: int | None = None,
-        until: int | None = None, limit: int | None = None,
+        self, space: str, entity: str, *, max_age: Duration | None = None,
+        since: datetime | str | int | None = None, until: datetime | str | int | None = None,
+        limit: int | None = None,
     ) -> R:
         """List an entity's recent positions, oldest first."""
         return self._call("presence_trail", locals(), "max_age")
@@ -664,9 +666,9 @@ class Operations(ABC, Generic[R]):
         status: str | Sequence[str] | None = None,
         attributes: Mapping[str, str | float | bool] | None = None,
         min_confidence: float | None = None, max_age: Duration | None = None,
-        since: int | None = None, until: int | None = None, resolution: float | None = None,
-        time_resolution: Duration | None = None, attribute_resolution: float | None = None,
-        watch: str | None = None,
+        since: datetime | str | int | None = None, until: datetime | str | int | None = None,
+        resolution: float | None = None, time_resolution: Duration | None = None,
+        attribute_resolution: float | None = None, watch: str | None = None,
         consistency: Literal["eventual", "strong", "temporal", "spatial"] | None = None,
         max_staleness: Duration | None = None, max_hz: float | None = None,
         priority: int | None = None, batch: Duration | None = None, bandwidth: Any = None,
@@ -1007,7 +1009,7 @@ class Operations(ABC, Generic[R]):
         self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
         after: str | None = None, content: str | None = None, type: str | None = None,
         metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
-        token: int | None = None,
+        token: int | None = None, depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Create a node."""
         return self._call("node_create", locals())
@@ -1017,6 +1019,7 @@ class Operations(ABC, Generic[R]):
         self, tree: str, node: str, *, content: str | None = None, type: str | None = None,
         metadata: Any = None, embedding: Sequence[float] | None = None, model: str | None = None,
         threshold: float | None = None, base: str | None = None, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Change a node's content, type, metadata or embedding."""
         return self._call("node_update", locals())
@@ -1025,6 +1028,7 @@ class Operations(ABC, Generic[R]):
     def node_move(
         self, tree: str, node: str, *, parent: Any = None, before: str | None = None,
         after: str | None = None, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Move a node with its descendants."""
         return self._call("node_move", locals())
@@ -1032,6 +1036,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def node_metadata(
         self, tree: str, node: str, metadata: Any, *, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Change fields of a node's metadata."""
         return self._call("node_metadata", locals())
@@ -1039,6 +1044,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def node_delete(
         self, tree: str, node: str, *, hard: bool | None = None, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Delete a node with its descendants."""
         return self._call("node_delete", locals())
@@ -1046,6 +1052,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.WriteReply)
     def node_undelete(
         self, tree: str, node: str, *, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Restore a soft-deleted node."""
         return self._call("node_undelete", locals())
@@ -1055,6 +1062,7 @@ class Operations(ABC, Generic[R]):
         self, tree: str, *, node: str | None = None, embedding: Sequence[float] | None = None,
         embeddings: Mapping[str, Any] | None = None, model: str | None = None,
         threshold: float | None = None, token: int | None = None,
+        depends_on: Mapping[str, float] | None = None,
     ) -> R:
         """Set the embeddings of one or more nodes."""
         return self._call("node_embed", locals())

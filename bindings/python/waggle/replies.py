@@ -873,6 +873,7 @@ class ClaimInfo(TypedDict):
     label: NotRequired[str]
     token: NotRequired[int]
     ttl_ms: NotRequired[int]
+    part_of: NotRequired[str]
     ended: NotRequired[str]
     since: str
     checkpoint: NotRequired[RegisterValue]
@@ -1483,6 +1484,7 @@ class ProposalInfo(TypedDict):
     options: NotRequired[list[OptionEntry]]
     method: NotRequired[Literal["approval", "runoff"]]
     supersedes: NotRequired[str]
+    depends_on: NotRequired[dict[str, int]]
     votes: NotRequired[dict[str, Vote]]
     reasons: NotRequired[dict[str, str]]
     refused: NotRequired[dict[str, str]]
@@ -1536,6 +1538,7 @@ class ProposalInfoReply(Reply):
     options: list[OptionEntry]
     method: Literal["approval", "runoff"]
     supersedes: str
+    depends_on: dict[str, int]
     votes: dict[str, Vote]
     reasons: dict[str, str]
     refused: dict[str, str]
@@ -1586,6 +1589,9 @@ class ProposalInfoReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["method"]) -> Literal["approval", "runoff"]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["depends_on"]) -> dict[str, int]: ...
 
     @overload
     def __getitem__(self, name: Literal["votes"]) -> dict[str, Vote]: ...

@@ -690,8 +690,8 @@ export type Arguments = {
   claim: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern?: string;
-    /** Files instead of keys: a git pattern from the repository's root */
-    path?: string;
+    /** Files instead of keys: git patterns from the repository's root, all or none */
+    path?: string | readonly string[];
     /** Progress to store with the claim */
     checkpoint?: Input;
     /** The claim expires after this time unless renewed */
@@ -706,8 +706,8 @@ export type Arguments = {
   claim_renew: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern?: string;
-    /** Files instead of keys: a git pattern from the repository's root */
-    path?: string;
+    /** Files instead of keys: git patterns from the repository's root, all or none */
+    path?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
     /** New time to live; unchanged by default */
@@ -718,8 +718,8 @@ export type Arguments = {
   claim_release: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern?: string;
-    /** Files instead of keys: a git pattern from the repository's root */
-    path?: string;
+    /** Files instead of keys: git patterns from the repository's root, all or none */
+    path?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
     /** Progress to pass to the next holder */
@@ -728,8 +728,8 @@ export type Arguments = {
   claim_handover: {
     /** A key or a pattern: * matches any text, ? one byte; ~task/ID for a task */
     pattern?: string;
-    /** Files instead of keys: a git pattern from the repository's root */
-    path?: string;
+    /** Files instead of keys: git patterns from the repository's root, all or none */
+    path?: string | readonly string[];
     /** Fencing token of the claim */
     token?: number | bigint;
     /** Receiving agent */
@@ -940,6 +940,8 @@ export type Arguments = {
     cap?: number;
     /** Values to write on approval */
     writes?: readonly KeyWriteInput[];
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
     /** Options to choose between */
     options?: readonly string[];
     /** How to choose between options [approval] */
@@ -1036,7 +1038,7 @@ export type Arguments = {
     max_propagation?: number | bigint;
     /** Keep its earlier positions this long; 0s for none */
     trail?: Duration;
-    /** When it is present: a list of objects of from, until, every and for */
+    /** When it is present: a list of objects of from, until, every, for, time_zone and weekdays */
     timetable?: Input;
     /** A prediction; needs confidence and predicted_for */
     predicted?: boolean;
@@ -1080,10 +1082,10 @@ export type Arguments = {
     min_confidence?: number;
     /** Only entities updated within this time */
     max_age?: Duration;
-    /** Only entities last updated at or after this Unix millisecond */
-    since?: number | bigint;
-    /** Only entities last updated at or before this Unix millisecond */
-    until?: number | bigint;
+    /** Only entities last updated at or after this time (RFC 3339 or Unix ms) */
+    since?: string | number | bigint | Date;
+    /** Only entities last updated at or before this time (RFC 3339 or Unix ms) */
+    until?: string | number | bigint | Date;
     /** Round positions to a grid of this size */
     resolution?: number;
     /** Round timestamps down to this step */
@@ -1106,10 +1108,10 @@ export type Arguments = {
     entity: string;
     /** Only positions within this time */
     max_age?: Duration;
-    /** Only positions at or after this Unix millisecond */
-    since?: number | bigint;
-    /** Only positions at or before this Unix millisecond */
-    until?: number | bigint;
+    /** Only positions at or after this time (RFC 3339 or Unix ms) */
+    since?: string | number | bigint | Date;
+    /** Only positions at or before this time (RFC 3339 or Unix ms) */
+    until?: string | number | bigint | Date;
     /** Only the N latest positions */
     limit?: number | bigint;
   };
@@ -1142,10 +1144,10 @@ export type Arguments = {
     min_confidence?: number;
     /** Only entities updated within this time */
     max_age?: Duration;
-    /** Only entities last updated at or after this Unix millisecond */
-    since?: number | bigint;
-    /** Only entities last updated at or before this Unix millisecond */
-    until?: number | bigint;
+    /** Only entities last updated at or after this time (RFC 3339 or Unix ms) */
+    since?: string | number | bigint | Date;
+    /** Only entities last updated at or before this time (RFC 3339 or Unix ms) */
+    until?: string | number | bigint | Date;
     /** Round positions to a grid of this size */
     resolution?: number;
     /** Round timestamps down to this step */
@@ -1533,6 +1535,8 @@ export type Arguments = {
     model?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_update: {
     /** Name of the tree */
@@ -1555,6 +1559,8 @@ export type Arguments = {
     base?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_move: {
     /** Name of the tree */
@@ -1569,6 +1575,8 @@ export type Arguments = {
     after?: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_metadata: {
     /** Name of the tree */
@@ -1579,6 +1587,8 @@ export type Arguments = {
     metadata: Input;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_delete: {
     /** Name of the tree */
@@ -1589,6 +1599,8 @@ export type Arguments = {
     hard?: boolean;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_undelete: {
     /** Name of the tree */
@@ -1597,6 +1609,8 @@ export type Arguments = {
     node: string;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   node_embed: {
     /** Name of the tree */
@@ -1613,6 +1627,8 @@ export type Arguments = {
     threshold?: number;
     /** Fencing token of the claim */
     token?: number | bigint;
+    /** Write only if these keys have these versions; 0 means absent */
+    depends_on?: { [name: string]: number };
   };
   delta: object;
   status: object;
@@ -3083,6 +3099,8 @@ export type ProposalInfo = {
   method?: "approval" | "runoff";
   /** The earlier proposal that it closed */
   supersedes?: string;
+  /** The versions that these keys must have when it is approved */
+  depends_on?: { [name: string]: number };
   /** Votes by agent; a list omits them while the proposal is open */
   votes?: { [name: string]: Vote };
   /** Reasons for the votes, by agent */
@@ -4532,6 +4550,8 @@ export type ClaimInfo = {
   token?: number;
   /** Time to live */
   ttl_ms?: number;
+  /** The pattern of the claim that holds this path together with others */
+  part_of?: string;
   /** How it ended */
   ended?: string;
   /** Timestamp of its last change */
