@@ -33,6 +33,7 @@ void Checkpointer::run() {
   Status done;
   while (sleep_for(done ? kCheckpointPoll : kCheckpointRetry, lease_.ended())) {
     done = step();
+    database_.close();  // checkpoints are rare, and a pooler has few connections
     if (!done && lease_.status()) on_error_(done.error());
   }
 }

@@ -103,6 +103,7 @@ Status SwarmMover::copy_in_advance(Connection& database) {
     if (*copied <= kSmallPassBytes) break;
   }
   if (Status ready = MoveRecord(database).set_ready(move_); !ready) return ready;
+  database.close();  // in a full pool, the source is waiting for this connection
   const auto is_paused = [this](const ClusterView& view) {
     if (view.move.id != move_.id || view.move.state != MoveState::kPaused) return false;
     move_ = view.move;

@@ -30,6 +30,8 @@ constexpr Oid kInt8Oid = 20;
 constexpr Oid kTextOid = 25;
 constexpr int kBinaryFormat = 1;
 constexpr std::string_view kLockNotAvailable = "55P03";
+constexpr std::string_view kStatementExists = "42P05";
+constexpr std::string_view kNoSuchStatement = "26000";
 
 // These override the defaults of the server and the role. The lock timeout keeps retries from
 // piling up behind an abandoned backend that still waits for a replica. Plans are cached, and one
@@ -67,9 +69,17 @@ std::string single_line(std::string_view text) {
   return line;
 }
 
-std::string message_of(const PGresult* result) {
+std::string_view state_of(const PGresult* result) {
   const char* state = pq().PQresultErrorField(result, PG_DIAG_SQLSTATE);
-  if (state != nullptr && state == kLockNotAvailable)
+  return state != nullptr ? state : "";
+}
+
+std::string message_of(const PGresult* result) {
+  const std::string_view state = state_of(result);
+  if (state == kStatementExists || state == kNoSuchStatement)
+    return fmt::format("{}. In session mode, keep server_reset_query = DISCARD ALL",
+                       kNeedsSessionPooling);
+  if (state == kLockNotAvailable)
     return "an earlier transaction still holds a lock; check that a synchronous replica is "
            "connected, and look for open transactions in pg_stat_activity";
   const char* primary = pq().PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <numeric>
 #include <string_view>
+#include <tuple>
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -14,7 +15,21 @@ namespace waggle::cluster {
 namespace {
 
 constexpr std::string_view kDefaultPostgresPort = "5432";
-constexpr int kTimelineTimeoutMillis = 3'000;
+constexpr Millis kFirstAnswerTimeout{3'000};
+constexpr Millis kPoolingCheckTimeout{500};
+constexpr int kDialPollMillis = 20;
+
+// The second statement fails if the server hides its timeline.
+constexpr const char* kDescribeServer = R"(
+    SELECT pg_backend_pid(),
+      (NOT pg_is_in_recovery() AND current_setting('transaction_read_only') = 'off')::int;
+    SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8
+    WHERE NOT pg_is_in_recovery())";
+
+// libpq gives no code for a failed login. In another language, a refusal counts as an outage.
+constexpr std::string_view kLoginRefusals[] = {
+    "authentication failed", "no password supplied", "does not exist", "no such database",
+    "pg_hba.conf",           "permission denied",    "certificate"};
 
 using ConninfoOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
 
@@ -35,25 +50,39 @@ std::vector<std::string> split_at_commas(std::string_view list) {
   return items;
 }
 
-// Returns 1 if the server hides its timeline, so that such servers rank equally.
-Result<std::int64_t> read_timeline(PGconn* connection) {
-  constexpr const char* kSql =
-      "SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8";
-  std::int64_t timeline = 1;
-  for (bool open = pq().PQsendQuery(connection, kSql) != 0; open;) {
+std::unexpected<Error> server_error(const PgHandle& server, std::string_view problem) {
+  return failed(Code::kUnavailable,
+                fmt::format("the server at {}, port {} {}.\n", pq().PQhost(server.get()),
+                            pq().PQport(server.get()), problem));
+}
+
+// The columns of each statement's only row, up to the first statement that fails. Never empty.
+Result<std::vector<std::int64_t>> query_numbers(const PgHandle& server, const char* sql,
+                                                Millis timeout, const std::stop_token& stop) {
+  PGconn* const connection = server.get();
+  std::vector<std::int64_t> numbers;
+  for (bool open = pq().PQsendQuery(connection, sql) != 0; open;) {
     if (pq().PQisBusy(connection) != 0) {
+      if (timeout.count <= 0 || stop.stop_requested())
+        return server_error(
+            server,
+            "accepts connections but answers no query; if it is a connection pooler, its pool is "
+            "full (raise pool_size) or its PostgreSQL server is down");
       pollfd socket{pq().PQsocket(connection), POLLIN, 0};
-      open = poll(&socket, 1, kTimelineTimeoutMillis) > 0 && pq().PQconsumeInput(connection) != 0;
+      if (poll(&socket, 1, kDialPollMillis) <= 0) timeout.count -= kDialPollMillis;
+      open = pq().PQconsumeInput(connection) != 0;
       continue;
     }
     const std::unique_ptr<PGresult, decltype(&PQclear)> result(pq().PQgetResult(connection),
                                                                pq().PQclear);
-    if (result == nullptr) return timeline;
-    if (pq().PQntuples(result.get()) == 1)
-      timeline = std::strtoll(pq().PQgetvalue(result.get(), 0, 0), nullptr, 10);
+    if (result == nullptr && numbers.empty()) break;
+    if (result == nullptr) return numbers;
+    if (pq().PQntuples(result.get()) != 1) continue;
+    for (int column = 0; column < pq().PQnfields(result.get()); ++column)
+      numbers.push_back(std::strtoll(pq().PQgetvalue(result.get(), 0, column), nullptr, 10));
   }
-  return failed(Code::kUnavailable, fmt::format("the server at {}, port {} does not answer\n",
-                                                pq().PQhost(connection), pq().PQport(connection)));
+  const std::string_view reason = pq().PQerrorMessage(connection);
+  return server_error(server, fmt::format("failed: {}", reason.substr(0, reason.find('\n'))));
 }
 
 }  // namespace
@@ -63,9 +92,40 @@ Result<DialedHost> Dialer::dial(const std::stop_token& stop) {
   // Only libpq knows the hosts, which may come from the environment or a service file.
   std::call_once(hosts_learned_, [this] { learn_hosts(connect({}, Wait::kNo)); });
   if (!hosts_.empty()) return dial_newest(stop);
-  PgHandle attempt = connect({});
-  if (pq().PQstatus(attempt.get()) == CONNECTION_OK) return DialedHost{std::move(attempt)};
-  return failed(Code::kUnavailable, pq().PQerrorMessage(attempt.get()));
+  return dial_writable({}, stop);
+}
+
+Result<DialedHost> Dialer::dial_writable(const Host& host, const std::stop_token& stop) {
+  PgHandle server = connect(host);
+  if (pq().PQstatus(server.get()) != CONNECTION_OK) {
+    const std::string reason = pq().PQerrorMessage(server.get());
+    const bool refused = std::ranges::any_of(
+        kLoginRefusals, [&](std::string_view words) { return reason.contains(words); });
+    return failed(refused ? Code::kDenied : Code::kUnavailable, reason);
+  }
+  auto answer = query_numbers(server, kDescribeServer, kFirstAnswerTimeout, stop);
+  if (!answer) return std::unexpected(answer.error());
+  answer->resize(3, 1);  // servers that hide their timelines rank equally
+  const auto [process, writable, timeline] = std::tie((*answer)[0], (*answer)[1], (*answer)[2]);
+  if (writable == 0) return server_error(server, "is read-only");
+  // A pooler announces a process id of its own making.
+  if (process != pq().PQbackendPID(server.get()) && !pooling_checked_) {
+    if (shares_sessions(host, server, process, stop))
+      return failed(Code::kDenied, fmt::format("{}\n", kNeedsSessionPooling));
+    pooling_checked_ = true;
+  }
+  return DialedHost{std::move(server), timeline};
+}
+
+// A transaction pooler lends the idle process to the next client, or rotates its processes. A busy
+// one may escape this check, and then shows itself by mixing up prepared statements.
+bool Dialer::shares_sessions(const Host& host, const PgHandle& first, std::int64_t process,
+                             const std::stop_token& stop) const {
+  constexpr const char* kSql = "SELECT pg_backend_pid()";
+  const auto other = query_numbers(connect(host), kSql, kPoolingCheckTimeout, stop);
+  if (other && other->front() == process) return true;
+  const auto own = query_numbers(first, kSql, kFirstAnswerTimeout, stop);
+  return own && own->front() != process;
 }
 
 // An older timeline is the last resort, since the database may have been restored from a dump.
@@ -74,21 +134,20 @@ Result<DialedHost> Dialer::dial_newest(const std::stop_token& stop) {
   const std::int64_t known = highest_timeline_;
   std::vector<std::string> errors(hosts_.size());
   DialedHost best;
+  Code code = Code::kUnavailable;
   for (std::size_t tried = 0; tried < hosts_.size() && !stop.stop_requested(); ++tried) {
     const std::size_t index = (first + tried) % hosts_.size();
-    PgHandle attempt = connect(hosts_[index]);
-    const Result<std::int64_t> timeline =
-        pq().PQstatus(attempt.get()) == CONNECTION_OK
-            ? read_timeline(attempt.get())
-            : failed(Code::kUnavailable, pq().PQerrorMessage(attempt.get()));
-    if (!timeline)
-      errors[index] = timeline.error().text;
-    else if (*timeline > best.timeline)
-      best = {std::move(attempt), *timeline};
+    Result<DialedHost> attempt = dial_writable(hosts_[index], stop);
+    if (!attempt) {
+      errors[index] = attempt.error().text;
+      if (attempt.error().code == Code::kDenied) code = Code::kDenied;
+    } else if (attempt->timeline > best.timeline) {
+      best = *std::move(attempt);
+    }
     if (known > 0 && best.timeline >= known) break;
   }
   if (best.connection == nullptr || stop.stop_requested())
-    return failed(Code::kUnavailable, std::accumulate(errors.begin(), errors.end(), std::string()));
+    return failed(code, std::accumulate(errors.begin(), errors.end(), std::string()));
   first_ = index_of(best.connection);
   last_timeline_ = best.timeline;
   highest_timeline_ = std::max(highest_timeline_.load(), best.timeline);
@@ -109,10 +168,14 @@ void Dialer::note_outage(Instant since) {
 PgHandle Dialer::connect(const Host& host, Wait wait) const {
   // Later keywords override earlier ones, and dbname expands to the whole connection string.
   const std::pair<const char*, const char*> settings[] = {
-      {"connect_timeout", "3"},      {"keepalives_idle", "5"},
-      {"keepalives_interval", "1"},  {"keepalives_count", "5"},
-      {"tcp_user_timeout", "10000"}, {"fallback_application_name", "waggle"},
-      {"dbname", conninfo_.c_str()}, {"target_session_attrs", "read-write"},
+      {"connect_timeout", "3"},
+      {"keepalives_idle", "5"},
+      {"keepalives_interval", "1"},
+      {"keepalives_count", "5"},
+      {"tcp_user_timeout", "10000"},
+      {"fallback_application_name", "waggle"},
+      {"dbname", conninfo_.c_str()},
+      {"target_session_attrs", libpq_chooses_ ? "read-write" : "any"},
       {"client_encoding", "UTF8"}};
   std::vector<const char*> keywords;
   std::vector<const char*> values;
@@ -146,6 +209,7 @@ void Dialer::learn_hosts(const PgHandle& attempt) {
   for (const std::string keyword : {"host", "hostaddr", "port"}) {
     std::vector<std::string> items = split_at_commas(option_value(options, keyword));
     if (items.size() == 1) continue;
+    libpq_chooses_ = true;
     if (found.empty() && keyword != "port") found.resize(items.size());
     if (found.size() != items.size()) return;  // libpq reports the mismatch
     for (std::size_t index = 0; index < items.size(); ++index) {
@@ -155,6 +219,7 @@ void Dialer::learn_hosts(const PgHandle& attempt) {
     }
   }
   hosts_ = std::move(found);
+  libpq_chooses_ = false;
 }
 
 Status check_conninfo(const std::string& conninfo) {

@@ -5,6 +5,9 @@
 // replaced primary that is running again. Each promotion starts a new timeline, so the dialer
 // prefers the writable host with the highest one. All connections of a process share a dialer, so
 // they start at the host that worked last. Thread-safe.
+//
+// It asks each server whether it is writable. libpq would trust the parameters announced at login,
+// which PgBouncer caches across a promotion.
 
 #include <atomic>
 #include <cstddef>
@@ -14,6 +17,7 @@
 #include <mutex>
 #include <stop_token>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -26,16 +30,21 @@ namespace waggle::cluster {
 
 using PgHandle = std::shared_ptr<pg_conn>;
 
+inline constexpr std::string_view kNeedsSessionPooling =
+    "the connection pooler shares a server session between clients, but Waggle needs its own; set "
+    "pool_mode = session, or connect to PostgreSQL directly";
+
 struct DialedHost {
   PgHandle connection;
-  std::int64_t timeline = 0;  // 0 if there is only one host
+  std::int64_t timeline = 0;
 };
 
 class Dialer {
  public:
   explicit Dialer(std::string conninfo) : conninfo_(std::move(conninfo)) {}
 
-  // Blocks for a few seconds per host at most. The first call asks every host.
+  // Blocks for a few seconds per host at most. The first call asks every host. Fails with kDenied
+  // if a server refuses the settings, so that trying again will not help.
   [[nodiscard]] Result<DialedHost> dial(const std::stop_token& stop);
   // True if a later call of dial() has found a successor to the host with this timeline.
   [[nodiscard]] bool is_replaced(std::int64_t timeline) const { return timeline < last_timeline_; }
@@ -52,6 +61,9 @@ class Dialer {
   enum class Wait : std::uint8_t { kNo, kYes };
 
   [[nodiscard]] PgHandle connect(const Host& host, Wait wait = Wait::kYes) const;
+  [[nodiscard]] Result<DialedHost> dial_writable(const Host& host, const std::stop_token& stop);
+  [[nodiscard]] bool shares_sessions(const Host& host, const PgHandle& first, std::int64_t process,
+                                     const std::stop_token& stop) const;
   [[nodiscard]] Result<DialedHost> dial_newest(const std::stop_token& stop);
   [[nodiscard]] std::size_t index_of(const PgHandle& connection) const;
   void learn_hosts(const PgHandle& attempt);
@@ -61,8 +73,10 @@ class Dialer {
   std::atomic<std::int64_t> last_timeline_ = 0;
   std::atomic<std::int64_t> highest_timeline_ = 0;
   std::atomic<Instant> outage_since_ = Instant{0};
+  std::atomic<bool> pooling_checked_ = false;
   std::once_flag hosts_learned_;
-  std::vector<Host> hosts_;  // empty unless there are several
+  bool libpq_chooses_ = false;  // among several hosts, because their list cannot be split
+  std::vector<Host> hosts_;     // empty unless there are several
 };
 
 // Checks the syntax of a connection string. The error never quotes it.

@@ -10,6 +10,7 @@ namespace waggle::cluster {
 
 struct Libpq {
   SharedLibrary library{"libpq.so.5"};
+  WAGGLE_LIBRARY_FUNCTION(PQbackendPID);
   WAGGLE_LIBRARY_FUNCTION(PQclear);
   WAGGLE_LIBRARY_FUNCTION(PQconnectStartParams);
   WAGGLE_LIBRARY_FUNCTION(PQconnectdbParams);
@@ -30,6 +31,7 @@ struct Libpq {
   WAGGLE_LIBRARY_FUNCTION(PQhost);
   WAGGLE_LIBRARY_FUNCTION(PQhostaddr);
   WAGGLE_LIBRARY_FUNCTION(PQisBusy);
+  WAGGLE_LIBRARY_FUNCTION(PQnfields);
   WAGGLE_LIBRARY_FUNCTION(PQnotifies);
   WAGGLE_LIBRARY_FUNCTION(PQntuples);
   WAGGLE_LIBRARY_FUNCTION(PQpipelineStatus);
