@@ -298,12 +298,14 @@ Status Connection::await_result(Millis patience) {
     if (poll(&socket, 1, kStopCheckMillis) > 0) {
       silent = {};
       answered_at_ = monotonic_now();
-      if (!read_input()) return disconnect(pq().PQerrorMessage(connection_.get()));
     } else if (stop_.stop_requested()) {
       return disconnect("the request was abandoned");
     } else {
       silent.count += kStopCheckMillis;
     }
+    // Also on a silent socket: libpq may read only 8 KiB of a 16 KiB TLS record, and poll() does
+    // not see the rest in OpenSSL's buffer.
+    if (!read_input()) return disconnect(pq().PQerrorMessage(connection_.get()));
   }
   address_.dialer->note_outage(monotonic_now() + Millis{-patience.count});
   return disconnect(
