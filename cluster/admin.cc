@@ -9,12 +9,15 @@
 #include "cluster/postgres/catalog.h"
 #include "cluster/postgres/diagnosis.h"
 #include "cluster/postgres/schema.h"
+#include "cluster/recovery_wait.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {
 
 constexpr Millis kDrainPoll{50};
+// After a database outage, the nodes do not all report again at once.
+constexpr Millis kStandbyGrace{5'000};
 
 Result<ClusterView> view_with_node(Catalog& catalog, const std::string& name) {
   Result<ClusterView> view = catalog.read_view();
@@ -29,9 +32,19 @@ bool has_other_node(const ClusterView& view, const std::string& name) {
   });
 }
 
+// Otherwise the drain would take place after its command had failed.
+Error withdraw_drain(Connection& database, const std::string& name) {
+  if (const Status withdrawn = Catalog(database).set_draining(name, false); !withdrawn)
+    return unconfirmed(withdrawn.error());
+  return {Code::kUnavailable, fmt::format("no standby is left to take over from '{}', so the drain "
+                                          "was cancelled; start another node first",
+                                          name)};
+}
+
 Result<std::size_t> await_drained(Connection& database, const std::string& name,
                                   Result<ClusterView> view, Instant deadline) {
   std::set<std::int64_t> moved;
+  Instant alone_since = Instant::never();
   for (; view; view = Catalog(database).read_view()) {
     std::size_t pending = 0;
     for (const ShardRow& shard : view->shards) {
@@ -39,11 +52,11 @@ Result<std::size_t> await_drained(Connection& database, const std::string& name,
       if (moved.contains(shard.id) && (shard.node == name || !shard.served())) ++pending;
     }
     if (pending == 0) return moved.size();
-    if (!has_other_node(*view, name))
-      return failed(Code::kUnavailable,
-                    fmt::format("no standby is left to take over from '{}'; it keeps its shards "
-                                "until another node starts, or until you add --cancel",
-                                name));
+    const NodeRow* const node = view->find_node(name);
+    const bool alone = node != nullptr && node->alive && !has_other_node(*view, name);
+    alone_since = alone ? std::min(alone_since, monotonic_now()) : Instant::never();
+    if (alone && monotonic_now() - alone_since >= kStandbyGrace)
+      return std::unexpected(withdraw_drain(database, name));
     if (monotonic_now() >= deadline)
       return failed(Code::kTimeout,
                     fmt::format("node '{}' is still draining ({} of {} shards left); run the "
@@ -51,15 +64,10 @@ Result<std::size_t> await_drained(Connection& database, const std::string& name,
                                 name, pending, moved.size()));
     database.await_notification(kDrainPoll);
   }
-  return std::unexpected(view.error());
+  return std::unexpected(unconfirmed(view.error()));
 }
 
 }  // namespace
-
-Error unconfirmed(Error error) {
-  error.text += "; the change may still take effect, so check `waggle cluster status`";
-  return error;
-}
 
 Result<ClusterStatus> read_status(const ClusterOptions& options) {
   const Result<ClusterIdentity> identity = find_cluster(options);
@@ -93,6 +101,8 @@ Result<std::size_t> drain_node(const ClusterOptions& options, const std::string&
   const Result<ClusterIdentity> identity = find_cluster(options);
   if (!identity) return std::unexpected(identity.error());
   Connection database(identity->address, Connection::Notifications::kListen);
+  if (const Status up = await_recovery(database, *identity->address.dialer, deadline); !up)
+    return std::unexpected(up.error());
   Catalog catalog(database);
   Result<ClusterView> view = view_with_node(catalog, name);
   if (!view) return std::unexpected(view.error());
@@ -101,7 +111,7 @@ Result<std::size_t> drain_node(const ClusterOptions& options, const std::string&
         Code::kUnavailable,
         fmt::format("no standby can take over from '{}'; start another node first", name));
   if (const Status marked = catalog.set_draining(name, true); !marked)
-    return std::unexpected(unconfirmed(marked.error()));
+    return std::unexpected(marked.error());
   return await_drained(database, name, std::move(view), deadline);
 }
 

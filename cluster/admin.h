@@ -27,7 +27,7 @@ struct ClusterStatus {
 [[nodiscard]] Result<ClusterStatus> read_status(const ClusterOptions& options);
 
 // Waits until other nodes serve the node's shards, and returns how many there were. The node stays
-// drained until it restarts.
+// drained until it restarts. The drain goes on after kTimeout, and may after kUnknown.
 [[nodiscard]] Result<std::size_t> drain_node(const ClusterOptions& options, const std::string& name,
                                              Millis timeout);
 [[nodiscard]] Status cancel_drain(const ClusterOptions& options, const std::string& name);
@@ -61,8 +61,5 @@ struct ShardSnapshotRequest {
 // Saves every write acknowledged so far. It builds a temporary copy of the shard beside the file.
 [[nodiscard]] Result<SnapshotSummary> save_shard(const ClusterOptions& options,
                                                  const ShardSnapshotRequest& request);
-
-// Adds to the error of a write that the database may have committed.
-[[nodiscard]] Error unconfirmed(Error error);
 
 }  // namespace waggle::cluster

@@ -12,6 +12,7 @@
 #include "cluster/postgres/migration.h"
 #include "cluster/postgres/move_record.h"
 #include "cluster/postgres/schema.h"
+#include "cluster/recovery_wait.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/shard/shard_name.h"
 
@@ -106,7 +107,7 @@ Result<MoveRow> start_move(Connection& database, const SwarmId& swarm, std::int6
   if (const Status allowed = check_may_move(*layout, move); !allowed)
     return std::unexpected(allowed.error());
   const Result<bool> started = MoveRecord(database).start(move);
-  if (!started) return std::unexpected(unconfirmed(started.error()));
+  if (!started) return std::unexpected(started.error());
   if (!*started) return failed(Code::kConflict, "the cluster changed meanwhile; try again");
   move.state = MoveState::kCopying;
   return move;
@@ -115,7 +116,7 @@ Result<MoveRow> start_move(Connection& database, const SwarmId& swarm, std::int6
 // Whether both shards serve again after the move. Fails if the move has failed.
 Result<bool> has_finished(Connection& database, const MoveRow& move) {
   const Result<ClusterView> view = Catalog(database).read_view();
-  if (!view) return std::unexpected(view.error());
+  if (!view) return std::unexpected(unconfirmed(view.error()));
   const MoveRow& latest = view->move;
   if (latest.id == move.id && latest.active()) return false;
   if (latest.id == move.id && latest.state == MoveState::kFailed)
@@ -123,7 +124,7 @@ Result<bool> has_finished(Connection& database, const MoveRow& move) {
                   fmt::format("swarm '{}' was not moved: {}", move.swarm, latest.problem));
   if (latest.id != move.id) {
     const Result<Layout> layout = read_layout(database);
-    if (!layout) return std::unexpected(layout.error());
+    if (!layout) return std::unexpected(unconfirmed(layout.error()));
     if (layout->shard_of(SwarmId(move.swarm)) != move.target)
       return failed(Code::kUnavailable, fmt::format("swarm '{}' is not on shard {}; try again",
                                                     move.swarm, move.target));
@@ -169,6 +170,8 @@ Result<std::int64_t> move_swarm(const ClusterOptions& options, const SwarmId& sw
   const Result<DatabaseAddress> address = find_current_cluster(options);
   if (!address) return std::unexpected(address.error());
   Connection database(*address, Connection::Notifications::kListen);
+  if (const Status up = await_recovery(database, *address->dialer, deadline); !up)
+    return std::unexpected(up.error());
   const Result<MoveRow> move = start_move(database, swarm, target);
   if (!move) return std::unexpected(move.error());
   while (move->active()) {
@@ -198,7 +201,8 @@ Result<MoveRow> cancel_move(const ClusterOptions& options, const std::string& sw
   if (const Status cancelled = record.set_failed(*move, "the move was cancelled"); !cancelled)
     return std::unexpected(cancelled.error());
   Result<MoveRow> outcome = record.read();
-  if (!outcome || (outcome->id == move->id && outcome->state == MoveState::kFailed)) return outcome;
+  if (!outcome) return std::unexpected(unconfirmed(outcome.error()));
+  if (outcome->id == move->id && outcome->state == MoveState::kFailed) return outcome;
   return failed(Code::kConflict,
                 fmt::format("the move of swarm '{}' has ended already", move->swarm));
 }
@@ -211,7 +215,7 @@ Status remove_shard(const ClusterOptions& options, std::int64_t shard, bool forc
   if (!layout) return std::unexpected(layout.error());
   if (Status allowed = check_may_remove(*layout, shard, force); !allowed) return allowed;
   const Result<bool> removed = Catalog(database).remove_shard(shard, force);
-  if (!removed) return std::unexpected(unconfirmed(removed.error()));
+  if (!removed) return std::unexpected(removed.error());
   if (!*removed) return failed(Code::kConflict, "the cluster changed meanwhile; try again");
   return {};
 }

@@ -3,11 +3,19 @@
 // The [cluster] settings.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 namespace waggle::cluster {
 
 inline constexpr std::int64_t kMaxShards = 256;
+
+// How a command waits for an unavailable database. Nodes do not wait, since they have their own
+// retries.
+struct OutageWait {
+  std::int64_t millis = 0;                                     // for each outage
+  std::function<void(const std::string& reason)> on_outage{};  // may be empty
+};
 
 struct ClusterOptions {
   std::string database;  // libpq connection string; empty for a single coordinator. Never log it.
@@ -18,6 +26,7 @@ struct ClusterOptions {
   std::int64_t shards = 1;       // the minimum
   std::int64_t lease_millis = 5'000;
   std::int64_t checkpoint_bytes = std::int64_t{64} << 20;
+  OutageWait outage_wait{};
 };
 
 }  // namespace waggle::cluster

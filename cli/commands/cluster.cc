@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "cli/config/config.h"
+#include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cluster/admin.h"
 #include "cluster/security.h"
@@ -20,6 +21,7 @@ namespace waggle::cli {
 namespace {
 
 constexpr Millis kDefaultClusterTimeout{60'000};
+constexpr Millis kDefaultStatusWait{10'000};
 
 Json null_if_empty(const std::string& text) {
   return text.empty() ? Json() : Json(text);
@@ -114,7 +116,9 @@ Millis cluster_timeout(const Config& config) {
 }
 
 Result<Report> cluster_status(const CommandLine& /*line*/, const Config& config) {
-  const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
+  cluster::ClusterOptions options = config.cluster;
+  if (!config.timeout_given) options.outage_wait.millis = kDefaultStatusWait.count;
+  const Result<cluster::ClusterStatus> status = cluster::read_status(options);
   if (!status) return std::unexpected(status.error());
   const Report shards = report_shards(*status);
   const Report nodes = report_nodes(*status);
@@ -217,7 +221,13 @@ int run_on_cluster(const CommandLine& line, const Config& config) {
   if (config.cluster.database.empty())
     return fail_usage("name the cluster's database with --cluster CONNINFO or WAGGLE_CLUSTER",
                       line.json);
-  return print_report(kReport(line, config), line.json);
+  Config patient = config;
+  patient.cluster.outage_wait.millis = cluster_timeout(config).count;
+  if (!line.json)
+    patient.cluster.outage_wait.on_outage = [](const std::string& reason) {
+      say("retrying until --timeout: " + reason);
+    };
+  return print_report(kReport(line, patient), line.json);
 }
 
 int run_cluster_move(const CommandLine& line, const Config& config) {

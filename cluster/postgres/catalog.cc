@@ -155,16 +155,21 @@ Status Catalog::add_shard(std::int64_t shard, const CheckpointInfo& checkpoint,
       INSERT INTO waggle.shard
         (id, generation, checkpoint, seq, confirmed, floor, checkpoint_seq, checkpoint_size)
       SELECT $1, 1, $2, $3, $3, $3, $3, $4 FROM waggle.import_swarms($1, $5::jsonb, $6::jsonb)
+      WHERE NOT EXISTS (SELECT FROM waggle.shard WHERE id = $1 AND checkpoint = $2)
       RETURNING pg_notify('waggle', ''))";
   return database_.execute(kSql, {shard, checkpoint.id, checkpoint.seq, checkpoint.size,
                                   json_names(swarms), json_names(deleted)});
 }
 
 Result<bool> Catalog::remove_shard(std::int64_t shard, bool force) {
-  const Result<SqlRows> rows = database_.commit(
-      "SELECT waggle.remove_shard($1, $2 <> 0) AS removed", {shard, std::int64_t{force}});
+  Result<SqlRows> rows = database_.commit("SELECT waggle.remove_shard($1, $2 <> 0) AS removed",
+                                          {shard, std::int64_t{force}});
   if (!rows) return std::unexpected(rows.error());
-  return rows->number(0, "removed") != 0;
+  if (rows->number(0, "removed") != 0) return true;
+  // An attempt whose answer was lost may have removed it.
+  rows = database_.query("SELECT FROM waggle.shard WHERE id = $1", {shard});
+  if (!rows) return std::unexpected(unconfirmed(rows.error()));
+  return rows->size() == 0;
 }
 
 Result<bool> Catalog::was_removed(std::int64_t shard, std::int64_t generation) {

@@ -1,5 +1,6 @@
 #include "cluster/postgres/connection.h"
 
+#include <algorithm>
 #include <cctype>
 
 #include <endian.h>
@@ -32,6 +33,9 @@ constexpr int kBinaryFormat = 1;
 constexpr std::string_view kLockNotAvailable = "55P03";
 constexpr std::string_view kStatementExists = "42P05";
 constexpr std::string_view kNoSuchStatement = "26000";
+// Prefixes of the states for a lost connection, a shutdown, a demoted server, a lock and a
+// deadlock.
+constexpr std::string_view kOutageStates[] = {"08", "57", "25006", kLockNotAvailable, "40"};
 
 // These override the defaults of the server and the role. The lock timeout keeps retries from
 // piling up behind an abandoned backend that still waits for a replica. Plans are cached, and one
@@ -72,6 +76,13 @@ std::string single_line(std::string_view text) {
 std::string_view state_of(const PGresult* result) {
   const char* state = pq().PQresultErrorField(result, PG_DIAG_SQLSTATE);
   return state != nullptr ? state : "";
+}
+
+// The errors of libpq itself have no state.
+bool is_outage(std::string_view state) {
+  return state.empty() || std::ranges::any_of(kOutageStates, [&](std::string_view prefix) {
+           return state.starts_with(prefix);
+         });
 }
 
 std::string message_of(const PGresult* result) {
@@ -126,6 +137,12 @@ struct BoundValues {
 
 }  // namespace
 
+Error unconfirmed(Error error) {
+  if (std::exchange(error.code, Code::kUnknown) != Code::kUnknown)
+    error.text += "; the change may still take effect, so check `waggle cluster status`";
+  return error;
+}
+
 SqlRows::SqlRows(pg_result* result) : result_(result, pq().PQclear) {}
 
 int SqlRows::size() const {
@@ -151,6 +168,10 @@ Status Connection::ensure_connected() {
   return connection_ == nullptr ? connect() : Status();
 }
 
+bool Connection::await_retry(Instant since, const Error& error) {
+  return last_failure_ == Cause::kOutage && address_.dialer->await_retry(since, error, stop_);
+}
+
 // Using a dead connection would cost a statement its whole patience.
 bool Connection::is_stale() {
   const Dialer& dialer = *address_.dialer;
@@ -161,7 +182,9 @@ bool Connection::is_stale() {
 
 Status Connection::connect() {
   Result<DialedHost> dialed = address_.dialer->dial(stop_);
-  if (!dialed) return disconnect(dialed.error().text);
+  if (!dialed)
+    return disconnect(dialed.error().text,
+                      dialed.error().code == Code::kDenied ? Cause::kRefusal : Cause::kOutage);
   connection_ = std::move(dialed->connection);
   timeline_ = dialed->timeline;
   answered_at_ = monotonic_now();
@@ -178,7 +201,8 @@ Status Connection::start_session() {
   if (!address_.cluster_id.empty()) sql += "SELECT id FROM waggle.cluster";
   const Result<SqlRows> rows = collect(pq().PQsendQuery(connection_.get(), sql.c_str()), kPatience);
   if (!rows) return std::unexpected(rows.error());
-  if (rows->text(0, "id") != address_.cluster_id) return disconnect("it holds a different cluster");
+  if (rows->text(0, "id") != address_.cluster_id)
+    return disconnect("it holds a different cluster", Cause::kRefusal);
   return {};
 }
 
@@ -196,8 +220,11 @@ Result<const char*> Connection::prepare(std::string_view sql,
 }
 
 Result<SqlRows> Connection::query(std::string_view sql, std::initializer_list<SqlValue> values) {
-  if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
-  return follow_up(sql, values);
+  for (const Instant start = monotonic_now();;) {
+    const Status open = ensure_connected();
+    Result<SqlRows> rows = open ? follow_up(sql, values) : std::unexpected(open.error());
+    if (rows || !await_retry(start, rows.error())) return rows;
+  }
 }
 
 Result<SqlRows> Connection::follow_up(std::string_view sql,
@@ -232,8 +259,19 @@ Result<Connection::CheckedRows> Connection::run_checked(std::string_view sql,
 }
 
 Result<SqlRows> Connection::commit(std::string_view sql, std::initializer_list<SqlValue> values) {
-  if (const Status open = ensure_connected(); !open) return std::unexpected(open.error());
-  return commit_connected(sql, values);
+  bool in_doubt = false;
+  for (const Instant start = monotonic_now();;) {
+    const Status open = ensure_connected();
+    Result<SqlRows> rows = open ? commit_connected(sql, values) : std::unexpected(open.error());
+    // A repetition that finds its work done changes no row, and so waits for no replica.
+    if (rows && in_doubt)
+      if (const Status confirmed = confirm_reads(); !confirmed)
+        rows = std::unexpected(confirmed.error());
+    if (rows || !address_.dialer->waits_for_outages()) return rows;
+    in_doubt = in_doubt || (open && last_failure_ == Cause::kOutage);
+    if (!await_retry(start, rows.error()))
+      return std::unexpected(in_doubt ? unconfirmed(rows.error()) : rows.error());
+  }
 }
 
 Status Connection::confirm_reads() {
@@ -279,7 +317,8 @@ Result<SqlRows> Connection::collect(int sent, Millis patience) {
       return rows;
     }
     if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK)
-      return disconnect(message_of(result));
+      return disconnect(message_of(result),
+                        is_outage(state_of(result)) ? Cause::kOutage : Cause::kRefusal);
     rows = owned;
   }
   if (!warning_.empty()) return disconnect(warning_);
@@ -333,7 +372,8 @@ void Connection::await_notification(Millis time) {
   notified_ = false;
 }
 
-std::unexpected<Error> Connection::disconnect(std::string_view reason) {
+std::unexpected<Error> Connection::disconnect(std::string_view reason, Cause cause) {
+  last_failure_ = cause;
   // `reason` may point into the connection.
   auto error = failed(Code::kUnavailable, "cannot use the database: " + single_line(reason));
   if (connection_ != nullptr && pq().PQstatus(connection_.get()) != CONNECTION_OK)

@@ -6,6 +6,9 @@
 //
 // After a failure the outcome is unknown. The connection is closed, never cancelled, because
 // cancelling the wait for a replica reports success. The next statement reconnects.
+//
+// If the dialer has an OutageWait, query(), commit() and execute() repeat their statement during an
+// outage, so it must be safe to repeat. A change that stays in doubt then fails with kUnknown.
 
 #include <cstdint>
 #include <initializer_list>
@@ -34,6 +37,9 @@ struct DatabaseAddress {
 
 // Changes nothing, but waits for a replica like any other write. That confirms all earlier commits.
 inline constexpr std::string_view kConfirmingWrite = "UPDATE waggle.cluster SET version = version";
+
+// Turns an error into kUnknown, because a change may have been committed or may go on.
+[[nodiscard]] Error unconfirmed(Error error);
 
 struct Bytea {
   std::string_view bytes;
@@ -89,6 +95,7 @@ class Connection {
 
  private:
   [[nodiscard]] Status ensure_connected();
+  [[nodiscard]] bool await_retry(Instant since, const Error& error);
   [[nodiscard]] bool is_stale();
   [[nodiscard]] Status connect();
   [[nodiscard]] Status start_session();
@@ -106,7 +113,9 @@ class Connection {
   [[nodiscard]] Result<SqlRows> collect(int sent, Millis patience);
   [[nodiscard]] Status await_result(Millis patience);
   [[nodiscard]] bool read_input();
-  [[nodiscard]] std::unexpected<Error> disconnect(std::string_view reason);
+  enum class Cause : std::uint8_t { kOutage, kRefusal };
+  [[nodiscard]] std::unexpected<Error> disconnect(std::string_view reason,
+                                                  Cause cause = Cause::kOutage);
 
   const DatabaseAddress address_;
   const Notifications notifications_;
@@ -117,6 +126,7 @@ class Connection {
   std::map<std::string, std::string, std::less<>> prepared_;  // SQL to statement name
   std::string warning_;
   bool notified_ = false;
+  Cause last_failure_ = Cause::kOutage;
 };
 
 }  // namespace waggle::cluster

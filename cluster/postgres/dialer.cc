@@ -10,6 +10,8 @@
 #include <poll.h>
 
 #include "cluster/postgres/libpq.h"
+#include "cluster/sleep.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {
@@ -17,6 +19,7 @@ namespace {
 constexpr std::string_view kDefaultPostgresPort = "5432";
 constexpr Millis kFirstAnswerTimeout{3'000};
 constexpr Millis kPoolingCheckTimeout{500};
+constexpr Millis kOutageRetry{250};
 constexpr int kDialPollMillis = 20;
 
 // The second statement fails if the server hides its timeline.
@@ -163,6 +166,12 @@ void Dialer::note_outage(Instant since) {
   Instant known = outage_since_;
   while (known < since && !outage_since_.compare_exchange_weak(known, since)) {
   }
+}
+
+bool Dialer::await_retry(Instant since, const Error& error, const std::stop_token& stop) {
+  if (monotonic_now() - since >= Millis{wait_.millis}) return false;
+  if (!has_waited_.exchange(true) && wait_.on_outage) wait_.on_outage(error.text);
+  return sleep_for(kOutageRetry, stop);
 }
 
 PgHandle Dialer::connect(const Host& host, Wait wait) const {

@@ -23,6 +23,7 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "cluster/options.h"
 
 struct pg_conn;
 
@@ -41,7 +42,8 @@ struct DialedHost {
 
 class Dialer {
  public:
-  explicit Dialer(std::string conninfo) : conninfo_(std::move(conninfo)) {}
+  explicit Dialer(std::string conninfo, OutageWait wait = {})
+      : conninfo_(std::move(conninfo)), wait_(std::move(wait)) {}
 
   // Blocks for a few seconds per host at most. The first call asks every host. Fails with kDenied
   // if a server refuses the settings, so that trying again will not help.
@@ -54,6 +56,11 @@ class Dialer {
   // no answer since then are probably dead too.
   void note_outage(Instant since);
   [[nodiscard]] Instant outage_since() const { return outage_since_; }
+  // Pauses before another attempt at a statement that began at `since`. Returns false if the
+  // caller should give up.
+  [[nodiscard]] bool await_retry(Instant since, const Error& error, const std::stop_token& stop);
+  [[nodiscard]] bool waits_for_outages() const { return wait_.millis > 0; }
+  [[nodiscard]] bool has_waited() const { return has_waited_; }
 
  private:
   using Host = std::map<std::string, std::string>;  // the options that select it
@@ -69,6 +76,8 @@ class Dialer {
   void learn_hosts(const PgHandle& attempt);
 
   const std::string conninfo_;
+  const OutageWait wait_;
+  std::atomic<bool> has_waited_ = false;
   std::atomic<std::size_t> first_ = 0;
   std::atomic<std::int64_t> last_timeline_ = 0;
   std::atomic<std::int64_t> highest_timeline_ = 0;

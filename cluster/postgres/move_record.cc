@@ -37,7 +37,11 @@ Result<bool> MoveRecord::start(const MoveRow& move) {
       RETURNING pg_notify('waggle', ''))";
   const auto rows = database_.commit(kSql, {move.id, move.swarm, move.source, move.target});
   if (!rows) return std::unexpected(rows.error());
-  return rows->size() > 0;
+  if (rows->size() > 0) return true;
+  // An attempt whose answer was lost may have started it.
+  const Result<MoveRow> latest = read();
+  if (!latest) return std::unexpected(unconfirmed(latest.error()));
+  return latest->id == move.id && latest->swarm == move.swarm && latest->target == move.target;
 }
 
 Status MoveRecord::set_ready(const MoveRow& move) {

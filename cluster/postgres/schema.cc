@@ -87,7 +87,7 @@ DO $schema$ BEGIN
 END $schema$)sql";
 
 DatabaseAddress address_of(const ClusterOptions& options) {
-  return {std::make_shared<Dialer>(options.database), options.single_database};
+  return {std::make_shared<Dialer>(options.database, options.outage_wait), options.single_database};
 }
 
 Status check_durability(Connection& database) {

@@ -8,6 +8,9 @@
 namespace waggle::cluster {
 namespace {
 
+constexpr std::string_view kReadPart =
+    "SELECT body FROM waggle.checkpoint WHERE shard = $1 AND id = $2 AND part = $3";
+
 ShardRow shard_row(const SqlRows& rows, int row) {
   const auto number = [&](const char* column) { return rows.number(row, column); };
   const auto text = [&](const char* column) { return std::string(rows.text(row, column)); };
@@ -149,19 +152,18 @@ Result<std::int64_t> ShardLog::new_checkpoint_id() {
 }
 
 Status ShardLog::write_part(std::int64_t checkpoint, std::int64_t part, std::string_view body) {
-  Status written = database_.execute("INSERT INTO waggle.checkpoint VALUES ($1, $2, $3, $4)",
-                                     {shard_, checkpoint, part, Bytea{body}});
+  Status written = database_.execute(
+      "INSERT INTO waggle.checkpoint VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING",
+      {shard_, checkpoint, part, Bytea{body}});
   if (!written) return written;
-  const Result<std::string> stored = read_part(checkpoint, part);
+  const Result<SqlRows> stored = database_.query(kReadPart, {shard_, checkpoint, part});
   if (!stored) return std::unexpected(stored.error());
-  if (*stored == body) return {};
+  if (stored->text(0, "body") == body) return {};
   return failed(Code::kUnavailable, part_place(checkpoint, part) + " failed verification");
 }
 
 Result<std::string> ShardLog::read_part(std::int64_t checkpoint, std::int64_t part) {
-  const Result<SqlRows> rows = database_.follow_up(
-      "SELECT body FROM waggle.checkpoint WHERE shard = $1 AND id = $2 AND part = $3",
-      {shard_, checkpoint, part});
+  const Result<SqlRows> rows = database_.follow_up(kReadPart, {shard_, checkpoint, part});
   if (!rows) return std::unexpected(rows.error());
   if (rows->size() == 0)
     return failed(Code::kNotFound, part_place(checkpoint, part) + " is missing");
