@@ -203,6 +203,7 @@ bool ClusterNode::owns(const SwarmId& swarm) const {
 
 Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
                                                         const IdentityPtr& who) {
+  if (stop_.stop_requested()) return LocalPeers().open();  // a closed port
   Directory& directory = *node_.directory;
   if (const Status up = directory.check_database(); !up) return std::unexpected(up.error());
   // The forwarder waits for lookups and takeovers, and can reach this node's own shards too.
@@ -214,7 +215,8 @@ Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
     replicas_.at((*found)->shard).with_owner([&](ShardOwner& owner) {
       port = owner.runtime().backend().connect(swarm, who);
     });
-  return port ? *std::move(port) : endpoint_.open_port(who);
+  const bool serving = port && *port && !(**port)->closed();
+  return serving ? *std::move(port) : endpoint_.open_port(who);
 }
 
 Observation ClusterNode::observe() const {

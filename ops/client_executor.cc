@@ -9,6 +9,7 @@
 #include "ops/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/messages/ephemeral.h"
+#include "runtime/following_port.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"
 
@@ -46,7 +47,7 @@ Result<Reply> outcome_reply(Json subject, const Result<Outcome>& outcome) {
 
 Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options) {
   if (options.open_port) {
-    auto port = options.open_port(SwarmId(options.swarm));
+    auto port = open_following_port(std::bind_front(options.open_port, SwarmId(options.swarm)));
     if (!port) return std::unexpected(port.error());
     return RequestClient::over(*std::move(port), SwarmId(options.swarm), options.timeout_millis);
   }

@@ -6,7 +6,7 @@
 #include "gateway/http/api/read_budget.h"
 #include "ops/client_executor.h"
 #include "runtime/backend.h"
-#include "runtime/message_port.h"
+#include "runtime/following_port.h"
 
 namespace waggle::gateway::http {
 
@@ -15,9 +15,7 @@ namespace waggle::gateway::http {
 struct Caller {
   [[nodiscard]] SwarmId swarm() const { return SwarmId(options.swarm); }
   [[nodiscard]] Result<std::unique_ptr<MessagePort>> open_port() const {
-    auto port = backend.connect(swarm(), who);
-    if (!port) return std::unexpected(port.error());
-    return port_over(*std::move(port));
+    return open_following_port(std::bind_front(backend.connect, swarm(), who));
   }
 
   const Backend& backend;

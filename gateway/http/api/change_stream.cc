@@ -1,5 +1,6 @@
 #include "gateway/http/api/change_stream.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -16,6 +17,8 @@ namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kHeartbeatInterval{15'000};
+// A stream has no deadline of its own, so in a cluster it outlasts a takeover.
+constexpr Millis kTakeoverPatience{60'000};
 
 constexpr std::size_t kViewDigits = 16;
 
@@ -79,6 +82,10 @@ class ChangeStream {
 
   void run(const BodyWriter& write) {
     const auto is_gone = [this] { return caller_.is_gone(Millis{0}); };
+    if (caller_.backend.owns) {
+      patience_ = std::max(patience_, kTakeoverPatience);
+      conversation_.stop_when(is_gone);
+    }
     const Json ready = Json::object({{"swarm", caller_.options.swarm}});
     if (!write("retry: 1000\n" + event_at(reader_.cursor, "ready", ready))) return;
     heartbeat_at_ = monotonic_now() + kHeartbeatInterval;
@@ -131,8 +138,7 @@ class ChangeStream {
         answer = failed(error->code, error->text);
       return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
     };
-    const Status asked =
-        conversation_.ask(asking, Conversation::in(caller_.options.timeout_millis));
+    const Status asked = conversation_.ask(asking, monotonic_now() + patience_);
     if (!asked) return std::unexpected(asked.error());
     return *std::move(answer);
   }
@@ -189,6 +195,7 @@ class ChangeStream {
   const Caller caller_;
   ChangeWatch& watch_;
   Conversation conversation_;
+  Millis patience_{caller_.options.timeout_millis};
   ChangeWatch::Reader reader_;
   Revision base_;  // see DeltaRequest::base
   RequestId last_request_;

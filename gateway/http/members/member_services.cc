@@ -8,6 +8,8 @@
 #include <set>
 #include <vector>
 
+#include "runtime/following_port.h"
+
 namespace waggle::gateway::http {
 namespace {
 
@@ -95,10 +97,10 @@ class MemberServices::PooledCalls final : public CallRunner {
   static Result<Reply> execute(MemberServices& services, const Shared& shared,
                                const Request& request, const FenceSource& fences) {
     const SwarmId swarm(shared.options.swarm);
-    auto local = services.backend_.connect(swarm, shared.who);
+    auto local = open_following_port(std::bind_front(services.backend_.connect, swarm, shared.who));
     if (!local) return std::unexpected(local.error());
     std::optional<Error> over_budget;
-    std::unique_ptr<MessagePort> port = port_over(*std::move(local));
+    std::unique_ptr<MessagePort> port = *std::move(local);
     if (request.operation->effect == Effect::kRead)
       port = std::make_unique<BudgetedPort>(std::move(port), services.read_budget_, over_budget);
     const auto client = RequestClient::over(std::move(port), swarm, shared.options.timeout_millis,
