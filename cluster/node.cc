@@ -48,6 +48,7 @@ class ClusterNode final : public Node {
   Result<ClusterView> exchange_state();
   void start_new_shards(const ClusterView& view);
   void move_shards(const ClusterView& view);
+  void adopt_schedules(const ClusterView& view);
   void leave();
   Result<std::unique_ptr<LocalPort>> connect(const SwarmId& swarm, const IdentityPtr& who);
   bool owns(const SwarmId& swarm) const;
@@ -61,6 +62,7 @@ class ClusterNode final : public Node {
   ReplicaStates reported_;
   Instant next_report_;
   MoveConfirmer confirmer_;
+  std::size_t scheduled_shards_ = 0;  // the most shards since the schedules were last placed
 
   mutable std::mutex mutex_;  // guards the rest
   AccessRulesPtr rules_;
@@ -103,6 +105,7 @@ Status ClusterNode::run() {
     if (!view) continue;
     start_new_shards(*view);
     move_shards(*view);
+    adopt_schedules(*view);
   }
   leave();
   return {};
@@ -149,6 +152,26 @@ void ClusterNode::move_shards(const ClusterView& view) {
     replica.depose_before(shard.term);
     if (moves.contains(shard.id)) replica.hand_over(shard.term, moves.at(shard.id));
   }
+}
+
+// The configured schedules of a removed shard go to other shards, which load them in a new term.
+void ClusterNode::adopt_schedules(const ClusterView& view) {
+  scheduled_shards_ = std::max(scheduled_shards_, view.shards.size());
+  if (scheduled_shards_ == view.shards.size() || view.move.active() ||
+      !std::ranges::all_of(view.shards, &ShardRow::served))
+    return;
+  for (const Schedule& schedule : node_.runtime.core.schedules) {
+    const Result<Placement> placement = catalog_.pin(schedule.swarm);
+    const ShardRow* const shard = placement ? view.find_shard(placement->shard) : nullptr;
+    if (shard == nullptr) return;
+    const std::lock_guard lock(mutex_);
+    ShardReplica& replica = replicas_.at(shard->id);
+    bool missing = false;
+    replica.with_owner(
+        [&](ShardOwner& owner) { missing = !owner.runs_schedules_of(schedule.swarm); });
+    if (missing) replica.hand_over(shard->term, name());
+  }
+  scheduled_shards_ = view.shards.size();
 }
 
 // The shards are released to any node, because a chosen successor might be shutting down too.

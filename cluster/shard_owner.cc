@@ -67,7 +67,9 @@ Status ShardOwner::load(AccessRulesPtr rules) {
   for (const Schedule& schedule : node_.runtime.core.schedules) {
     const Result<Placement> placement = Catalog(database_).pin(schedule.swarm);
     if (!placement) return std::unexpected(placement.error());
-    if (placement->shard == row_.id) options.core.schedules.push_back(schedule);
+    if (placement->shard != row_.id) continue;
+    options.core.schedules.push_back(schedule);
+    scheduled_.insert(schedule.swarm);
   }
   auto opened = CoordinatorRuntime::open(options);
   if (!opened) return std::unexpected(opened.error());

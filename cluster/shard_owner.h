@@ -37,6 +37,9 @@ class ShardOwner {
   [[nodiscard]] Lease& lease() { return lease_; }
   // Valid after load().
   [[nodiscard]] CoordinatorRuntime& runtime() { return *runtime_; }
+  [[nodiscard]] bool runs_schedules_of(const SwarmId& swarm) const {
+    return scheduled_.contains(swarm);
+  }
 
  private:
   [[nodiscard]] Status bind_store();
@@ -54,6 +57,7 @@ class ShardOwner {
   ShardCopy& copy_;
   Lease lease_;
   ShardBinding binding_;
+  std::set<SwarmId> scheduled_;  // by the configuration
   std::unique_ptr<CoordinatorRuntime> runtime_;
   std::optional<Checkpointer> checkpointer_;
   std::optional<SwarmMover> mover_;
