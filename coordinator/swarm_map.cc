@@ -144,8 +144,10 @@ void SwarmMap::end_write(const PendingWrite& pending) {
 
 void SwarmMap::remove(Swarm& swarm) {
   // The revisions of an unused swarm stay as they were.
-  if (!unused_.contains(swarm.ledger.id()) || swarm.ledger.state().live_keys() > 0)
+  if (!unused_.contains(swarm.ledger.id()) || swarm.ledger.state().live_keys() > 0) {
     swarm.ledger.clear({});
+    swarm.ledger.writers().erase_values(Key(), step_.rows());
+  }
   swarm.ledger.mark_deleted();
   swarm.finish_group();
   step_.emit(CloseChannel{swarm.ledger.id()});

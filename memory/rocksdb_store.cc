@@ -304,7 +304,7 @@ bool Store::write_batch(const Status& built, bool sync) {
     const bool purged = purges_->progress().purges != log_->purges();
     if (checkpoints_.exchange(log_->checkpoints()) != log_->checkpoints() || purged)
       history_->clear_cache();
-    purges_->on_written(log_->purges());
+    purges_->on_written(log_->purges(), log_->dropped_swarms());
     log_bytes_ = log_->bytes();
   }
   return failure_.empty();

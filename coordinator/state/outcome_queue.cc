@@ -55,7 +55,8 @@ std::vector<std::size_t> OutcomeQueue::erase_details(const Key& key, std::string
   std::vector<std::size_t> changed;
   for (Run& run : runs_) {
     Outcome& outcome = run.first;
-    if (outcome.key != key || (!outcome.committed && outcome.text.empty())) continue;
+    const bool matches = key.empty() ? !outcome.key.empty() : outcome.key == key;
+    if (!matches || (!outcome.committed && outcome.text.empty())) continue;
     outcome.committed = nullptr;
     outcome.text = text;
     changed.push_back(run.begin - begin_);

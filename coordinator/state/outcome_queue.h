@@ -26,7 +26,8 @@ class OutcomeQueue {
 
   void push(const Outcome& outcome);
   void pop(std::size_t count);
-  // Replaces the record and the text of the outcomes for `key`. Returns their indexes.
+  // Replaces the record and the text of the outcomes for `key`, or for any key if it is empty.
+  // Returns their indexes.
   std::vector<std::size_t> erase_details(const Key& key, std::string_view text);
 
  private:

@@ -106,6 +106,7 @@ class Writers {
   std::size_t forget_outcomes(std::vector<Row>& rows);
 
   // Removes the key's value, and any text that may quote it, from the unconfirmed outcomes.
+  // An empty key stands for all keys.
   void erase_values(const Key& key, std::vector<Row>& rows);
 
   // What each writer consumed since the last call, and appends their rows: one of the writer and,

@@ -78,13 +78,14 @@ PurgeCompactor::~PurgeCompactor() {
   database_.db().EnableManualCompaction();
 }
 
-void PurgeCompactor::on_written(std::uint64_t purges) {
-  if (purges == purges_) return;
+void PurgeCompactor::on_written(std::uint64_t purges, std::uint64_t swarms) {
+  if (purges == purges_ && swarms == swarms_) return;
   sequence_ = database_.db().GetLatestSequenceNumber();
   // Purges often come in a series.
   if (!std::exchange(marked_, true))
     next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
   purges_ = purges;
+  swarms_ = swarms;
 }
 
 bool PurgeCompactor::is_due() const {
@@ -103,17 +104,19 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
     return;
   }
   if (!can_start()) return;
-  rewrite_ = std::async(std::launch::async, [this, covered = purges_.load()] {
-    if (!rewrite_files()) return;
-    inherited_ = false;
-    erased_ = covered;
-  });
+  rewrite_ =
+      std::async(std::launch::async, [this, covered = purges_.load(), swarms = swarms_.load()] {
+        if (!rewrite_files()) return;
+        inherited_ = false;
+        swarms_erased_ = swarms;
+        erased_ = covered;
+      });
 }
 
 PurgeCompactor::Progress PurgeCompactor::progress() const {
   const std::uint64_t erased = erased_;
   const std::uint64_t purges = purges_;
-  return {purges, erased, inherited_ || erased < purges};
+  return {purges, erased, inherited_ || erased < purges || swarms_erased_ < swarms_};
 }
 
 bool PurgeCompactor::can_start() const {

@@ -28,8 +28,8 @@ class PurgeCompactor {
   PurgeCompactor(const PurgeCompactor&) = delete;
   PurgeCompactor& operator=(const PurgeCompactor&) = delete;
 
-  // Call after each write with the number of purges since the store was opened.
-  void on_written(std::uint64_t purges);
+  // Call after each write with the number of purges and dropped swarms since the store was opened.
+  void on_written(std::uint64_t purges, std::uint64_t swarms);
   // Starts a rewrite if one is needed and possible. Once all purges are erased, it adds the
   // deletion of the mark to the batch, which must be written next.
   void step(rocksdb::WriteBatch& batch);
@@ -39,7 +39,7 @@ class PurgeCompactor {
   struct Progress {
     std::uint64_t purges = 0;  // since the store was opened
     std::uint64_t erased = 0;  // of these, in order
-    bool pending = false;      // also covers purges from before the store was opened
+    bool pending = false;      // also covers swarms, and purges from before the store was opened
   };
   [[nodiscard]] Progress progress() const;
 
@@ -56,6 +56,9 @@ class PurgeCompactor {
   std::atomic<bool> inherited_;
   std::atomic<std::uint64_t> purges_ = 0;
   std::atomic<std::uint64_t> erased_ = 0;
+  // Apart from the purges, whose count the coordinator compares with its own.
+  std::atomic<std::uint64_t> swarms_ = 0;
+  std::atomic<std::uint64_t> swarms_erased_ = 0;
   std::atomic<bool> stopping_ = false;
   std::future<void> rewrite_;
 };

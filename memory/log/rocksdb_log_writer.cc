@@ -83,6 +83,8 @@ Status LogWriter::open() {
     const Result<LogPosition> end = log.rows.end(log.bounds.start);
     if (!end) return std::unexpected(end.error());
     log.end = *end;
+    // A deletion raises the floor, which still shows once the swarm has been created again.
+    if (log.bounds.expired.revision <= swarm.floor) log.deleted_at = log.bounds.expired.offset;
     if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
   }
   if (Status read = amendments_.open(); !read) return read;
@@ -162,6 +164,7 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     log.finish_entry(batch);
     log.verifier = DeltaVerifier();
     log.bounds.expired = log.end;
+    log.deleted_at = log.end.offset;
     log.rows.put_bounds(log.bounds, batch);
   }
 }
@@ -261,10 +264,16 @@ Status LogWriter::advance_checkpoint(std::int64_t wall_millis, std::size_t budge
   if (!checkpoint_) start_checkpoint(wall_millis);
   if (!checkpoint_) return {};
   const std::uint64_t before = bytes();
+  const OpenLog& log = logs_.at(checkpoint_->swarm());
+  const bool held_deleted = log.bounds.start.offset < log.deleted_at;
   const Result<bool> complete = checkpoint_->step(budget, batch);
   if (bytes() < before) {
     ++checkpoints_;
     receipts_.schedule(checkpoint_->swarm());
+  }
+  if (held_deleted && log.bounds.start.offset >= log.deleted_at) {
+    ++dropped_swarms_;
+    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
   }
   if (!complete || *complete) checkpoint_.reset();
   // A passing failure, such as a lack of file descriptors, only postpones the checkpoint.

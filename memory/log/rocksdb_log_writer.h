@@ -37,6 +37,8 @@ class LogWriter {
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
   // The number of RecordRows that purged a key.
   [[nodiscard]] std::uint64_t purges() const { return purges_; }
+  // How often a checkpoint has dropped the last rows of a deleted swarm.
+  [[nodiscard]] std::uint64_t dropped_swarms() const { return dropped_swarms_; }
 
  private:
   struct OpenLog {
@@ -47,6 +49,7 @@ class LogWriter {
     OpWriter entry{};
     std::int64_t entry_wall_millis = 0;
     DeltaVerifier verifier{};
+    std::uint64_t deleted_at = 0;  // the offset at which the swarm was deleted
 
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
     void push(LoggedOp op, const Record* record, const Record* previous,
@@ -78,6 +81,7 @@ class LogWriter {
   std::size_t unpaid_bytes_ = 0;  // appended since the last share of checkpoint work
   std::uint64_t checkpoints_ = 0;
   std::uint64_t purges_ = 0;
+  std::uint64_t dropped_swarms_ = 0;
 };
 
 }  // namespace waggle::oplog
