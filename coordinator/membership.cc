@@ -339,6 +339,7 @@ void Membership::on_channel_failed(const ChannelFailed& failed) {
   Swarm* swarm = swarms_.find(failed.swarm);
   if (swarm == nullptr) return;
   swarm->publisher.on_channel_failed();
+  if (!waiting_hellos_[failed.swarm].empty()) step_.count("joins_without_port");
   for (const Received& received : std::exchange(waiting_hellos_[swarm->ledger.id()], {}))
     step_.refuse_hello(received.peer, Code::kUnavailable,
                        fmt::format("cannot open the broadcast socket of swarm '{}': {}",

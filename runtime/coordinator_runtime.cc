@@ -96,7 +96,8 @@ struct CoordinatorRuntime::Parts {
   std::set<SwarmId> at_limit;  // whose state is too large, as was told
   Instant start_again_at{0};   // with a store that could only be opened for reading, not before
   Millis between_starts = kBetweenStarts;
-  std::optional<Error> failure;  // set on the loop's thread, read after run()
+  std::set<SwarmId> without_channel;  // for which an alarm was raised
+  std::optional<Error> failure;       // set on the loop's thread, read after run()
   // Reads the store on a thread of its own, so it ends before the store does.
   std::unique_ptr<SnapshotSocket> snapshots;
 
@@ -108,6 +109,7 @@ struct CoordinatorRuntime::Parts {
   void measure();
   void watch_disk();
   void watch_states();
+  void watch_channels();
   void maintain_store();
   void alarm(const std::string& text) const;
   void alarm_over(const std::string& text) const;
@@ -304,6 +306,7 @@ void CoordinatorRuntime::Parts::measure() {
       {"connections", connections.open},
       {"connections_refused", connections.refused},
       {"connections_ended", connections.unwelcome},
+      {"swarms_without_port", transport->channel_errors().size()},
   };
   if (service.on_disk != nullptr) {
     const std::vector<NamedCount> stored = service.on_disk->statistics();
@@ -382,6 +385,16 @@ void CoordinatorRuntime::Parts::watch_states() {
   }
 }
 
+void CoordinatorRuntime::Parts::watch_channels() {
+  const auto& errors = transport->channel_errors();
+  for (const auto& [swarm, reason] : errors)
+    if (without_channel.insert(swarm).second)
+      alarm(fmt::format("agents cannot join swarm '{}': {}", swarm.value(), reason));
+  const auto is_over = [&](const SwarmId& swarm) { return !errors.contains(swarm); };
+  if (std::erase_if(without_channel, is_over) > 0 && errors.empty())
+    alarm_over("every swarm has a broadcast port again");
+}
+
 // There is space again, so the store can be opened for writing. To the agents it is a restart.
 void CoordinatorRuntime::Parts::start_again() {
   if (service.on_disk == nullptr || !service.on_disk->read_only()) return;
@@ -426,6 +439,7 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
     borrowed->measure();
     borrowed->watch_disk();
     borrowed->watch_states();
+    borrowed->watch_channels();
     borrowed->maintain_store();
   });
   log_local_action(options.on_access, "start", parts->listen.text(), parts->notice);

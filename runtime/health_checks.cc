@@ -30,6 +30,9 @@ bool below_twice(std::uint64_t value, std::uint64_t reference) {
   return value / 2 < reference;
 }
 
+constexpr const char* kWidenPortRange =
+    "Widen coordinator.broadcast_ports, or delete unused swarms. The log names the swarms.";
+
 constexpr HealthRule kHealthRules[] = {
     {"commit_progress", "availability", "commit_stalled_seconds", nullptr, exceeds<10>,
      "current wait for the store: {} s", "Check the disk or database that holds the store.",
@@ -39,6 +42,13 @@ constexpr HealthRule kHealthRules[] = {
      "nodes ready to take over: {}", "Start another node, or see `waggle cluster status`."},
     {"shards", "availability", "cluster_shards_unserved", "cluster_shards", exceeds<0>,
      "shards without an owner: {} of {}", "See `waggle cluster status`."},
+    {"broadcast_ports", "availability", "swarms_without_port", nullptr, exceeds<0>,
+     "swarms without a broadcast port: {}", kWidenPortRange},
+    // Commands and plain HTTP requests need no such port, so only a refused agent is an outage.
+    {"joins", "availability", "recent_joins_without_port", "swarms_without_port",
+     [](std::uint64_t refused, std::uint64_t swarms) { return refused > 0 && swarms > 0; },
+     "joins refused for lack of a broadcast port in the last minute: {}", kWidenPortRange,
+     CheckStatus::kCritical},
     {"agents", "availability", "agents_unhealthy", "agents", exceeds<0>,
      "agents missing heartbeats: {} of {}",
      "Find them with `waggle agent health`, then check their processes and network."},

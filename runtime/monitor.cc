@@ -114,6 +114,7 @@ void Monitor::add_recent_counts(MonitorSample& sample) {
       {"recent_timed_out_rounds", count_or_zero(sample.events, "rounds_timed_out")},
       {"recent_inconsistencies", count_or_zero(sample.events, "data_inconsistencies")},
       {"recent_cursors_beyond_head", count_or_zero(sample.events, "members_beyond_head")},
+      {"recent_joins_without_port", count_or_zero(sample.events, "joins_without_port")},
       {"recent_overloads", count_or_zero(traffic.writes, Code::kOverloaded) +
                                count_or_zero(traffic.errors, Code::kOverloaded)}};
   window_.emplace_back(sample.time.monotonic, totals);

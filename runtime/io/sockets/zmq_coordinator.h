@@ -131,6 +131,10 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   };
   [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] ConnectionGuard::Counters connections() const { return guard_->counters(); }
+  // The swarms whose broadcast socket cannot be opened, and why.
+  [[nodiscard]] const std::map<SwarmId, std::string>& channel_errors() const {
+    return channel_errors_;
+  }
 
  private:
   // What goes first to a peer that is behind: to stay in, then rounds, then answers, then bulk.
@@ -207,6 +211,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   Diversion diversion_;
 
   std::map<SwarmId, Channel> channels_;
+  std::map<SwarmId, std::string> channel_errors_;
   std::deque<Event> own_;  // Subscribed, ChannelOpened, ChannelFailed, PeerLost, Malformed
   std::unordered_map<PeerId, Inbox> inboxes_;
   std::deque<PeerId> in_line_;  // whose inbox it is the turn of; of some that was cleared too

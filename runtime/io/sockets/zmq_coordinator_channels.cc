@@ -86,9 +86,11 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
     Result<Socket> socket = bind_channel(send.swarm, send.wanted);
     if (!socket) {
       channels_.erase(entry);
+      channel_errors_[send.swarm] = socket.error().text;
       own_.push_back(ChannelFailed{send.swarm, std::move(socket.error().text)});
       return;
     }
+    channel_errors_.erase(send.swarm);
     channel.socket = std::move(*socket);
     const bool tcp = endpoint_.kind == Endpoint::Kind::kTcp;
     channel.text = channel_text(
@@ -99,6 +101,7 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
 }
 
 void ZmqCoordinatorTransport::close_channel(const SwarmId& swarm) {
+  channel_errors_.erase(swarm);
   const auto channel = channels_.find(swarm);
   if (channel == channels_.end()) return;
   // libzmq closes in the background and leaves the file, which would block an immediate reopening.
@@ -183,8 +186,8 @@ Result<Socket> ZmqCoordinatorTransport::bind_channel(const SwarmId& swarm,
     }
     text = bound.error().text;
   }
-  if (ports.size() > 2) {
-    text = "no free port from " + std::to_string(ports.front()) + " to " +
+  if (ports.back() != 0) {
+    text = "no free port from " + std::to_string(options_.channel_port_low) + " to " +
            std::to_string(ports.back()) + " for the broadcasts of swarm '" + swarm.value() +
            "'; widen coordinator.broadcast_ports. Last error: " + text;
   }
