@@ -15,7 +15,11 @@ const NodeRow* least_loaded_standby(const ClusterView& view, const ShardRow& sha
     if (node.name == shard.node || !node.can_take(shard.id)) continue;
     if (best == nullptr || counts[node.name] < counts[best->name]) best = &node;
   }
-  return best;
+  if (best != nullptr || !view.is_cut_off(shard)) return best;
+  // A draining node is better than an unreachable one.
+  for (const NodeRow& node : view.nodes)
+    if (node.name != shard.node && node.is_standby(shard.id)) return &node;
+  return nullptr;
 }
 
 bool must_move(const ClusterView& view, const ShardRow& shard) {

@@ -7,7 +7,9 @@
 #include "cluster/capacity.h"
 #include "cluster/node_health.h"
 #include "cluster/node_setup.h"
+#include "cluster/port_prober.h"
 #include "cluster/public_endpoint.h"
+#include "cluster/shard_outages.h"
 #include "cluster/shard_replica.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/server_keys.h"
@@ -45,7 +47,9 @@ class ClusterNode final : public Node {
 
  private:
   NodeRow describe() const;
+  void add_failing_checks(ReplicaStates& states) const;
   Result<ClusterView> exchange_state();
+  void watch_outages(const Result<ClusterView>& view);
   void start_new_shards(const ClusterView& view);
   void move_shards(const ClusterView& view);
   void adopt_schedules(const ClusterView& view);
@@ -59,13 +63,15 @@ class ClusterNode final : public Node {
   Connection database_;
   Catalog catalog_;
   std::stop_source stop_;
-  ReplicaStates reported_;
+  PortProber prober_{node_};
+  NodeRow reported_;
   Instant next_report_;
   MoveConfirmer confirmer_;
   std::size_t scheduled_shards_ = 0;  // the most shards since the schedules were last placed
 
   mutable std::mutex mutex_;  // guards the rest
   AccessRulesPtr rules_;
+  ShardOutages outages_;
   std::map<std::int64_t, ShardReplica> replicas_;
 };
 
@@ -88,6 +94,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   }
   if (!done) return done;
   node_.directory->update(exchange_state());
+  prober_.start(listen);
   return node_.directory->check_database();
 }
 
@@ -100,6 +107,7 @@ Status ClusterNode::run() {
     const Result<ClusterView> view = exchange_state();
     if (stop_.stop_requested()) break;
     directory.update(view);
+    watch_outages(view);
     if (std::exchange(was_up, view.has_value()) != view.has_value())
       view ? node_.inform("the database is available again") : node_.alarm(view.error().text);
     if (!view) continue;
@@ -113,20 +121,42 @@ Status ClusterNode::run() {
 
 NodeRow ClusterNode::describe() const {
   NodeRow self{name(), node_.advertised(endpoint())};
+  self.ports = prober_.findings();
   const std::lock_guard lock(mutex_);
   for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
   return self;
 }
 
+void ClusterNode::add_failing_checks(ReplicaStates& states) const {
+  const std::lock_guard lock(mutex_);
+  for (auto& [shard, state] : states)
+    replicas_.at(shard).with_owner([&failing = state.failing](ShardOwner& owner) {
+      for (const HealthCheck& check : owner.runtime().backend().observe().checks)
+        if (check.status == CheckStatus::kCritical) failing = check.evidence + ". " + check.remedy;
+    });
+}
+
+// Without the database nothing is known about the shards, and another check fails.
+void ClusterNode::watch_outages(const Result<ClusterView>& view) {
+  const std::lock_guard lock(mutex_);
+  if (view)
+    outages_.update(*view, name(), monotonic_now());
+  else
+    outages_ = {};
+}
+
 // The report is a replicated write, so it also notices a primary that only answers reads.
 Result<ClusterView> ClusterNode::exchange_state() {
   NodeRow self = describe();
-  const auto role = [](const auto& replica) { return replica.second.role; };
-  if (!std::ranges::equal(self.replicas, reported_, {}, role, role) ||
-      monotonic_now() >= next_report_) {
+  const auto fitness = [](const auto& replica) {
+    return std::pair(replica.second.role, replica.second.problem.empty());
+  };
+  if (!std::ranges::equal(self.replicas, reported_.replicas, {}, fitness, fitness) ||
+      self.ports != reported_.ports || monotonic_now() >= next_report_) {
+    add_failing_checks(self.replicas);
     if (const Status written = catalog_.report(self, settings_of(node_), node_.lease()); !written)
       return std::unexpected(written.error());
-    reported_ = std::move(self.replicas);
+    reported_ = std::move(self);
     next_report_ = monotonic_now() + Millis{node_.lease().count / kReportsPerLease};
   }
   return catalog_.read_view();
@@ -249,6 +279,7 @@ Observation ClusterNode::observe() const {
   all.ready = !stop_.stop_requested();
   endpoint_.add_metrics(all.metrics);
   const std::lock_guard lock(mutex_);
+  all.checks.insert(all.checks.end(), outages_.checks().begin(), outages_.checks().end());
   for (const auto& [shard, replica] : replicas_) {
     const MetricLabels labels = {{"shard", std::to_string(shard)}};
     replica.with_owner(

@@ -132,7 +132,9 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   const bool defers =
       self != nullptr && self->draining &&
       std::ranges::any_of(view->nodes, [&](const NodeRow& node) { return node.can_take(shard_); });
-  if (defers || (!problem.empty() && problem != takeover_error_))
+  // A node that has passed the shard to itself, as after a move, is not competing with others.
+  const bool resumes = row.owner == 0 && row.term == last_term_ && row.node == node_.cluster.node;
+  if (!resumes && (defers || (!problem.empty() && problem != takeover_error_)))
     wait = wait + node_.lease() + node_.lease();
   return monotonic_now() - unchanged_since_ >= wait;
 }
@@ -148,6 +150,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
       takeover_error_ = "cannot take over: " + row.error().text;
     return;
   }
+  last_term_ = row->term;
   set_role(ShardRole::kLoading);
   auto owner = std::make_unique<ShardOwner>(node_, *row, database_, *copy_);
   const Status served = serve(*owner, stop);
@@ -227,6 +230,9 @@ ReplicaState ShardReplica::state() const {
     current.lag = std::max<std::int64_t>(row->confirmed - applied_, 0);
   if (current.problem.empty() && space && *space < node_.runtime.disk_reserve_bytes)
     current.problem = "the node's disk is nearly full";
+  const NodeRow* const self = view->find_node(node_.cluster.node);
+  if (current.problem.empty() && self != nullptr && !self->ports.blocked.empty())
+    current.problem = unreachable_text(self->ports.blocked);
   return current;
 }
 

@@ -63,6 +63,7 @@ class ShardReplica {
   bool missing_ = false;  // the database has no such shard
   std::atomic<std::int64_t> applied_ = 0;
   std::int64_t last_token_ = 0;  // of this node's last attempt to take over
+  std::int64_t last_term_ = 0;   // that this node owned
   // The term and beat that successful reads have shown without interruption, and since when.
   std::optional<std::pair<std::int64_t, std::int64_t>> last_beat_;
   Instant unchanged_since_;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,8 +53,9 @@ inline constexpr std::string_view kShardRoleNames[] = {"catching_up", "standby",
 // What a node reports about its copy of a shard.
 struct ReplicaState {
   ShardRole role = ShardRole::kCatchingUp;
-  std::int64_t lag = 0;  // confirmed entries that are not applied yet
-  std::string problem{};
+  std::int64_t lag = 0;   // confirmed entries that are not applied yet
+  std::string problem{};  // makes the shard prefer other nodes
+  std::string failing{};  // an owner's critical health check; another node may do no better
 };
 using ReplicaStates = std::map<std::int64_t, ReplicaState>;
 
@@ -64,6 +66,14 @@ struct NodeSettings {
   bool single_database = false;
 };
 
+// What a node has found out by connecting to shard ports; see port_prober.h.
+struct PortFindings {
+  std::map<std::string, bool> reached{};  // by address
+  std::string blocked{};  // an address of this node that was found unreachable, until it is reached
+
+  bool operator==(const PortFindings&) const = default;
+};
+
 struct NodeRow {
   std::string name;
   std::string address{};
@@ -71,11 +81,16 @@ struct NodeRow {
   bool draining = false;
   ReplicaStates replicas{};
   std::int64_t report = 0;  // changes with each report of the node
+  PortFindings ports{};
 
-  [[nodiscard]] bool can_take(std::int64_t shard) const {
+  [[nodiscard]] bool fails_to_reach(const std::string& target) const {
+    return alive && ports.reached.contains(target) && !ports.reached.at(target);
+  }
+  [[nodiscard]] bool can_take(std::int64_t shard) const { return !draining && is_standby(shard); }
+  [[nodiscard]] bool is_standby(std::int64_t shard) const {
     const auto replica = replicas.find(shard);
-    return alive && !draining && replica != replicas.end() &&
-           replica->second.role == ShardRole::kStandby && replica->second.problem.empty();
+    return alive && replica != replicas.end() && replica->second.role == ShardRole::kStandby &&
+           replica->second.problem.empty();
   }
 };
 
@@ -130,6 +145,19 @@ struct ClusterView {
       if (node.name != shard.node && node.can_take(shard.id)) ++count;
     return count;
   }
+  // Whether an address of node `owner` can be reached; nothing if that is not known yet. One other
+  // node's success is enough. The owner's own attempts bypass its firewall, so they count last.
+  [[nodiscard]] std::optional<bool> is_reachable(std::string_view owner,
+                                                 const std::string& address) const;
+  [[nodiscard]] bool is_cut_off(const ShardRow& shard) const {
+    return shard.served() && !is_reachable(shard.node, shard.address).value_or(true);
+  }
+  // What the owner reports about the shard; null unless it is serving.
+  [[nodiscard]] const ReplicaState* owner_state(const ShardRow& shard) const;
+  // Why clients cannot use the shard, apart from a missing owner. Empty if nothing is known.
+  [[nodiscard]] std::string problem_of(const ShardRow& shard) const;
 };
+
+[[nodiscard]] std::string unreachable_text(std::string_view address);
 
 }  // namespace waggle::cluster

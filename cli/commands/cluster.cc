@@ -34,6 +34,7 @@ Report report_shards(const cluster::ClusterStatus& status) {
   for (const cluster::ShardRow& shard : status.view.shards) {
     const std::vector<std::string>& swarms = status.swarms.at(shard.id);
     const bool served = shard.served();
+    const std::string problem = status.view.problem_of(shard);
     list.push(Json::object({{"shard", shard.id},
                             {"owner", served ? Json(shard.node) : Json()},
                             {"address", served ? Json(shard.address) : Json()},
@@ -42,12 +43,12 @@ Report report_shards(const cluster::ClusterStatus& status) {
                             {"floor", shard.floor},
                             {"checkpoint", shard.checkpoint.seq},
                             {"standbys", status.view.standbys(shard)},
-                            {"problem", null_if_empty(shard.loss)},
+                            {"problem", null_if_empty(problem)},
                             {"swarms", Json::Array(swarms.begin(), swarms.end())}}));
     rows.push_back({std::to_string(shard.id), served ? shard.node : "-", std::to_string(shard.term),
                     std::to_string(shard.seq), std::to_string(status.view.standbys(shard)),
                     std::to_string(swarms.size()), served ? shard.address : "-"});
-    if (!shard.loss.empty()) problems += fmt::format("shard {}: {}\n", shard.id, shard.loss);
+    if (!problem.empty()) problems += fmt::format("shard {}: {}\n", shard.id, problem);
   }
   return {list, table(rows) + problems};
 }

@@ -35,6 +35,21 @@ ShardRole role_named(std::string_view name) {
   return static_cast<ShardRole>(found - std::begin(kShardRoleNames));
 }
 
+// The column `replicas`. Earlier versions skip the entries that have no role, and unknown fields.
+Json report_entries(const NodeRow& node) {
+  Json entries{Json::Array{}};
+  for (const auto& [shard, state] : node.replicas)
+    entries.push(Json::object({{"shard", shard},
+                               {"role", role_name(state.role)},
+                               {"lag", state.lag},
+                               {"problem", state.problem},
+                               {"failing", state.failing}}));
+  for (const auto& [address, reached] : node.ports.reached)
+    entries.push(Json::object({{"probed", address}, {"reached", reached}}));
+  if (!node.ports.blocked.empty()) entries.push(Json::object({{"blocked", node.ports.blocked}}));
+  return entries;
+}
+
 }  // namespace
 
 Result<ClusterView> Catalog::read_view() {
@@ -47,7 +62,8 @@ Result<ClusterView> Catalog::read_view() {
         (extract(epoch FROM expires) * 1000000)::int8 AS report,
         to_jsonb(node) ->> 'security' IS NULL AND expires > now() - interval '10 min' AS version_1
       FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
-        AS replica (shard int8, role text, lag int8, problem text) ON true
+        AS replica (shard int8, role text, lag int8, problem text, failing text,
+                    probed text, reached boolean, blocked text) ON true
       ORDER BY name)");
   if (!rows) return std::unexpected(rows.error());
   ClusterView view{.shards = std::move(*shards), .nodes = {}, .move = std::move(*move)};
@@ -66,7 +82,10 @@ Result<ClusterView> Catalog::read_view() {
     if (const std::string role = text("role");
         !role.empty() && view.find_shard(number("shard")) != nullptr)
       view.nodes.back().replicas[number("shard")] = {role_named(role), number("lag"),
-                                                     text("problem")};
+                                                     text("problem"), text("failing")};
+    NodeRow& node = view.nodes.back();
+    if (!text("probed").empty()) node.ports.reached[text("probed")] = number("reached") != 0;
+    if (!text("blocked").empty()) node.ports.blocked = text("blocked");
   }
   return view;
 }
@@ -78,15 +97,9 @@ Status Catalog::report(const NodeRow& node, const NodeSettings& settings, Millis
       ON CONFLICT (name) DO UPDATE
       SET address = excluded.address, expires = excluded.expires, replicas = excluded.replicas,
           security = $5, key = $6, single_database = $7 <> 0)";
-  Json replicas{Json::Array{}};
-  for (const auto& [shard, state] : node.replicas)
-    replicas.push(Json::object({{"shard", shard},
-                                {"role", role_name(state.role)},
-                                {"lag", state.lag},
-                                {"problem", state.problem}}));
   return database_.execute(
-      kSql, {node.name, node.address, lifetime.count, replicas.dump(), settings.security,
-             settings.key, std::int64_t{settings.single_database}});
+      kSql, {node.name, node.address, lifetime.count, report_entries(node).dump(),
+             settings.security, settings.key, std::int64_t{settings.single_database}});
 }
 
 Result<std::map<std::string, NodeSettings>> Catalog::read_settings() {

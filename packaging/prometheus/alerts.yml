@@ -18,6 +18,16 @@ groups:
           summary: "Health check {{ $labels.check }} is critical"
           description: Run `waggle health` for the evidence and the remedy.
 
+      - alert: WaggleShardUnreachable
+        expr: >
+          waggle_cluster_shard_served == 0
+          or waggle_health_check_status{check=~"cluster_shard|joins"} == 2
+        for: 20s
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients cannot reach a shard or join a swarm"
+          description: Run `waggle health` and, in a cluster, `waggle cluster status`.
+
       - alert: WaggleCheckWarning
         expr: waggle_health_check_status == 1
         for: 15m

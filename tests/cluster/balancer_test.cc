@@ -77,6 +77,15 @@ BOOST_AUTO_TEST_CASE(a_move_waits_for_a_new_report_of_its_target) {
   BOOST_TEST(confirmer.confirm(view, plan).empty());
 }
 
+BOOST_AUTO_TEST_CASE(only_an_unreachable_shard_returns_to_a_draining_node) {
+  ClusterView view = view_of("a");
+  view.nodes[0].replicas[0].problem = "any";
+  view.nodes[1].draining = view.nodes[2].draining = true;
+  BOOST_TEST(plan_moves(view).empty());
+  view.nodes[1].ports.reached["served"] = false;
+  BOOST_TEST((plan_moves(view) == Moves{{0, "b"}}));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

@@ -1,6 +1,17 @@
 # For `promtool test rules`: every alert fires for the failing instance and none for the healthy one.
 rule_files: [../../../packaging/prometheus/alerts.yml]
+evaluation_interval: 10s
 tests:
+  # An outage fires within half a minute of its first sample, and a takeover does not fire.
+  - interval: 10s
+    input_series:
+      - {series: 'waggle_cluster_shard_served{instance="bad"}', values: 1 1 1 0 0 0 0}
+      - {series: 'waggle_health_check_status{instance="bad",check="joins"}', values: 0 0 0 2 2 2 2}
+      - {series: 'waggle_cluster_shard_served{instance="good"}', values: 1 1 1 1 1 0 0}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing",severity="critical"})
+        eval_time: 1m
+        exp_samples: [{labels: '{instance="bad"}', value: 2}]
   - interval: 1m
     input_series:
       - {series: 'up{job="waggle",instance="bad"}', values: 0+0x30}

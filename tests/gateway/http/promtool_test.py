@@ -24,7 +24,8 @@ class Promtool(HttpCase):
         self.promtool("check", "metrics", text=text)
         alerts = (HERE.parents[2] / "packaging/prometheus/alerts.yml").read_text()
         used, exported = (set(re.findall(r"waggle_\w+", source)) for source in (alerts, text))
-        self.assertEqual(used - exported, set())
+        # Only a cluster node has this one; tests/cluster/reachability_test.py checks it.
+        self.assertEqual(used - exported, {"waggle_cluster_shard_served"})
 
     def test_the_alerts_fire_only_for_a_failing_coordinator(self):
         self.promtool("test", "rules", HERE / "alerts_test.yml")

@@ -1,0 +1,51 @@
+#pragma once
+
+// A lease shows only that an owner reaches the database. So each node also connects to the port of
+// every shard, on a thread of its own, and reports the results with its state.
+//
+// A node whose port is unreachable has a problem, which sends its shards to other nodes. It then
+// keeps that port open without a shard behind it, so that the probes notice a repair without
+// another outage.
+
+#include <map>
+#include <mutex>
+#include <stop_token>
+#include <string>
+#include <thread>
+
+#include "cluster/node_context.h"
+#include "runtime/io/sockets/zmq_socket.h"
+
+namespace waggle::cluster {
+
+class PortProber {
+ public:
+  // Borrows the context.
+  explicit PortProber(const NodeContext& node) : node_(node) {}
+
+  // `listen` is the node's own endpoint.
+  void start(const Endpoint& listen);
+  // Thread-safe.
+  [[nodiscard]] PortFindings findings() const;
+
+ private:
+  void run(const std::stop_token& stop);
+  [[nodiscard]] std::map<std::string, bool> probe(const ClusterView& view,
+                                                  const std::stop_token& stop);
+  [[nodiscard]] std::string find_blocked(const ClusterView& view) const;
+  // An empty address closes the port.
+  void keep_open(const std::string& address);
+
+  const NodeContext& node_;
+  Endpoint listen_;
+  ZmqContext context_;
+  Socket placeholder_;
+  std::map<std::string, int> failures_;  // in a row, by address
+
+  mutable std::mutex mutex_;  // guards findings_
+  PortFindings findings_;
+
+  std::jthread thread_;
+};
+
+}  // namespace waggle::cluster
