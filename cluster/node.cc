@@ -44,6 +44,7 @@ class ClusterNode final : public Node {
   Status reload() override;
   Status revoke(const std::vector<IdentityPtr>& ended) override;
   Status set_access(AccessRulesPtr rules) override;
+  void set_rules_digest(const Hash128& digest) override;
 
  private:
   NodeRow describe() const;
@@ -71,6 +72,7 @@ class ClusterNode final : public Node {
 
   mutable std::mutex mutex_;  // guards the rest
   AccessRulesPtr rules_;
+  SettingDigests digests_ = node_.cluster.digests;
   ShardOutages outages_;
   std::map<std::int64_t, ShardReplica> replicas_;
 };
@@ -124,6 +126,10 @@ NodeRow ClusterNode::describe() const {
   self.ports = prober_.findings();
   const std::lock_guard lock(mutex_);
   for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
+  self.digests = {{"policies", to_hex(digests_.policies)},
+                  {"schemas", to_hex(digests_.schemas)},
+                  {"schedules", to_hex(digests_.schedules)},
+                  {"access_rules", to_hex(digests_.access_rules)}};
   return self;
 }
 
@@ -152,7 +158,8 @@ Result<ClusterView> ClusterNode::exchange_state() {
     return std::pair(replica.second.role, replica.second.problem.empty());
   };
   if (!std::ranges::equal(self.replicas, reported_.replicas, {}, fitness, fitness) ||
-      self.ports != reported_.ports || monotonic_now() >= next_report_) {
+      self.ports != reported_.ports || self.digests != reported_.digests ||
+      monotonic_now() >= next_report_) {
     add_failing_checks(self.replicas);
     if (const Status written = catalog_.report(self, settings_of(node_), node_.lease()); !written)
       return std::unexpected(written.error());
@@ -236,6 +243,11 @@ Status ClusterNode::set_access(AccessRulesPtr rules) {
   rules_ = std::move(rules);
   for (auto& [shard, replica] : replicas_) replica.set_access(rules_);
   return {};
+}
+
+void ClusterNode::set_rules_digest(const Hash128& digest) {
+  const std::lock_guard lock(mutex_);
+  digests_.access_rules = digest;
 }
 
 Backend ClusterNode::backend() {

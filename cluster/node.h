@@ -19,6 +19,8 @@ class Node : public Server {
 
   [[nodiscard]] virtual std::string name() const = 0;
   [[nodiscard]] virtual std::string cluster_id() const = 0;
+  // Call after set_access(), so that `waggle cluster status` compares the new rules.
+  virtual void set_rules_digest(const Hash128& digest) = 0;
 };
 
 }  // namespace waggle::cluster

@@ -6,6 +6,8 @@
 #include <functional>
 #include <string>
 
+#include "base/hash.h"
+
 namespace waggle::cluster {
 
 inline constexpr std::int64_t kMaxShards = 256;
@@ -15,6 +17,14 @@ inline constexpr std::int64_t kMaxShards = 256;
 struct OutageWait {
   std::int64_t millis = 0;                                     // for each outage
   std::function<void(const std::string& reason)> on_outage{};  // may be empty
+};
+
+// Of the settings that all nodes must share; see cli/config/config_digest.h.
+struct SettingDigests {
+  Hash128 policies;  // with the roles
+  Hash128 schemas;
+  Hash128 schedules;
+  Hash128 access_rules;
 };
 
 struct ClusterOptions {
@@ -27,6 +37,7 @@ struct ClusterOptions {
   std::int64_t lease_millis = 5'000;
   std::int64_t checkpoint_bytes = std::int64_t{64} << 20;
   OutageWait outage_wait{};
+  SettingDigests digests{};
 };
 
 }  // namespace waggle::cluster

@@ -82,6 +82,7 @@ struct NodeRow {
   ReplicaStates replicas{};
   std::int64_t report = 0;  // changes with each report of the node
   PortFindings ports{};
+  std::map<std::string, std::string> digests{};  // by setting; empty for earlier versions
 
   [[nodiscard]] bool fails_to_reach(const std::string& target) const {
     return alive && ports.reached.contains(target) && !ports.reached.at(target);

@@ -1,6 +1,7 @@
 #include "cli/commands/cluster.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -99,6 +100,29 @@ Report report_nodes(const cluster::ClusterStatus& status) {
                     "or node reaches only the shards of nodes with its key\n"};
 }
 
+// For each setting on which the live nodes disagree, the groups of nodes that agree.
+Report report_differences(const cluster::ClusterView& view) {
+  std::map<std::string, std::map<std::string, std::vector<std::string>>> settings;
+  for (const cluster::NodeRow& node : view.nodes)
+    for (const auto& [setting, digest] : node.digests)
+      if (node.alive) settings[setting][digest].push_back(node.name);
+  Report report{Json(Json::Array{}), {}};
+  for (const auto& [setting, by_digest] : settings) {
+    if (by_digest.size() < 2) continue;
+    std::set<std::vector<std::string>> sorted;
+    for (const auto& [digest, names] : by_digest) sorted.insert(names);
+    Json groups{Json::Array{}};
+    report.text += fmt::format("problem: the nodes have different {}:", setting);
+    for (const std::vector<std::string>& names : sorted) {
+      groups.push(Json(Json::Array(names.begin(), names.end())));
+      report.text += fmt::format(" ({})", fmt::join(names, ", "));
+    }
+    report.text += '\n';
+    report.json.push(Json::object({{"setting", setting}, {"groups", groups}}));
+  }
+  return report;
+}
+
 // The latest move is shown while it is under way, and after it has failed.
 Report report_move(const cluster::MoveRow& move) {
   if (move.state == cluster::MoveState::kDone) return {};
@@ -124,16 +148,19 @@ Result<Report> cluster_status(const CommandLine& /*line*/, const Config& config)
   const Report shards = report_shards(*status);
   const Report nodes = report_nodes(*status);
   const Report security = report_security(status->security);
+  const Report differences = report_differences(status->view);
   const Report move = report_move(status->view.move);
   const std::string problem = status->problem.empty() ? "" : "problem: " + status->problem + '\n';
-  return Report{Json::object({{"cluster", status->id},
-                              {"security", security.json},
-                              {"problem", null_if_empty(status->problem)},
-                              {"shards", shards.json},
-                              {"nodes", nodes.json},
-                              {"move", move.json}}),
-                fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id,
-                            security.text, problem + move.text, shards.text, nodes.text)};
+  return Report{
+      Json::object({{"cluster", status->id},
+                    {"security", security.json},
+                    {"problem", null_if_empty(status->problem)},
+                    {"shards", shards.json},
+                    {"nodes", nodes.json},
+                    {"differences", differences.json},
+                    {"move", move.json}}),
+      fmt::format("cluster {}\nrequired security: {}\n{}\n{}\n{}", status->id, security.text,
+                  problem + move.text, shards.text, nodes.text + differences.text)};
 }
 
 Result<Report> cluster_drain(const CommandLine& line, const Config& config) {

@@ -25,6 +25,7 @@
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "cluster/node.h"
 #include "gateway/http/auth/valid_tokens.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
@@ -75,8 +76,10 @@ class StopOnSignal {
     if (http_ != nullptr) credentials = read_http_credentials(config_);
     if (!credentials) return std::unexpected(credentials.error());
     AccessRulesPtr rules;
+    Hash128 digest;
     if (!config_.access_rules.empty()) {
-      Result<AccessRulesPtr> read = read_access_file(config_.access_rules, config_.policies);
+      Result<AccessRulesPtr> read =
+          read_access_file(config_.access_rules, config_.policies, &digest);
       if (!read) return std::unexpected(std::move(read.error()));
       rules = std::move(*read);
     }
@@ -89,6 +92,7 @@ class StopOnSignal {
     if (rules == nullptr) return {};
     Status applied = runtime_.set_access(rules);
     stamps_.set_rules(std::move(rules));
+    if (auto* node = dynamic_cast<cluster::Node*>(&runtime_)) node->set_rules_digest(digest);
     return applied;
   }
 
@@ -274,8 +278,10 @@ int serve(const CommandLine& line, const Config& config) {
   if (const Status made = make_default_parents(options.data); !made)
     return fail(made.error(), line.json);
 
+  cluster::ClusterOptions cluster = config.cluster;
   if (!config.access_rules.empty()) {
-    Result<AccessRulesPtr> rules = read_access_file(config.access_rules, config.policies);
+    Result<AccessRulesPtr> rules =
+        read_access_file(config.access_rules, config.policies, &cluster.digests.access_rules);
     if (!rules) return fail(rules.error(), line.json);
     options.core.access = std::move(*rules);
   }
@@ -293,7 +299,7 @@ int serve(const CommandLine& line, const Config& config) {
   };
   Result<OpenedServer> opened = config.cluster.database.empty()
                                     ? open_single(options, started)
-                                    : open_cluster_node(config, options);
+                                    : open_cluster_node(cluster, options);
   if (!opened)
     return fail({opened.error().code, "cannot start: " + opened.error().text}, line.json);
   auto& [server, json, text] = *opened;

@@ -21,10 +21,10 @@ Status check_cluster_flags(const CommandLine& line, const Config& config) {
   return {};
 }
 
-Result<OpenedServer> open_cluster_node(const Config& config,
+Result<OpenedServer> open_cluster_node(const cluster::ClusterOptions& settings,
                                        const CoordinatorRuntimeOptions& options) {
   const Instant started = monotonic_now();
-  auto opened = cluster::Node::open(config.cluster, options);
+  auto opened = cluster::Node::open(settings, options);
   if (!opened) return std::unexpected(opened.error());
   const cluster::Node& node = **opened;
   const Millis elapsed = monotonic_now() - started;

@@ -19,7 +19,7 @@ struct OpenedServer {
 
 // Refuses --cluster-* flags without a database, which would silently start a single coordinator.
 [[nodiscard]] Status check_cluster_flags(const CommandLine& line, const Config& config);
-[[nodiscard]] Result<OpenedServer> open_cluster_node(const Config& config,
+[[nodiscard]] Result<OpenedServer> open_cluster_node(const cluster::ClusterOptions& settings,
                                                      const CoordinatorRuntimeOptions& options);
 
 }  // namespace waggle::cli

@@ -9,6 +9,7 @@
 
 #include "base/limits.h"
 #include "cli/config/config.h"
+#include "cli/config/config_digest.h"
 #include "cli/config/config_value.h"
 #include "cli/config/pattern_hints.h"
 #include "ops/nearest.h"
@@ -83,7 +84,8 @@ Status set_item(const ConfigItem& item, const Policies& policies, AccessRule& ru
 
 }  // namespace
 
-Result<AccessRulesPtr> read_access_file(const std::string& path, const Policies& policies) {
+Result<AccessRulesPtr> read_access_file(const std::string& path, const Policies& policies,
+                                        Hash128* digest) {
   struct stat about{};
   if (stat(path.c_str(), &about) == 0)
     if (Status own = check_own(about.st_mode, path); !own) return std::unexpected(own.error());
@@ -91,6 +93,7 @@ Result<AccessRulesPtr> read_access_file(const std::string& path, const Policies&
   if (!document) return std::unexpected(document.error());
   auto rules = std::make_shared<AccessRules>();
   (void)rules->add(nobody());
+  Hash128 sum = hash128("rules");  // an empty file differs from having none
   for (const ConfigSection& section : *document) {
     const auto wrong = [&](std::uint32_t line, const std::string& text) {
       return failed(Code::kRejected, fmt::format("{}:{}: {}", path, line, text));
@@ -107,7 +110,9 @@ Result<AccessRulesPtr> read_access_file(const std::string& path, const Policies&
       warn_if_prefix(fmt::format("{}:{}: rule.keys", path, section.line), glob);
     if (const Status added = rules->add(std::move(rule)); !added)
       return wrong(section.line, added.error().text);
+    sum += digest_of(section);
   }
+  if (digest != nullptr) *digest = sum;
   return rules;
 }
 

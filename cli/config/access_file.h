@@ -1,6 +1,7 @@
 #pragma once
 
-// The file of access rules: who may do what with which keys (protocol/access.h). TOML, any number of
+// The file of access rules: who may do what with which keys (protocol/access.h). It is TOML with
+// any number of these sections:
 //
 //   [[rule]]
 //   agents = ["planner", "worker-*"]   # ids or patterns of them; ["*"]: everybody who is let in
@@ -13,13 +14,15 @@
 
 #include <string>
 
+#include "base/hash.h"
 #include "protocol/access.h"
 #include "resolver/policy.h"
 
 namespace waggle::cli {
 
-// Errors: kNotFound; kRejected with file and line.
+// Errors: kNotFound; kRejected with file and line. `digest` receives that of the rules.
 [[nodiscard]] Result<AccessRulesPtr> read_access_file(const std::string& path,
-                                                      const Policies& policies);
+                                                      const Policies& policies,
+                                                      Hash128* digest = nullptr);
 
 }  // namespace waggle::cli

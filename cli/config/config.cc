@@ -11,6 +11,7 @@
 
 #include "base/parse_number.h"
 #include "base/token_bucket.h"
+#include "cli/config/config_digest.h"
 #include "cli/config/config_policy.h"
 #include "cli/config/config_value.h"
 #include "cli/config/schema_file.h"
@@ -504,6 +505,7 @@ Status apply_policy(const ConfigSection& section, const std::string& path, Confi
   if (const Status added = config.policies.add(std::move(policy)); !added)
     return at(path, section.line, added.error().text);
   ++config.policy_count;
+  config.cluster.digests.schemas += schema_digest_of(inlined);
   return {};
 }
 
@@ -539,6 +541,8 @@ Status apply_document(const ConfigDocument& document, const std::string& path, C
     if (repeats) {
       const Status applied = apply_repeated(section, path, config);
       if (!applied) return applied;
+      cluster::SettingDigests& digests = config.cluster.digests;
+      (section.name == "schedule" ? digests.schedules : digests.policies) += digest_of(section);
       continue;
     }
     for (const ConfigItem& item : section.items) {

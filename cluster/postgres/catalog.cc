@@ -47,6 +47,8 @@ Json report_entries(const NodeRow& node) {
   for (const auto& [address, reached] : node.ports.reached)
     entries.push(Json::object({{"probed", address}, {"reached", reached}}));
   if (!node.ports.blocked.empty()) entries.push(Json::object({{"blocked", node.ports.blocked}}));
+  for (const auto& [setting, digest] : node.digests)
+    entries.push(Json::object({{"setting", setting}, {"digest", digest}}));
   return entries;
 }
 
@@ -63,7 +65,7 @@ Result<ClusterView> Catalog::read_view() {
         to_jsonb(node) ->> 'security' IS NULL AND expires > now() - interval '10 min' AS version_1
       FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
         AS replica (shard int8, role text, lag int8, problem text, failing text,
-                    probed text, reached boolean, blocked text) ON true
+                    probed text, reached boolean, blocked text, setting text, digest text) ON true
       ORDER BY name)");
   if (!rows) return std::unexpected(rows.error());
   ClusterView view{.shards = std::move(*shards), .nodes = {}, .move = std::move(*move)};
@@ -86,6 +88,7 @@ Result<ClusterView> Catalog::read_view() {
     NodeRow& node = view.nodes.back();
     if (!text("probed").empty()) node.ports.reached[text("probed")] = number("reached") != 0;
     if (!text("blocked").empty()) node.ports.blocked = text("blocked");
+    if (!text("setting").empty()) node.digests[text("setting")] = text("digest");
   }
   return view;
 }
