@@ -119,8 +119,16 @@ Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t t
   if (welcome().features == 0) return needs_upgrade("deleting a swarm");
   Parts& p = *parts_;
   const DeleteSwarmRequest request{{}, p.random.id<RequestId>(), force};
-  return successful(
-      p.exchange<DeleteSwarmResult>(request, p.until(timeout_millis), "the deletion"));
+  const SessionId session = p.talk.session();
+  Result<DeleteSwarmResult> result =
+      successful(p.exchange<DeleteSwarmResult>(request, p.until(timeout_millis), "the deletion"));
+  // Only the session that deleted a swarm remembers having done so.
+  if (!result && result.error().code == Code::kNotFound && p.known.revision &&
+      p.talk.session() != session)
+    return failed(Code::kUnknown,
+                  "the swarm no longer exists, but the connection was lost before its deletion was "
+                  "confirmed");
+  return result;
 }
 
 Result<std::string> RequestClient::ask_presence(PresenceRequest request,
