@@ -1,26 +1,13 @@
 """Joining a cluster, shards and their balance, monitoring, import and snapshots."""
 
-import http.client
 import json
 import signal
 import socketserver
 import threading
-import urllib.parse
 
 import program
-from database_case import DatabaseCase
+from database_case import DatabaseCase, fetch
 from postgres import wait_until
-
-
-def fetch(node, path):
-    address = urllib.parse.urlsplit(node.ready["http"]).netloc
-    connection = http.client.HTTPConnection(address, timeout=program.PATIENCE)
-    try:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.status, response.read().decode()
-    finally:
-        connection.close()
 
 
 class Administration(DatabaseCase):
@@ -54,9 +41,7 @@ class Administration(DatabaseCase):
             socketserver.TCPServer(("127.0.0.1", 0), socketserver.BaseRequestHandler))
         threading.Thread(target=dead.serve_forever, args=[0.02]).start()
         self.addCleanup(dead.shutdown)
-        hosts = f"127.0.0.1:{dead.server_address[1]},127.0.0.1:{self.postgres.primary.port}"
-        self.cluster = ("--cluster", f"postgresql://waggle@{hosts}/{self.database}")
-        self.join = (*self.cluster, self.join[-1])
+        self.connect_through(dead.server_address[1], self.postgres.primary.port)
         self.node("a")
         self.put("key", "value")
         self.assertEqual(self.shards("owner"), ["a"])
@@ -104,6 +89,37 @@ class Administration(DatabaseCase):
         self.stop(owner)
         self.assertEqual(self.get("key"), "old")
         self.expect(7, "state", "put", "key", "new", "--timeout", "30s")
+
+    def test_status_names_the_nodes_whose_settings_differ(self):
+        def differences():
+            return {one["setting"]: one["groups"] for one in self.admin("status")["differences"]}
+
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nallow = ["read"]\n')
+        schema = self.directory / "schema.json"
+        schema.write_text('{ "minimum": 1,\n  "type": "number" }')
+        plain = '[[policy]]\nprefix = "p/"\nstrategy = "fww"\n'
+        inline = '[[policy]]\nprefix = "n/"\nschema = \'{"type":"number","minimum":1}\'\n'
+        by_file = '# the same\n[[policy]]\nschema = "schema.json"\nprefix = "n/"\n'
+        first = self.node("a", "--access-rules", rules, config=plain + inline)
+        second = self.node("b", "--access-rules", rules, config=by_file + plain)
+        self.assertEqual(differences(), {})
+
+        schema.write_text('{"type": "string"}')
+        third = self.node("c", "--access-rules", rules, config=by_file + plain)
+        self.assertEqual(differences(), {"schemas": [["a", "b"], ["c"]]})
+        self.assertIn("different schemas: (a, b) (c)", self.out("cluster", "status", *self.cluster))
+        self.stop(third)
+        third = self.node("c", "--access-rules", rules,
+                          config=inline + '[[schedule]]\nname = "s"\nevery = "1h"\n')
+        self.assertEqual(list(differences()), ["policies", "schedules"])
+        self.stop(third)
+
+        rules.write_text(rules.read_text().replace("read", "write"))
+        first.signal(signal.SIGHUP)
+        wait_until(lambda: differences() == {"access_rules": [["a"], ["b"]]}, "the new rules")
+        second.signal(signal.SIGHUP)
+        wait_until(lambda: not differences(), "both nodes to have them")
 
     def test_metrics_and_health_show_roles_and_an_outage(self):
         owner = self.node("a", "--http", "127.0.0.1:0")

@@ -1,12 +1,31 @@
 """A base for tests that each need an empty database on one shared PostgreSQL server."""
 
+import http.client
 import itertools
+import json
 import os
 import signal
 import unittest.mock
+import urllib.parse
+from typing import Any
 
 import program
 from postgres import Postgres, wait_until
+
+
+def request(node: Any, path: str, body: object = None,
+            **headers: str) -> http.client.HTTPResponse:
+    """Sends a GET to the node, or a POST if there is a body."""
+    address = urllib.parse.urlsplit(node.ready["http"]).netloc
+    connection = http.client.HTTPConnection(address, timeout=program.PATIENCE)
+    method, data = ("GET", None) if body is None else ("POST", json.dumps(body))
+    connection.request(method, path, data, {"Connection": "close", **headers})
+    return connection.getresponse()
+
+
+def fetch(node: Any, path: str, body: object = None, **headers: str) -> tuple[int, str]:
+    with request(node, path, body, **headers) as response:
+        return response.status, response.read().decode()
 
 
 class DatabaseCase(program.Case):
@@ -31,6 +50,12 @@ class DatabaseCase(program.Case):
         self.postgres.sql(f"CREATE DATABASE {self.database} TEMPLATE {template}")
         self.cluster = ("--cluster", self.postgres.conninfo(self.database))
         self.join = self.cluster + (() if self.replicas else ("--cluster-single-database",))
+
+    def connect_through(self, *ports: int, options: str = "") -> None:
+        """Makes later nodes and commands reach the database through these local ports."""
+        hosts = ",".join(f"127.0.0.1:{port}" for port in ports)
+        self.cluster = ("--cluster", f"postgresql://waggle@{hosts}/{self.database}?{options}")
+        self.join = self.cluster + self.join[2:]
 
     def sql(self, *statements):
         return self.postgres.sql(*statements, database=self.database)

@@ -70,6 +70,7 @@ class Stalls(DatabaseCase):
         standby.end()
         self.assertIn("no standby", self.expect(5, "cluster", "drain", "a", *self.cluster).stderr)
         self.assertEqual((self.shards("owner"), self.shards("term")), (["a"], terms))
+        self.assertFalse(self.admin("status")["nodes"][0]["draining"])
         self.assertEqual(self.get("key", "--coordinator", endpoint), "value")
 
 
@@ -91,10 +92,6 @@ class IdleConnections(DatabaseCase):
 class ReplacedPrimary(DatabaseCase):
     replicas = 2
 
-    def use_hosts(self, *servers):
-        hosts = ",".join(f"127.0.0.1:{server.port}" for server in servers)
-        self.cluster = self.join = ("--cluster", f"postgresql://waggle@{hosts}/{self.database}")
-
     def test_it_is_passed_over_or_else_reported(self):
         node = self.node("a")
         self.put("key", "before")
@@ -104,7 +101,7 @@ class ReplacedPrimary(DatabaseCase):
         self.stop(node)
         old.start()
 
-        self.use_hosts(old, self.postgres.primary)
+        self.connect_through(old.port, self.postgres.primary.port)
         status = self.admin("status")
         self.assertEqual((status["problem"], status["nodes"]), (None, []))
         self.admin("snapshot", "saved")
@@ -114,7 +111,7 @@ class ReplacedPrimary(DatabaseCase):
         self.serve("--data", "restored")
         self.assertEqual(self.get("key"), "after")
 
-        self.use_hosts(old)
+        self.connect_through(old.port)
         self.assertIn("waits for a synchronous replica", self.admin("status")["problem"])
         self.assertIn("current primary",
                       self.expect(5, "cluster", "snapshot", "stale", *self.cluster).stderr)

@@ -1,7 +1,9 @@
 """What PostgreSQL holds: trimming, rebuilding, encryption, rollbacks and ambiguous commits."""
 
+import contextlib
+
 import program
-from database_case import DatabaseCase
+from database_case import DatabaseCase, fetch
 from postgres import wait_until
 
 
@@ -75,11 +77,53 @@ class Storage(DatabaseCase):
         self.out("state", "rm", "--purge", "key")
         wait_until(lambda: not self.holds("secret-value"), "the purge")
 
+    def files_with(self, text):
+        found = set()
+        for path in self.directory.glob("*/shard-0/db/*"):
+            with contextlib.suppress(FileNotFoundError):
+                if text.encode() in path.read_bytes():
+                    found.add(path.parents[2].name)
+        return found
+
+    def test_a_deleted_swarms_values_leave_the_database_and_every_node(self):
+        secret = "Zq8xKw3vJp7mYt5r"
+        owner = self.node("a", "--http", "127.0.0.1:0")
+        self.put("key", "kept", "--swarm", "other")
+        self.node("b")
+        self.put("key", secret)
+        self.out("task", "add", secret)
+        ada = self.attached_agent("ada")
+        ada.ask(id=1, op="offer", key="job", value=secret)
+        ada.ask(id=2, op="sync", keys=["job"], min_offers=1)
+        ada.end()
+        # Its outcome quotes the current value, and is kept for a retry.
+        refused = fetch(owner, "/v1/put", {"key": "key", "value": 1, "if_version": 99},
+                        **{"Idempotency-Key": "once"})
+        self.assertIn(secret, refused[1])
+        wait_until(lambda: self.files_with(secret) == {"a", "b"}, "the standby")
+        self.out("swarm", "rm", "default", "--yes", "--force")
+        self.put("key", "created again")
+        wait_until(lambda: not self.holds(secret), "the database")
+        wait_until(lambda: not self.files_with(secret), "the nodes")
+        self.stop(owner)
+        self.assertEqual([self.get("key"), self.get("key", "--swarm", "other")],
+                         ["created again", "kept"])
+
+    def test_the_next_owner_erases_a_deleted_swarm(self):
+        first = self.node("a")
+        self.put("key", "secret-value")
+        self.out("swarm", "rm", "default", "--yes")
+        self.stop(first)
+        self.node("b")
+        wait_until(lambda: not self.holds("secret-value"), "the erasure")
+
     def test_purges_after_the_first_share_a_checkpoint(self):
         self.node("a")
         self.sql("CREATE TABLE written (id int8)",
-                 "CREATE RULE note AS ON INSERT TO waggle.checkpoint "
-                 "DO ALSO INSERT INTO written VALUES (NEW.id)")
+                 "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS "
+                 "$$ BEGIN INSERT INTO written VALUES (NEW.id); RETURN NULL; END $$",
+                 "CREATE TRIGGER note AFTER INSERT ON waggle.checkpoint "
+                 "FOR EACH ROW EXECUTE FUNCTION note()")
         for key in "abcd":
             self.put(key, "secret-value")
         self.out("state", "rm", "--purge", "a")
