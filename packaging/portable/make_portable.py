@@ -57,7 +57,7 @@ def make_wheel(build: Path, scratch: Path, destination: Path, plain: Path, pytho
 
     module = Path(shutil.copy(build / f"bindings/python/waggle/_native{suffix}", package))
     soname = output("patchelf", "--print-soname", build / "bindings/cpp/libwaggle.so").strip()
-    library = Path(shutil.copy(build / "api" / soname, package))
+    library = Path(shutil.copy(build / "bindings/cpp" / soname, package))
     program = Path(shutil.copy(build / "cli/waggle", scripts))
     binaries = {program: program_search_path(version), library: ["$ORIGIN/_libraries"],
                 module: ["$ORIGIN", "$ORIGIN/_libraries"]}
