@@ -12,7 +12,6 @@
 #include "cluster/options.h"
 #include "cluster/view.h"
 #include "memory/encryption/store_key.h"
-#include "memory/snapshot/snapshot_format.h"
 
 namespace waggle::cluster {
 
@@ -50,16 +49,5 @@ struct ImportedShard {
 [[nodiscard]] Result<ImportedShard> import_store(const ClusterOptions& options,
                                                  const StoreKeyPtr& key, const std::string& path,
                                                  const StoreKeyPtr& source_key);
-
-struct ShardSnapshotRequest {
-  std::int64_t shard = 0;
-  StoreKeyPtr key;
-  std::string file;
-  bool replace = false;
-  SnapshotStamp stamp;
-};
-// Saves every write acknowledged so far. It builds a temporary copy of the shard beside the file.
-[[nodiscard]] Result<SnapshotSummary> save_shard(const ClusterOptions& options,
-                                                 const ShardSnapshotRequest& request);
 
 }  // namespace waggle::cluster

@@ -13,6 +13,7 @@
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cluster/admin.h"
+#include "cluster/backup.h"
 #include "cluster/security.h"
 #include "ops/durations.h"
 #include "runtime/io/system_clock.h"
@@ -218,30 +219,54 @@ Result<Report> cluster_import(const CommandLine& line, const Config& config) {
                             imported->shard)};
 }
 
+// Adds the size and the numbers of shards and swarms.
+Report report_snapshot(Json json, const std::string& action, const ClusterSnapshot& snapshot) {
+  std::size_t swarms = 0;
+  for (const CheckedSnapshot& shard : snapshot.shards) swarms += shard.live_swarms();
+  json.set("bytes", snapshot.bytes).set("shards", snapshot.shards.size()).set("swarms", swarms);
+  return {std::move(json),
+          fmt::format("{}: {}, {}, {}\n", action, size_text(snapshot.bytes),
+                      counted(snapshot.shards.size(), "shard"), counted(swarms, "swarm"))};
+}
+
 Result<Report> cluster_snapshot(const CommandLine& line, const Config& config) {
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   const std::string file = line.arguments.text("file");
-  if (file == "-") return failed(Code::kRejected, "a shard's snapshot must be saved to a file");
+  if (file == "-") return failed(Code::kRejected, "a cluster's snapshot must be saved to a file");
+  const cluster::SnapshotRequest request{
+      *key, file, line.arguments.flag("force"), {WAGGLE_VERSION, SystemClock().now().wall_millis}};
+  Json json = Json::object({{"file", file}});
   if (!line.arguments.has("shard")) {
-    const Result<cluster::ClusterStatus> status = cluster::read_status(config.cluster);
-    if (!status) return std::unexpected(status.error());
-    if (const std::size_t count = status->view.shards.size(); count > 1)
-      return failed(Code::kRejected,
-                    fmt::format("the cluster has {} shards; choose one with --shard", count));
+    const Result<ClusterSnapshot> saved = cluster::save_cluster(config.cluster, request);
+    if (!saved) return std::unexpected(saved.error());
+    if (saved->shards.size() == 1) json.set("shard", 0);
+    return report_snapshot(std::move(json), "saved the cluster to " + file, *saved);
   }
   const auto shard = static_cast<std::int64_t>(line.arguments.natural("shard"));
-  const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
-  const auto saved =
-      cluster::save_shard(config.cluster, {shard, *key, file, line.arguments.flag("force"), stamp});
+  const Result<CheckedSnapshot> saved = cluster::save_shard(config.cluster, shard, request);
   if (!saved) return std::unexpected(saved.error());
-  // A swarm that has moved away leaves an empty row.
-  const auto swarms = static_cast<std::size_t>(std::ranges::count_if(
-      saved->head.swarms, [](const SnapshotSwarm& swarm) { return swarm.head.value() > 0; }));
+  json.set("shard", shard).set("bytes", saved->summary.bytes).set("swarms", saved->live_swarms());
   return Report{
-      Json::object({{"file", file}, {"shard", shard}, {"bytes", saved->bytes}, {"swarms", swarms}}),
-      fmt::format("saved shard {} to {}: {}, {}\n", shard, file, size_text(saved->bytes),
-                  counted(swarms, "swarm"))};
+      json, fmt::format("saved shard {} to {}: {}, {}\n", shard, file,
+                        size_text(saved->summary.bytes), counted(saved->live_swarms(), "swarm"))};
+}
+
+Result<Report> cluster_restore(const CommandLine& line, const Config& config) {
+  const Arguments& given = line.arguments;
+  if (given.flag("plain") && given.has("snapshot_key"))
+    return failed(Code::kRejected, "--plain excludes --snapshot-key");
+  const Result<StoreKeyPtr> key = read_store_key(config.store_key);
+  if (!key) return std::unexpected(key.error());
+  Result<StoreKeyPtr> file_key = given.flag("plain") ? nullptr : *key;
+  if (given.has("snapshot_key")) file_key = read_store_key(expand_home(given.text("snapshot_key")));
+  if (!file_key) return std::unexpected(file_key.error());
+  const std::string file = given.text("file");
+  const auto restored = cluster::restore_cluster(config.cluster, *key, file, *file_key);
+  if (!restored) return std::unexpected(restored.error());
+  return report_snapshot(Json::object({{"file", file}, {"cluster", restored->id}}),
+                         fmt::format("restored {} as the new cluster {}", file, restored->id),
+                         restored->snapshot);
 }
 
 template <Result<Report> (*kReport)(const CommandLine&, const Config&)>
@@ -347,16 +372,30 @@ std::vector<ClusterCommand> cluster_commands() {
        "revisions and history, and the cluster must have no swarms of the same names."},
       {run_on_cluster<cluster_snapshot>,
        "cluster snapshot",
-       "Save a snapshot of one shard",
+       "Save a snapshot of the whole cluster",
        {Parameter{"file", kString, "FILE", "File to write"}.required(),
-        {"shard", kNatural, "--shard N", "Shard to save; required if there are several"},
+        {"shard", kNatural, "--shard N", "Save only this shard, for `waggle snapshot restore`"},
         {"force", kFlag, "--force", "Overwrite an existing file"},
         key,
         database,
         single_database_parameter()},
        "Uses only the database, so no node has to be running. Fails unless a replica confirms\n"
        "that the server is the current primary; --cluster-single-database skips that check.\n"
-       "`waggle snapshot restore` turns the file into a single coordinator's store."},
+       "All shards are saved as they were at one moment, also while a swarm moves."},
+      {run_on_cluster<cluster_restore>,
+       "cluster restore",
+       "Create a cluster from a snapshot, in an empty database",
+       {Parameter{"file", kString, "FILE", "Snapshot of a whole cluster"}.required(),
+        {"coordinator.store_key", kString, "--store-key FILE",
+         "Encrypt the new cluster [WAGGLE_STORE_KEY]"},
+        {"snapshot_key", kString, "--snapshot-key FILE",
+         "The key of an encrypted snapshot, if it differs [--store-key]"},
+        {"plain", kFlag, "--plain",
+         "The snapshot is not encrypted, even though --store-key is given"},
+        database,
+        single_database_parameter()},
+       "Stop the old nodes first. Afterwards, start the nodes with empty data directories. Every\n"
+       "shard starts a new epoch. If the command is interrupted, run it again."},
   };
 }
 

@@ -1,14 +1,17 @@
 // `waggle snapshot save|verify|info|restore`: backups of a coordinator's store in one file.
 
 #include <chrono>
+#include <filesystem>
 #include <thread>
 
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include "cli/commands/commands.h"
+#include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "memory/database/store_directory.h"
+#include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "ops/durations.h"
 #include "resolver/receipt.h"
@@ -61,7 +64,58 @@ std::string summary_text(const std::string& file, const SnapshotSummary& summary
                      to_hex(summary.head.epoch.value()), to_hex(summary.digest));
 }
 
+Report verify_report(const std::string& name, const CheckedSnapshot& checked) {
+  return {summary_json(name, checked.summary, &checked.audit).set("ok", true),
+          "verified " + summary_text(name, checked.summary) + '\n'};
+}
+
+Report info_report(const std::string& name, const SnapshotSummary& summary) {
+  std::string text = summary_text(name, summary) + '\n';
+  text += fmt::format("created {} by waggle {}, store format {}\n",
+                      wall_text(summary.head.made_wall_millis), summary.head.program,
+                      summary.head.store_format);
+  text += swarm_table(summary, nullptr) + family_table(summary.families);
+  return {summary_json(name, summary, nullptr), text};
+}
+
+// A cluster with one shard is also a valid snapshot of a coordinator, and has its fields too.
+Result<Report> report_each_shard(const std::string& name, const StoreKeyPtr& key,
+                                 Report (*describe)(const std::string&, const CheckedSnapshot&)) {
+  const Result<ClusterSnapshot> snapshot = check_cluster_snapshot(name, key);
+  if (!snapshot) return std::unexpected(snapshot.error());
+  Report all;
+  Json::Array shards;
+  for (const CheckedSnapshot& shard : snapshot->shards) {
+    Report one = describe(fmt::format("{}, shard {}", name, shards.size()), shard);
+    all.text += one.text;
+    shards.push_back(one.json.set("file", name));
+  }
+  if (shards.size() == 1) all.json = shards.front();
+  all.json.set("file", name).set("bytes", snapshot->bytes).set("ok", true);
+  all.json.set("cluster", snapshot->manifest.cluster).set("shards", std::move(shards));
+  return all;
+}
+
+// The part of the file that holds a single coordinator's snapshot.
+Result<FileRange> range_to_restore(const std::string& name, const StoreKeyPtr& key) {
+  if (!is_cluster_snapshot(name)) return FileRange();
+  const Result<ClusterSnapshot> snapshot = check_cluster_snapshot(name, key);
+  if (!snapshot) return std::unexpected(snapshot.error());
+  if (snapshot->shards.size() == 1) return snapshot->manifest.shards.front().range;
+  return failed(Code::kRejected,
+                fmt::format("{}: holds a cluster with {} shards; use `waggle cluster restore`",
+                            name, snapshot->shards.size()));
+}
+
 // ---- save --------------------------------------------------------------------------------------
+
+// Unlike a coordinator's store, a node's copy of a shard has no head marker.
+bool is_shard_copy(const std::filesystem::path& directory) {
+  std::error_code ignored;
+  return std::filesystem::canonical(directory, ignored).filename().string().starts_with("shard-") &&
+         std::filesystem::exists(directory / StoreDirectory::kDatabase, ignored) &&
+         !std::filesystem::exists(directory / StoreDirectory::kMarker, ignored);
+}
 
 // Of the store itself when nobody holds it, else of the process that does. A coordinator that is
 // starting holds it before it answers, so both are tried until the time is over.
@@ -76,6 +130,17 @@ Status save_to(const std::string& directory, const StoreKeyPtr& key, const Snaps
     began = true;
     return sink(bytes);
   };
+  if (is_shard_copy(directory) || is_shard_copy(directory + "/shard-0")) {
+    // Only a shard's current owner serves snapshots, so there is nothing to wait for.
+    live = true;
+    Status fetched = fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience);
+    const std::string advice =
+        directory +
+        ": belongs to a cluster node; save the cluster with `waggle cluster snapshot FILE`";
+    if (!began) return failed(Code::kRejected, advice);
+    log_warning(advice);
+    return fetched;
+  }
   while (true) {
     std::string holder;
     const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
@@ -155,32 +220,28 @@ int snapshot_verify(const CommandLine& line, const Config& config) {
   const std::string& name = line.store.file;
   const Result<StoreKeyPtr> key = key_of_snapshot(line, config);
   if (!key) return fail(key.error(), line.json);
+  if (is_cluster_snapshot(name))
+    return print_report(report_each_shard(name, *key, verify_report), line.json);
   const Result<CheckedSnapshot> checked = check_snapshot(name, *key);
   if (!checked) return fail(checked.error(), line.json);
-  return print_report(Report{summary_json(name, checked->summary, &checked->audit).set("ok", true),
-                             "verified " + summary_text(name, checked->summary) + '\n'},
-                      line.json);
+  return print_report(verify_report(name, *checked), line.json);
 }
 
 int snapshot_info(const CommandLine& line, const Config& config) {
   const std::string& name = line.store.file;
   const Result<StoreKeyPtr> key = key_of_snapshot(line, config);
   if (!key) return fail(key.error(), line.json);
+  const auto describe = [](const std::string& part, const CheckedSnapshot& shard) {
+    return info_report(part, shard.summary);
+  };
+  if (is_cluster_snapshot(name))
+    return print_report(report_each_shard(name, *key, describe), line.json);
   SnapshotInput input;
   if (Status opened = input.open(name, *key); !opened) return fail(opened.error(), line.json);
   SnapshotReader reader(name, input.source());
-  if (const auto head = reader.begin(); !head) return fail(head.error(), line.json);
-  Result<bool> more = true;
-  while (more && *more) more = reader.next([](auto, auto, auto) { return Status(); });
-  if (!more) return fail(more.error(), line.json);
-  const SnapshotSummary& summary = reader.summary();
-
-  std::string text = summary_text(name, summary) + '\n';
-  text += fmt::format("created {} by waggle {}, store format {}\n",
-                      wall_text(summary.head.made_wall_millis), summary.head.program,
-                      summary.head.store_format);
-  text += swarm_table(summary, nullptr) + family_table(summary.families);
-  return print_report(Report{summary_json(name, summary, nullptr), text}, line.json);
+  if (const Status read = reader.read_all([](auto, auto, auto) { return Status(); }); !read)
+    return fail(read.error(), line.json);
+  return print_report(info_report(name, reader.summary()), line.json);
 }
 
 int snapshot_restore(const CommandLine& line, const Config& config) {
@@ -195,6 +256,9 @@ int snapshot_restore(const CommandLine& line, const Config& config) {
   if (!key) return fail(key.error(), line.json);
   const Result<StoreKeyPtr> file_key = key_of_snapshot(line, config);
   if (!file_key) return fail(file_key.error(), line.json);
+  const Result<FileRange> range = range_to_restore(request.file, *file_key);
+  if (!range) return fail(range.error(), line.json);
+  request.range = *range;
   request.key = *key;
   request.file_key = *file_key;
   request.bump_wall_millis = SystemClock().now().wall_millis;

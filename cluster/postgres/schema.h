@@ -11,6 +11,9 @@
 
 namespace waggle::cluster {
 
+// The key fingerprint of a cluster whose restore has not finished. It is stored.
+inline constexpr std::string_view kRestoringFingerprint = "restoring";
+
 struct ClusterIdentity {
   DatabaseAddress address;      // with the cluster's id
   std::string key_fingerprint;  // empty if the cluster is not encrypted

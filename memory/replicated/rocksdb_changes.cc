@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "memory/replicated/snapshot_dump.h"
 #include "memory/rows/store_keys.h"
 
 namespace waggle::cluster {
@@ -59,8 +60,9 @@ class PartWriter {
       : target_(target), record_{position} {}
 
   Status add(std::string_view family, std::string_view key, std::string_view value) {
-    record_.changes.push_back(
-        {ChangeKind::kPut, family, strings_.emplace_back(key), strings_.emplace_back(value)});
+    if (family == "meta" && key == store_keys::kFormat) return {};  // each copy has its own
+    record_.changes.push_back({ChangeKind::kPut, strings_.emplace_back(family),
+                               strings_.emplace_back(key), strings_.emplace_back(value)});
     bytes_ += key.size() + value.size();
     return bytes_ < kPartBytes ? Status() : flush();
   }
@@ -135,12 +137,19 @@ Status dump_rows(RocksdbDatabase& database, const rocksdb::Snapshot* at,
     // Stores from before the operation log kept an obsolete index in this family.
     if (family == "changes" && !database.has_log()) continue;
     const auto add = [&](std::string_view key, std::string_view value) {
-      const bool local = family == "meta" && key == store_keys::kFormat;
-      return local ? Status() : writer.add(family, key, value);
+      return writer.add(family, key, value);
     };
     if (Status read = database.scan(family, {}, {}, add, at); !read) return read;
   }
   return writer.finish();
+}
+
+Status dump_snapshot(SnapshotReader& reader, const RecordSealer& sealer, std::int64_t checkpoint,
+                     const RecordSink& sink) {
+  const DumpTarget target{sealer, checkpoint, sink};
+  PartWriter writer({.seq = ImportSource::kSeq}, target);
+  const Status read = reader.read_all(std::bind_front(&PartWriter::add, &writer));
+  return read ? writer.finish() : read;
 }
 
 }  // namespace waggle::cluster

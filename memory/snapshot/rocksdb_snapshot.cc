@@ -129,13 +129,10 @@ Result<Heads> import_rows(const std::string& path, const RestoreRequest& request
   if (!database) return std::unexpected(database.error());
   RowImport import(**database);
   SnapshotReader reader(request.file, source);
-  if (const auto head = reader.begin(); !head) return std::unexpected(head.error());
   const auto visit = [&](auto family, auto key, auto value) {
     return import.add(family, key, value);
   };
-  Result<bool> more = true;
-  while (more && *more) more = reader.next(visit);
-  if (!more) return std::unexpected(more.error());
+  if (const Status read = reader.read_all(visit); !read) return std::unexpected(read.error());
   if (reader.summary().digest != expected.digest)
     return failed(Code::kCorrupt, request.file + ": changed while it was read; restore again");
   return import.finish(request);
@@ -223,7 +220,7 @@ Result<SnapshotSummary> save_store(const std::string& path, const SnapshotStamp&
 
 Result<CheckedSnapshot> restore_snapshot(const RestoreRequest& request) {
   SnapshotInput input;
-  if (Status opened = input.open(request.file, request.file_key); !opened)
+  if (Status opened = input.open(request.file, request.file_key, request.range); !opened)
     return std::unexpected(opened.error());
   Result<CheckedSnapshot> checked = check_snapshot(request.file, input.source());
   if (!checked) return checked;

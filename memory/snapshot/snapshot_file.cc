@@ -120,30 +120,38 @@ SnapshotInput::~SnapshotInput() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Status SnapshotInput::open(const std::string& file, const StoreKeyPtr& key) {
+Status SnapshotInput::open(const std::string& file, const StoreKeyPtr& key, FileRange range) {
   WAGGLE_CHECK(fd_ < 0, file);
   file_ = file;
   key_ = key;
+  range_ = range;
+  unread_ = range.size;
   fd_ = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd_ < 0 && errno == ENOENT) return failed(Code::kNotFound, file + ": no such file");
   if (fd_ < 0) return file_error(file, "cannot be read", errno);
   struct stat info{};
   if (fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode))
     return failed(Code::kRejected, file + ": is a directory, expected a snapshot file");
-  return {};
+  return range.offset == 0 ? Status() : rewind();
 }
 
-SnapshotSource SnapshotInput::source() {
+SnapshotSource SnapshotInput::source(std::stop_token stop) {
   if (!bytes_)
     bytes_ = std::make_unique<SnapshotDecryption>(
         file_, key_, [this](char* bytes, std::size_t size) { return read_file(bytes, size); });
-  return [this](char* bytes, std::size_t size) { return bytes_->read(bytes, size); };
+  return [this, stop = std::move(stop)](char* bytes, std::size_t size) -> Result<std::size_t> {
+    if (stop.stop_requested()) return failed(Code::kUnavailable, file_ + ": reading was stopped");
+    return bytes_->read(bytes, size);
+  };
 }
 
-Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) const {
+Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) {
   while (true) {
-    const ssize_t count = ::read(fd_, bytes, size);
-    if (count >= 0) return static_cast<std::size_t>(count);
+    const ssize_t count = ::read(fd_, bytes, std::min<std::uint64_t>(size, unread_));
+    if (count >= 0) {
+      unread_ -= count;
+      return static_cast<std::size_t>(count);
+    }
     if (errno != EINTR)
       return failed(Code::kCorrupt, system_text(file_, "cannot be read", errno) + "; " +
                                         std::string(kSnapshotRemedy));
@@ -152,11 +160,17 @@ Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) cons
 
 Status SnapshotInput::rewind() {
   bytes_.reset();
-  if (lseek(fd_, 0, SEEK_SET) == 0) return {};
+  unread_ = range_.size;
+  if (lseek(fd_, static_cast<off_t>(range_.offset), SEEK_SET) >= 0) return {};
   return file_error(file_, "is not seekable; copy it into a file", errno);
 }
 
 // ---- checking ----------------------------------------------------------------------------------
+
+std::size_t CheckedSnapshot::live_swarms() const {
+  return std::ranges::count_if(audit.swarms(),
+                               [](const auto& one) { return !one.second.row.deleted; });
+}
 
 Status check_store_format(const std::string& name, std::uint64_t format) {
   if (format >= kOldestStoreFormat && format <= kStoreFormat) return {};
@@ -214,10 +228,11 @@ Result<CheckedSnapshot> check_snapshot(const std::string& name, const SnapshotSo
   return checked;
 }
 
-Result<CheckedSnapshot> check_snapshot(const std::string& file, const StoreKeyPtr& key) {
+Result<CheckedSnapshot> check_snapshot(const std::string& file, const StoreKeyPtr& key,
+                                       const std::stop_token& stop) {
   SnapshotInput input;
   if (Status opened = input.open(file, key); !opened) return std::unexpected(opened.error());
-  return check_snapshot(file, input.source());
+  return check_snapshot(file, input.source(stop));
 }
 
 }  // namespace waggle

@@ -8,7 +8,9 @@
 // So under its name there is the whole snapshot or what was there before, however the writing ends.
 // What is left of a writer that was killed is taken over by the next one.
 
+#include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -45,6 +47,14 @@ class SnapshotFile {
   int fd_ = -1;
 };
 
+// By default, the whole file.
+struct FileRange {
+  std::uint64_t offset = 0;
+  std::uint64_t size = UINT64_MAX;
+
+  [[nodiscard]] std::uint64_t end() const { return offset + size; }
+};
+
 // An open file that is read from its beginning, in the clear whether it is encrypted or not.
 class SnapshotInput {
  public:
@@ -54,17 +64,19 @@ class SnapshotInput {
   SnapshotInput& operator=(const SnapshotInput&) = delete;
 
   // `key`: of an encrypted one. Errors: kNotFound, kRejected. REQUIRES: once.
-  [[nodiscard]] Status open(const std::string& file, const StoreKeyPtr& key);
-  // Borrows this.
-  [[nodiscard]] SnapshotSource source();
+  [[nodiscard]] Status open(const std::string& file, const StoreKeyPtr& key, FileRange range = {});
+  // Borrows this. Fails with kUnavailable once a stop is requested.
+  [[nodiscard]] SnapshotSource source(std::stop_token stop = {});
   // From the first byte again.
   [[nodiscard]] Status rewind();
 
  private:
-  [[nodiscard]] Result<std::size_t> read_file(char* bytes, std::size_t size) const;
+  [[nodiscard]] Result<std::size_t> read_file(char* bytes, std::size_t size);
 
   std::string file_;
   StoreKeyPtr key_;
+  FileRange range_;
+  std::uint64_t unread_ = 0;  // of the range
   int fd_ = -1;
   std::unique_ptr<SnapshotDecryption> bytes_;  // of the present reading
 };
@@ -72,6 +84,9 @@ class SnapshotInput {
 struct CheckedSnapshot {
   SnapshotSummary summary;
   RowAudit audit;
+
+  // Without those that were deleted or have moved away.
+  [[nodiscard]] std::size_t live_swarms() const;
 };
 // All of it: digests, order and number of rows, that every row decodes, that head, epoch and
 // digests of its swarms are what the rows say. Errors: kCorrupt with the place of the first defect,
@@ -80,7 +95,8 @@ struct CheckedSnapshot {
                                                      const SnapshotSource& source);
 // The same of a file. Also kDenied: it is encrypted, and not with this key.
 [[nodiscard]] Result<CheckedSnapshot> check_snapshot(const std::string& file,
-                                                     const StoreKeyPtr& key);
+                                                     const StoreKeyPtr& key,
+                                                     const std::stop_token& stop = {});
 
 // A store's format that this Waggle can't read. `name`: of what holds it.
 [[nodiscard]] Status check_store_format(const std::string& name, std::uint64_t format);

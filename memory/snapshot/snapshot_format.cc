@@ -264,6 +264,13 @@ Result<bool> SnapshotReader::next(const Visit& visit) {
   return true;
 }
 
+Status SnapshotReader::read_all(const Visit& visit) {
+  if (const Result<SnapshotHead> head = begin(); !head) return std::unexpected(head.error());
+  Result<bool> more = true;
+  while (more && *more) more = next(visit);
+  return to_status(more);
+}
+
 // A family comes once, whole.
 Status SnapshotReader::enter(std::string_view family) {
   auto& families = summary_.families;

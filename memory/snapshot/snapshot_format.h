@@ -120,6 +120,8 @@ class SnapshotReader {
   // The rows of the next block. False: that was the end, and the snapshot is whole.
   // REQUIRES: begin() went well, and so did every next() before.
   [[nodiscard]] Result<bool> next(const Visit& visit);
+  // Calls begin(), and then next() until the end.
+  [[nodiscard]] Status read_all(const Visit& visit);
 
   // Whole once next() said so; until then what was read so far.
   [[nodiscard]] const SnapshotSummary& summary() const { return summary_; }

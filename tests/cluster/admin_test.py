@@ -194,7 +194,6 @@ class Administration(DatabaseCase):
         self.put("more", "in the cluster")
         self.assertGreater(self.json("state", "get", "more")["version"], 10**9)
 
-        self.assertIn("--shard", self.waggle("cluster", "snapshot", "saved", *self.cluster).stderr)
         self.expect(3, "cluster", "snapshot", "saved", "--shard", 2, *self.cluster)
         unconfirmed = self.expect(5, "cluster", "snapshot", "saved", "--shard", 1, *self.cluster)
         self.assertIn("set synchronous_standby_names", unconfirmed.stderr)

@@ -1,4 +1,4 @@
-// Any bytes as a record of a cluster's log, sealed or not.
+// Any bytes as a record of a cluster's log, sealed or not, and as the manifest of its snapshot.
 
 #include <cstddef>
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "memory/replicated/log_record.h"
 #include "memory/replicated/record_sealer.h"
+#include "memory/snapshot/cluster_snapshot.h"
 #include "tests/fuzz/target.h"
 
 namespace waggle::fuzz_cluster_log {
@@ -38,6 +39,13 @@ void try_sealing(const StoreKeyPtr& key, std::string_view bytes) {
   WAGGLE_CHECK(!sealer.open(place, body));
 }
 
+void try_manifest(std::string_view bytes) {
+  const Result<ClusterManifest> manifest = decode_manifest(bytes);
+  if (!manifest) return;
+  const std::string again = encode_manifest(*manifest);
+  WAGGLE_CHECK(encode_manifest(decode_manifest(again).value()) == again);
+}
+
 Seeds seeds() {
   using enum cluster::ChangeKind;
   const std::string record = cluster::encode_log_record({{7, 1, 300, 2, "0123456789abcdef"},
@@ -46,12 +54,14 @@ Seeds seeds() {
                                                           {kDeleteRange, "changes", "a", "b"}}});
   const cluster::RecordSealer sealer("c", 0, nullptr);
   return {{"seed_record", record},
+          {"seed_manifest", encode_manifest({"c", 0, "[]", {{{0, 100}}}})},
           {"seed_sealed", sealer.seal(cluster::entry_place(1, 1), record)}};
 }
 
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   try_record(input);
+  try_manifest(input);
   try_sealing(nullptr, input);
   try_sealing(std::make_shared<waggle::StoreKey>(waggle::StoreKey::Bytes{1}), input);
 }

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "memory/replicated/shard_copy.h"
+#include "memory/snapshot/snapshot_format.h"
+
+namespace waggle::cluster {
+
+// Reads a snapshot to its end, and writes its rows as a checkpoint at ImportSource::kSeq.
+[[nodiscard]] Status dump_snapshot(SnapshotReader& reader, const RecordSealer& sealer,
+                                   std::int64_t checkpoint, const RecordSink& sink);
+
+}  // namespace waggle::cluster
