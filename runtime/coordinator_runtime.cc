@@ -314,6 +314,8 @@ void CoordinatorRuntime::Parts::measure() {
   }
   if (options.shard != nullptr)
     for (NamedCount& counter : options.shard->counters()) counters.push_back(std::move(counter));
+  if (options.counters)
+    for (const auto& [name, count] : options.counters()) counters.push_back({name, count});
   monitor.sample(*service.host, options, counters);
   // A full queue: measured again at the next look.
   static_cast<void>(loop.post(*service.host, Measured{std::move(counters)}));

@@ -17,6 +17,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -56,6 +57,8 @@ struct CoordinatorRuntimeOptions {
   std::function<void(const AccessNote&)> on_access;
   // The ids of the valid HTTP tokens, asked at each start of a core. Empty without tokens.
   std::function<std::set<std::string>()> token_ids;
+  // Further status counters. Called on the loop's thread once a second; must not block.
+  std::function<std::map<std::string, std::uint64_t>()> counters;
   CoordinatorOptions core;  // seed, level, new_epoch and version are set by open()
   // Borrowed. If set, it supplies the store and the keys, and the port is chosen like a channel's.
   const ShardBinding* shard = nullptr;

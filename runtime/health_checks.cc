@@ -102,6 +102,23 @@ HealthCheck check_writable(bool writable) {
           "Free disk space. Writes resume automatically."};
 }
 
+HealthCheck check_snapshots(const StatusCounters& counters, std::uint64_t interval) {
+  HealthCheck check{
+      "snapshots", "consistency", CheckStatus::kWarning, "there is no verified snapshot",
+      "Find the cause in the server's log, and check the disk of snapshots.directory."};
+  if (const auto age = counters.find("snapshot_age_seconds"); age != counters.end()) {
+    check.evidence = fmt::format("the last verified snapshot is {} s old; the interval is {} s",
+                                 age->second, interval);
+    if (age->second <= 2 * interval) check.status = CheckStatus::kOk;
+  }
+  const auto failures = counters.find("snapshot_failures_in_a_row");
+  if (failures != counters.end() && failures->second > 0) {
+    check.evidence += fmt::format("; failed attempts: {}", failures->second);
+    check.status = CheckStatus::kWarning;
+  }
+  return check;
+}
+
 }  // namespace
 
 std::vector<HealthCheck> check_health(const StatusCounters& counters) {
@@ -118,6 +135,8 @@ std::vector<HealthCheck> check_health(const StatusCounters& counters) {
                      evidence_number(rule.counter, reference->second)),
          rule.remedy});
   }
+  if (const auto interval = counters.find("snapshot_interval_seconds"); interval != counters.end())
+    checks.push_back(check_snapshots(counters, interval->second));
   return checks;
 }
 

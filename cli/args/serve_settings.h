@@ -24,6 +24,12 @@ namespace waggle::cli {
       {"http.allowed_origins", kString, "--http-allowed-origins ORIGIN,...",
        "Origins whose web pages may call the HTTP API [WAGGLE_HTTP_ALLOWED_ORIGINS]"},
       {"http_insecure", kFlag, "--http-insecure", "Allow a non-loopback HTTP address without TLS"},
+      {"snapshots.directory", kString, "--snapshot-dir DIR",
+       "Save verified snapshots in this directory [WAGGLE_SNAPSHOT_DIR]"},
+      {"snapshots.interval", kString, "--snapshot-interval TIME",
+       "Time between snapshots [WAGGLE_SNAPSHOT_INTERVAL, 1h]"},
+      {"snapshots.keep", kString, "--snapshot-keep N",
+       "Number of snapshots to keep [WAGGLE_SNAPSHOT_KEEP, 24]"},
       Parameter{"log.level", kString, "--log-level", "Lowest level to log [WAGGLE_LOG_LEVEL, info]"}
           .one_of({"debug", "info", "warning", "error"}),
       Parameter{"log.format", kString, "--log-format", "Log format [WAGGLE_LOG_FORMAT, text]"}

@@ -25,6 +25,7 @@
 #include "cli/process/log.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "cli/snapshots/snapshot_schedule.h"
 #include "cluster/node.h"
 #include "gateway/http/auth/valid_tokens.h"
 #include "ops/durations.h"
@@ -196,7 +197,7 @@ Result<OpenedServer> open_single(const CoordinatorRuntimeOptions& options,
   const auto elapsed = (std::chrono::steady_clock::now() - started) / std::chrono::milliseconds(1);
   const CoordinatorRuntime& ready = **runtime;
   return OpenedServer{std::move(*runtime), ready_json(ready, options.data, elapsed),
-                      ready_line(ready, options.data, elapsed)};
+                      ready_line(ready, options.data, elapsed), to_hex(ready.epoch().value())};
 }
 
 CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config& config) {
@@ -228,6 +229,32 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
   options.core.limits = config.limits;
   options.peer_queue_bytes = config.peer_queue_bytes;
   return options;
+}
+
+// Null if no snapshots are scheduled. `options` borrows the result.
+Result<std::unique_ptr<SnapshotSchedule>> open_snapshot_schedule(
+    const CommandLine& line, const Config& config, CoordinatorRuntimeOptions& options) {
+  if (config.snapshots.directory.empty()) {
+    if (line.arguments.has("snapshots.interval") || line.arguments.has("snapshots.keep"))
+      return failed(Code::kRejected,
+                    "--snapshot-interval and --snapshot-keep need --snapshot-dir DIR");
+    return nullptr;
+  }
+  Result<SnapshotTaker> taker = SnapshotTaker::open(config, options.data);
+  if (!taker) return std::unexpected(taker.error());
+  auto schedule = std::make_unique<SnapshotSchedule>(config.snapshots, *std::move(taker));
+  options.counters = std::bind_front(&SnapshotSchedule::counters, schedule.get());
+  return schedule;
+}
+
+// `snapshots` may be null.
+Backend backend_with_snapshots(Server& server, const SnapshotSchedule* snapshots) {
+  Backend backend = server.backend();
+  if (snapshots != nullptr)
+    backend.observe = [snapshots, observe = backend.observe] {
+      return snapshots->add_to(observe());
+    };
+  return backend;
 }
 
 }  // namespace
@@ -297,12 +324,14 @@ int serve(const CommandLine& line, const Config& config) {
     if (!note.refused && note.on == "purge") stamps.note_purge(SwarmId(note.swarm));
     if (log != nullptr) log->add(note);
   };
+  const auto snapshots = open_snapshot_schedule(line, config, options);
+  if (!snapshots) return fail_usage(snapshots.error().text, line.json);
   Result<OpenedServer> opened = config.cluster.database.empty()
                                     ? open_single(options, started)
                                     : open_cluster_node(cluster, options);
   if (!opened)
     return fail({opened.error().code, "cannot start: " + opened.error().text}, line.json);
-  auto& [server, json, text] = *opened;
+  auto& [server, json, text, origin] = *opened;
   Result<std::unique_ptr<Beacon>> beacon;
   if (line.serve.beacon) {
     const auto port = line.serve.beacon_port.value_or(kDefaultBeaconPort);
@@ -322,8 +351,8 @@ int serve(const CommandLine& line, const Config& config) {
     if (*http_endpoint)
       http = std::make_unique<HttpService>(
           **http_endpoint, config,
-          HttpCoordinator{server->endpoint(), server->backend(), options.core.access,
-                          options.on_access, stamps});
+          HttpCoordinator{server->endpoint(), backend_with_snapshots(*server, snapshots->get()),
+                          options.core.access, options.on_access, stamps});
     const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens, stamps);
     if (http) {
       json.set("http", (*http_endpoint)->url());
@@ -334,6 +363,7 @@ int serve(const CommandLine& line, const Config& config) {
     messages.add((line.json || config.log.json ? json.dump() : text) + '\n',
                  MessageThread::To::kOutput);
     notify_supervisor(fmt::format("READY=1\nSTATUS=listening on {}", server->endpoint()));
+    const std::jthread saving = *snapshots ? (*snapshots)->start(origin) : std::jthread();
     ended = server->run();
   }
   if (!ended) return fail(ended.error(), line.json);

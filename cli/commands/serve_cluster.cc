@@ -46,7 +46,7 @@ Result<OpenedServer> open_cluster_node(const cluster::ClusterOptions& settings,
     json.set("key", key).set("authorized", node.authorized());
     text += fmt::format(", key {} ({} authorized)", key, counted(node.authorized(), "key"));
   }
-  return OpenedServer{std::move(*opened), std::move(json), std::move(text)};
+  return OpenedServer{std::move(*opened), std::move(json), std::move(text), node.cluster_id()};
 }
 
 }  // namespace waggle::cli

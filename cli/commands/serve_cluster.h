@@ -15,6 +15,7 @@ struct OpenedServer {
   std::unique_ptr<Server> server;
   Json ready_json;
   std::string ready_text;
+  std::string origin;  // the store's epoch or the cluster's id
 };
 
 // Refuses --cluster-* flags without a database, which would silently start a single coordinator.

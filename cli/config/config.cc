@@ -378,6 +378,23 @@ const Setting kSettings[] = {
                     config.cluster.checkpoint_bytes);
      }},
 
+    {"snapshots", "directory", "WAGGLE_SNAPSHOT_DIR", "\"\"",
+     "Directory in which `waggle serve` saves snapshots of its store, or of its whole cluster.\n"
+     "Default: no scheduled snapshots.",
+     [](Config& config, const RawValue& raw) {
+       return set_file(config.snapshots.directory, raw, "/var/backups/waggle");
+     }},
+    {"snapshots", "interval", "WAGGLE_SNAPSHOT_INTERVAL", "\"1h\"", "Time between snapshots.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_duration(raw, kConfigSecond, 366 * 24 * kConfigHour),
+                    config.snapshots.interval_millis);
+     }},
+    {"snapshots", "keep", "WAGGLE_SNAPSHOT_KEEP", "24",
+     "Number of snapshots to keep. The oldest is deleted once a new one has been verified.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_whole(raw, 1, 10'000), config.snapshots.keep);
+     }},
+
     {"log", "level", "WAGGLE_LOG_LEVEL", "\"info\"",
      "Lowest level that `waggle serve` logs: debug, info, warning or error.", set_log_level},
     {"log", "format", "WAGGLE_LOG_FORMAT", "\"text\"",

@@ -56,6 +56,12 @@ struct Config {
   std::int64_t round_timeout_millis = 10'000;
   // [cluster]
   cluster::ClusterOptions cluster;
+  // [snapshots]
+  struct Snapshots {
+    std::string directory;  // empty: none are scheduled
+    std::int64_t interval_millis = 3'600'000;
+    std::int64_t keep = 24;
+  } snapshots;
   // [http]
   gateway::http::Settings http;
   // [log]

@@ -78,6 +78,16 @@ groups:
           summary: "Several agents stopped sending heartbeats"
           description: Check their processes and the network.
 
+      - alert: WaggleSnapshotOverdue
+        expr: >
+          waggle_snapshot_interval_seconds
+          unless waggle_snapshot_age_seconds <= 2 * waggle_snapshot_interval_seconds
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no verified snapshot from the last two intervals"
+          description: Find the cause in its log, and check the disk of snapshots.directory.
+
       - alert: WaggleDiskFilling
         expr: predict_linear(waggle_disk_free_bytes[1h], 4 * 3600) < waggle_disk_reserve_bytes
         for: 15m

@@ -5,7 +5,7 @@ target_link_libraries(waggle_many_agents PRIVATE waggle fmt::fmt)
 waggle_use_precompiled(waggle_pch waggle_many_agents)
 
 waggle_python_tests(integration "WAGGLE_LINEARIZABLE=$<TARGET_FILE:waggle_linearizable>"
-  "WAGGLE_MANY_AGENTS=$<TARGET_FILE:waggle_many_agents>")
+  "WAGGLE_MANY_AGENTS=$<TARGET_FILE:waggle_many_agents>" "PYTHONPATH=${python_path}")
 waggle_set_tests("^integration_" SKIP_RETURN_CODE 77)
 
 # A few cycles of ./dev soak. The seed is fixed: what differs between two runs is the machine's.

@@ -40,3 +40,14 @@ tests:
       - expr: count by (instance) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples: [{labels: '{instance="bad"}', value: 9}]
+  - interval: 1m
+    input_series:
+      - {series: 'waggle_snapshot_interval_seconds{instance="old"}', values: 60+0x30}
+      - {series: 'waggle_snapshot_interval_seconds{instance="none"}', values: 60+0x30}
+      - {series: 'waggle_snapshot_interval_seconds{instance="good"}', values: 60+0x30}
+      - {series: 'waggle_snapshot_age_seconds{instance="old"}', values: 0+60x30}
+      - {series: 'waggle_snapshot_age_seconds{instance="good"}', values: 70+0x30}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples: [{labels: '{instance="old"}', value: 1}, {labels: '{instance="none"}', value: 1}]

@@ -17,9 +17,11 @@ class Promtool(HttpCase):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_the_metrics_are_valid_and_include_all_that_the_alerts_use(self):
-        self.serve_http(config='[[schedule]]\nname = "hourly"\nevery = "1h"\n')
+        self.serve_http("--snapshot-dir", "backups",
+                        config='[[schedule]]\nname = "hourly"\nevery = "1h"\n')
         self.put("k", query="?swarm=a%22b%5Cc")
         self.await_metrics({r'keys{swarm="a\"b\\c"}': 1})
+        self.until(lambda: "snapshot_age" in self.fetch("/metrics").text, "a snapshot")
         text = self.fetch("/metrics").text
         self.promtool("check", "metrics", text=text)
         alerts = (HERE.parents[2] / "packaging/prometheus/alerts.yml").read_text()

@@ -1,0 +1,171 @@
+"""Saving a whole cluster to one file, and restoring it."""
+
+import os
+import signal
+
+import program
+from move_case import MoveCase
+from postgres import wait_until
+
+PLACEMENTS = "SELECT swarm, shard, state FROM waggle.placement WHERE state <> 'reserved' ORDER BY 1"
+# Makes a restore wait before it uploads shard 1, for as long as the table `held` has a row.
+HOLD_UPLOAD = """
+CREATE TABLE held AS SELECT 1;
+CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  WHILE NEW.shard = 1 AND EXISTS (SELECT FROM held) LOOP PERFORM pg_sleep(0.02); END LOOP;
+  RETURN NEW;
+END $$;
+CREATE FUNCTION attach() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
+  CREATE TRIGGER hold BEFORE INSERT ON waggle.checkpoint FOR EACH ROW EXECUTE FUNCTION hold();
+END $$;
+CREATE EVENT TRIGGER attach ON ddl_command_end WHEN TAG IN ('CREATE SEQUENCE')
+  EXECUTE FUNCTION attach()"""
+
+
+class Backup(MoveCase):
+    def start_with_swarms(self, *options):
+        node = self.node("old", "--cluster-shards", 2, *options)
+        self.put("key", "secret-first")
+        self.put("key", "secret-second", "--swarm", "other")
+        return node
+
+    def check_swarms(self):
+        self.assertEqual([self.get("key"), self.get("key", "--swarm", "other")],
+                         ["secret-first", "secret-second"])
+
+    def save(self, file="saved", *options):
+        return self.json("cluster", "snapshot", file, *options, *self.join)
+
+    def restore(self, file="saved", *options, code=0):
+        return self.expect(code, "cluster", "restore", file, *options, *self.join).stderr
+
+    def test_shards_placements_and_required_security_are_restored(self):
+        old = self.start_with_swarms()
+        self.put("key", "value", "--swarm", "removed")
+        self.out("swarm", "rm", "removed", "--yes")
+        self.move(1)
+        self.stop(old)
+        self.sql("UPDATE waggle.cluster SET security = 1", "INSERT INTO waggle.shard VALUES (2)")
+        placements = self.sql(PLACEMENTS)
+        saved = self.save()
+        self.assertEqual((saved["shards"], saved["swarms"], saved["bytes"]),
+                         (3, 2, (self.directory / "saved").stat().st_size))
+        self.assertEqual(len(self.json("snapshot", "info", "saved")["shards"]), 3)
+        self.assertIn("already holds a cluster", self.restore(code=4))
+
+        self.use_new_database()
+        self.restore()
+        self.assertEqual(self.sql(PLACEMENTS), placements)
+        self.assertIn("add --key", self.refusal(*self.join))
+        self.assertIn("empty data directory", self.refusal(*self.join, data="old"))
+        self.node("new", "--cluster-lower-security", "--cluster-shards", 4)
+        self.move(0)
+        self.check_swarms()
+        # The lost history may have had swarms of these names, also on a shard that it added.
+        for swarm in ("third", "fourth"):
+            self.put("key", "value", "--swarm", swarm)
+            self.assertGreater(self.json("claim", "take", "lock", "--swarm", swarm)["token"], 10**9)
+        self.assertEqual({self.shard_of("third"), self.shard_of("fourth")}, {2, 3})
+
+    def test_a_moving_swarm_is_saved_exactly_once(self):
+        old = self.start_with_swarms()
+        with self.held_move("paused", 1) as move:
+            self.assertEqual(self.save("paused")["swarms"], 2)
+        self.assertEqual(move.wait(), 0)
+
+        # A whole move, with the trimming of its source's log, passes between two downloads.
+        saving = self.start("cluster", "snapshot", "overtaken", "--json", *self.join)
+        while saving.process.poll() is None:
+            if os.path.exists(self.directory / "overtaken.part.shards/0"):
+                saving.signal(signal.SIGSTOP)
+                break
+        self.move(0)
+        wait_until(lambda: self.shards("floor")[1] > 0, "a trimmed log")
+        saving.signal(signal.SIGCONT)
+        self.assertEqual((saving.wait(), saving.events[0]["swarms"]), (0, 2))
+        self.stop(old)
+
+        for file in ("paused", "overtaken"):
+            self.use_new_database()
+            self.restore(file)
+            self.node(f"from-{file}")
+            self.check_swarms()
+
+    def test_no_node_joins_after_a_killed_restore_until_it_is_repeated(self):
+        self.stop(self.start_with_swarms())
+        self.save()
+        self.use_new_database()
+        self.sql(HOLD_UPLOAD)
+        restoring = self.start("cluster", "restore", "saved", *self.join)
+        wait_until(lambda: self.sql("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
+                   "the upload of the second shard")
+        restoring.end()
+        self.sql("DELETE FROM held")
+        self.assertIn("restore` again", self.refusal(*self.join))
+        self.restore()
+        self.assertEqual(self.sql("SELECT count(DISTINCT id) FROM waggle.checkpoint"), "2")
+        self.node("new")
+        self.check_swarms()
+
+    def test_an_encrypted_snapshot_needs_its_key_and_can_get_another(self):
+        for name in ("old.key", "new.key"):
+            self.out("keys", "new", name)
+        self.stop(self.start_with_swarms("--store-key", "old.key"))
+        self.save("saved", "--store-key", "old.key")
+        self.assertNotRegex((self.directory / "saved").read_bytes(), b"secret-|other")
+        self.use_new_database()
+        self.restore(code=7)
+        self.restore("saved", "--store-key", "new.key", code=7)
+        self.restore("saved", "--store-key", "new.key", "--snapshot-key", "old.key")
+        self.assertEqual(self.sql("SELECT 1 FROM waggle.checkpoint WHERE body LIKE '%secret%'"), "")
+        self.node("new", "--store-key", "new.key")
+        self.check_swarms()
+
+    def test_a_damaged_or_unsuitable_file_leaves_the_database_empty(self):
+        self.stop(self.start_with_swarms())
+        self.save()
+        self.save("shard", "--shard", 0)
+        self.use_new_database()
+        whole = (self.directory / "saved").read_bytes()
+        flipped = [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1:]
+                   for at in (11, 100, len(whole) // 2, len(whole) - 150, len(whole) - 19)]
+        for damaged in (whole[:11], whole[:-1], whole + b"\n", whole + whole, *flipped):
+            (self.directory / "damaged").write_bytes(damaged)
+            self.assertIn("use another backup", self.restore("damaged", code=1))
+        self.expect(1, "snapshot", "verify", "damaged")
+        self.restore("absent", code=3)
+        self.assertIn("cluster import", self.restore("shard", code=1))
+        self.assertIn("cluster restore",
+                      self.expect(1, "snapshot", "restore", "saved", "--store", "single").stderr)
+        self.assertEqual(self.sql("SELECT to_regnamespace('waggle')"), "")
+
+    def test_a_database_that_lost_writes_or_was_replaced_does_not_rotate_snapshots(self):
+        node = self.node("a", "--snapshot-dir", "backups", "--snapshot-interval", "1s",
+                         "--snapshot-keep", 1)
+        node.wait_for_message("saved the snapshot")
+        self.sql("UPDATE waggle.shard SET loss = 'writes are missing'")
+        node.wait_for_message("snapshot failed: writes are missing")
+        (kept,) = self.directory.glob("backups/*.wsnap")
+        self.sql("UPDATE waggle.cluster SET id = 'another'; UPDATE waggle.shard SET loss = ''")
+        node.wait_for_message("snapshot failed: cannot use the database: it holds a different")
+        self.out("snapshot", "verify", kept)
+
+    def test_saving_the_directory_of_a_node_names_the_cluster_command(self):
+        self.node("owner")
+        self.put("key", "value")
+        standby = self.node("standby")
+
+        def check(code, store):
+            done = self.expect(code, "snapshot", "save", "x", "--force", "--store", store,
+                               "--timeout", "1h")
+            self.assertIn("waggle cluster snapshot", done.stderr)
+
+        check(0, "owner/shard-0")
+        check(1, "owner")
+        check(1, "standby/shard-0/")
+        self.stop(standby)
+        check(1, "standby/shard-0")
+
+
+if __name__ == "__main__":
+    program.main()
