@@ -1,6 +1,7 @@
 // The package while answers are lost, the network is down, or the coordinator is killed.
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
@@ -33,6 +34,31 @@ await scenario("an agent's write is retried, and never applies twice", async (sw
   await until(() => swarm.refusals > 1);
   await Promise.all([ada.incr("visits"), swarm.serve()]);
   assert.deepEqual([await ada.get("visits"), ada.id], [3, id]);
+});
+
+await scenario("an agent reports the writes that a restore has lost, once", async (swarm) => {
+  const [file, store] = [`${swarm.directory}/saved`, `${swarm.directory}/store`];
+  const ada = await swarm.agent();
+  const losses = ada.events("writes_lost");
+  const restore = async () => {
+    await swarm.kill();
+    rmSync(store, { recursive: true });
+    swarm.run("snapshot", "restore", file, "--store", store);
+    await swarm.serve();
+    const [{ writes }] = await take(losses, 1);
+    return writes.map(({ revision }) => revision);
+  };
+  await ada.put("kept", 1);
+  swarm.run("snapshot", "save", file, "--store", store);
+  const first = await ada.put("job/a", 1);
+  await swarm.restart();
+  assert.equal(await ada.get("job/a"), 1);
+  const second = await ada.deletePrefix("job/");
+  assert.deepEqual(await restore(), [first.revision, second.revision]);
+
+  const third = await ada.incr("visits");
+  assert.deepEqual(await restore(), [third.revision]);
+  assert.deepEqual([await ada.get("kept"), await ada.get("visits")], [1, undefined]);
 });
 
 await scenario("a failure says whether the call may have taken effect", async (swarm) => {

@@ -1,6 +1,7 @@
 // An agent's membership on a server. One loop sends its calls, which also shows that the program
 // runs. When the membership is gone, as after a restart, that loop opens a new one.
 
+import { AcknowledgedWrites } from "./acknowledged_writes.js";
 import { abortable, backOff, ignore, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
 import {
@@ -12,6 +13,7 @@ import {
   Unsupported,
   WaggleError,
 } from "./errors.js";
+import type { AgentEvent } from "./events.js";
 import type { CallsAccepted, MemberReplyEvent, Membership as Welcome } from "./generated/types.js";
 import { sendHedged } from "./hedged.js";
 import { type JsonObject, sizeOf } from "./json.js";
@@ -50,6 +52,7 @@ export class Membership {
   /** Why the last request failed. Undefined if it succeeded. */
   trouble: WaggleError | undefined;
   private readonly outbox = new Outbox();
+  private readonly writes = new AcknowledgedWrites();
   private server: Transport;
   private stream: MemberStream | undefined;
   private joinRequest: Request | undefined; // repeated unchanged until it is answered
@@ -231,7 +234,8 @@ export class Membership {
     const earlier = this.latest;
     // The agent keeps its exact name, because counter shares and reserves belong to it.
     const name = earlier && { id: earlier.agent, exact_id: true };
-    const body = { ...this.settings(!earlier), sequenced: true, ...name };
+    const writes = this.writes.argument(earlier?.body_bytes ?? 0);
+    const body = { ...this.settings(!earlier), sequenced: true, ...name, ...writes };
     this.joinRequest ??= { method: "POST", path: "members", body, idempotencyKey: uniqueId() };
     const welcome = (await this.request(() => this.joinRequest!).catch((error) => {
       if (earlier && error instanceof Unavailable && error.message.startsWith("id_in_use"))
@@ -246,6 +250,7 @@ export class Membership {
     const ended = new Scope(this.connection.closed);
     const session = (this.latest = { ...welcome, server: this.server, headers, ended });
     this.outbox.limitBodies(welcome.body_bytes!);
+    this.writes.begin(welcome.epoch);
     this.stream = new MemberStream(this.connection, session, {
       position: () => this.outbox.received,
       receive: (id, event) => this.receive(session, id, event),
@@ -264,8 +269,12 @@ export class Membership {
     this.outbox.received = id;
     this.unconfirmedBytes += sizeOf(event);
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) this.wake();
-    if (event.event !== "reply") return this.onEvent(event, session);
+    if (event.event !== "reply") {
+      this.writes.onEvent(event as AgentEvent);
+      return this.onEvent(event, session);
+    }
     const { seq, status, body } = event as MemberReplyEvent;
+    this.writes.note(body as JsonObject);
     this.outbox.reply(seq, outcomeOf(status, body as JsonObject));
   }
 

@@ -21,7 +21,7 @@ std::size_t logged_bytes(const EventLog::Entry& entry) {
 
 bool is_event_without_values(std::string_view name) {
   return name == "caught_up" || name == "claim_lost" || name == "lagged" || name == "link" ||
-         name == "state_request" || name == "watch_ended";
+         name == "state_request" || name == "watch_ended" || name == "writes_lost";
 }
 
 EventLog::Entry gap_entry(std::uint64_t last_id) {

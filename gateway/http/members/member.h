@@ -18,6 +18,7 @@
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/event_log.h"
+#include "gateway/http/members/lost_writes.h"
 #include "ops/observed.h"
 #include "runtime/io/polling/wake_signal.h"
 
@@ -40,6 +41,7 @@ struct MemberOptions {
   bool expected_to_leave = false;  // otherwise expiry counts as a loss only if it holds a task
   // Of an earlier membership, by pattern. Writes under them are refused.
   std::map<std::string, FenceToken> lost_claims{};
+  std::vector<AcknowledgedWrite> acknowledged{};  // in earlier memberships
   // If set, it gets the events instead of the member's log.
   std::function<void(const Json&)> on_event{};
 };
@@ -67,6 +69,7 @@ class Member {
 
   struct State {
     bool joined = false;
+    Epoch epoch{};  // in which it joined
     bool connected = false;
     Error offline_reason{Code::kUnavailable, "no coordinator answers"};
     std::optional<Error> ending{};  // why it is ending or has ended

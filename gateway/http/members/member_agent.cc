@@ -281,6 +281,14 @@ bool MemberAgent::holds_task() {
   return found;
 }
 
+Epoch MemberAgent::epoch() {
+  Epoch current;
+  if (joined_)
+    executor_->runtime().inspect(
+        [&](const Agent& agent) { current = agent.replica().cursor().epoch; });
+  return current;
+}
+
 void MemberAgent::close(bool as_lost) {
   if (as_lost) executor_->leave_as_lost();
   calls_->close();

@@ -55,6 +55,7 @@ class MemberAgent {
   void close(bool as_lost);
 
   [[nodiscard]] bool holds_task();
+  [[nodiscard]] Epoch epoch();
   // True if a state request among the events up to this id is still open.
   [[nodiscard]] bool awaits_answer(std::uint64_t event_id) const;
   [[nodiscard]] bool joined() const { return joined_; }

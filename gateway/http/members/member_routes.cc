@@ -33,7 +33,8 @@ const Operation& open_member_operation() {
                      {"observer", kFlag, "", "Only read and watch"},
                      {"answers_state_requests", kFlag, "", "Get state_request events"},
                      {"sequenced", kFlag, "", "Send numbered calls"},
-                     {"lost_claims", kNumberMap, "", "Fencing tokens by pattern"}}};
+                     {"lost_claims", kNumberMap, "", "Fencing tokens by pattern"},
+                     {"acknowledged", kWrites, "", "Writes of earlier memberships"}}};
   return kOpen;
 }
 
@@ -70,6 +71,11 @@ Result<MemberOptions> check_member_options(Json settings) {
   if (const Json* claims = arguments.find("lost_claims"))
     if (const Status valid = add_lost_claims(*claims, options); !valid)
       return failed(Code::kRejected, R"("lost_claims": )" + valid.error().text);
+  if (const Json* list = arguments.find("acknowledged")) {
+    Result<std::vector<AcknowledgedWrite>> writes = parse_acknowledged(*list);
+    if (!writes) return std::unexpected(writes.error());
+    options.acknowledged = *std::move(writes);
+  }
   return options;
 }
 
@@ -161,10 +167,14 @@ Response MemberRoutes::open(Connection& connection, const Caller& caller, const 
 }
 
 Response MemberRoutes::join(const Caller& caller, const MemberOptions& options) {
+  const Result<Json> lost = find_lost_writes(caller, options.acknowledged);
+  if (!lost) return error_response(lost.error());
   const Result<std::shared_ptr<Member>> member = host_.open(caller, options);
   if (!member) return error_response(member.error());
+  if (!lost->is_null()) (*member)->events().append(*lost, (*member)->copy_stamp());
   Json reply = Json::object({{"member", (*member)->secret()}});
-  return json_response(reply.add_all(membership_json(**member)).set("body_bytes", body_bytes_));
+  reply.add_all(membership_json(**member)).set("body_bytes", body_bytes_);
+  return json_response(reply.set("epoch", to_hex((*member)->state().epoch.value())));
 }
 
 OrResponse<std::shared_ptr<Member>> MemberRoutes::find(const RequestHead& request,

@@ -51,6 +51,12 @@ StreamError: The stream ends
   code Code: Result code
   text string: Explanation for people
 
+AcknowledgedWrite: A committed write of an earlier membership
+  epoch string: The swarm's epoch at that time
+  revision integer: From the write's reply
+  incarnation? string: From the write's reply
+  seq? integer: From the write's reply
+
 MemberRequest: The settings of a new membership
   id? string: Agent id, or an instance such as ada~2; by default the token's name, or generated
   exact_id? boolean: Fail if the id is in use; implied if it names an instance
@@ -59,6 +65,7 @@ MemberRequest: The settings of a new membership
   answers_state_requests? boolean: Receive a `state_request` event in each sync round
   sequenced? boolean: Send numbered calls; an open stream then does not keep the membership alive
   lost_claims? {integer}: Tokens of an earlier membership by pattern; writes under them are refused
+  acknowledged? AcknowledgedWrite[]: Up to 1,024 writes; `writes_lost` reports those that are gone
 
 Membership: An open membership
   member string: The secret to send in the header Waggle-Member
@@ -66,6 +73,7 @@ Membership: An open membership
   swarm string: Swarm name
   ttl_millis integer: The membership expires after this time without contact
   body_bytes? integer: The largest request body that the server accepts
+  epoch? string: The swarm's epoch
 
 PolledEvent: An event of a member's stream
   id integer: Event id

@@ -112,6 +112,13 @@ class Sequence(MemberCase):
         self.assertEqual(self.send(1)["accepted"], 0)
         Member(self)("members/calls", 400, seq=1)
 
+    def test_malformed_acknowledged_writes_are_refused(self):
+        write = {"epoch": "0123456789abcdef", "revision": 1}
+        for writes in (7, [7], [{}], [write | {"epoch": "0123"}], [write | {"revision": -1}],
+                       [write | {"key": "k"}], [write] * 1025):
+            refusal = self.call("/v1/members", {"acknowledged": writes}, status=400)
+            self.assertIn("acknowledged", refusal["text"])
+
     def test_writes_under_the_claims_of_an_earlier_membership_are_denied(self):
         token = self.ada("claim", pattern="plan/*")["token"]
         self.ada.leave()
