@@ -38,6 +38,17 @@ def quickstart() -> tuple[str, list[str]]:
     return commands, [line for line in lines if not line.startswith("$ ")]
 
 
+def check_output(name: str, done: subprocess.CompletedProcess[str], expected: list[str]) -> None:
+    """Exits unless the script succeeded and printed these lines in order."""
+    if done.returncode != 0:
+        sys.exit(f"{done.stdout}\n{name}: the check ended with status {done.returncode}")
+    rest = done.stdout
+    for line in expected:
+        _, found, rest = rest.partition(line)
+        if not found:
+            sys.exit(f"{done.stdout}\n{name}: the output lacks this line: {line}")
+
+
 def add_python(root: MinimalRoot, python: Path) -> Path:
     """Returns the interpreter's path within the root."""
     query = "import sys, sysconfig; print(sys.base_prefix); print(sysconfig.get_path('stdlib'))"
@@ -80,13 +91,7 @@ def check(package: Path, python: Path) -> None:
     except subprocess.TimeoutExpired as expired:
         printed = (expired.output or b"").decode(errors="replace")
         sys.exit(f"{printed}\n{package.name}: not finished after {SECONDS} s")
-    if done.returncode != 0:
-        sys.exit(f"{done.stdout}\n{package.name}: the check ended with status {done.returncode}")
-    rest = done.stdout
-    for line in expected:
-        _, found, rest = rest.partition(line)
-        if not found:
-            sys.exit(f"{done.stdout}\n{package.name}: the output lacks this line: {line}")
+    check_output(package.name, done, expected)
     print(f"checked {package.name} in {time.monotonic() - started:.1f} s")
 
 
