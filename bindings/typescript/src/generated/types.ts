@@ -2284,6 +2284,8 @@ export type Membership = {
   ttl_millis: number;
   /** The largest request body that the server accepts */
   body_bytes?: number;
+  /** The swarm's epoch */
+  epoch?: string;
 };
 
 /** A server-sent event, with its data parsed as JSON */
@@ -5327,6 +5329,8 @@ export type LostWrites = {
   incarnation: string;
   /** Sequence number of the last lost write */
   seq: number;
+  /** Its revision, if an HTTP member named the write in `acknowledged` */
+  revision?: number;
 };
 
 /** An offer that a round could not use */
