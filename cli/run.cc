@@ -104,11 +104,14 @@ Status apply_flags(const CommandLine& line, Config& config) {
   return {};
 }
 
+bool runs_guard(const CommandLine& line) {
+  return line.run == guard_status || line.operation == find_operation("guard_check");
+}
+
 NamedSettings repository_settings(const CommandLine& line) {
   // Invalid settings must not prevent their own removal.
   if (line.run == serve || (line.run == install_guard && line.arguments.flag("remove"))) return {};
-  const bool for_guard = line.run == install_guard || line.run == guard_status ||
-                         line.operation == find_operation("guard_check");
+  const bool for_guard = line.run == install_guard || runs_guard(line);
   const WorktreePtr worktree = acting_worktree();
   return worktree ? guard::read_settings(*worktree, for_guard) : NamedSettings();
 }
@@ -121,14 +124,32 @@ Status enter_claimed_worktree(const CommandLine& line) {
   return entered;
 }
 
-}  // namespace
-
-Result<Config> command_config(const CommandLine& line) {
-  Result<Config> config = load_config(line.config, nullptr, repository_settings(line));
+Result<Config> load_command_config(const CommandLine& line, const NamedSettings& repository) {
+  // A named file overrides the repository's settings, but a hook only inherits WAGGLE_CONFIG.
+  std::optional<std::string> file = line.config;
+  if (std::string named = variable_or_empty("WAGGLE_CONFIG");
+      !file && !named.empty() && !runs_guard(line))
+    file = std::move(named);
+  Result<Config> config = load_config(file, nullptr, repository);
   if (!config) return config;
   if (const Status applied = apply_flags(line, *config); !applied)
     return std::unexpected(applied.error());
   return config;
+}
+
+}  // namespace
+
+Result<Config> command_config(const CommandLine& line) {
+  NamedSettings repository = repository_settings(line);
+  Result<Config> config = load_command_config(line, repository);
+  const auto installed = repository.find("client.coordinator");
+  if (!config || runs_guard(line) || installed == repository.end() ||
+      installed->second == config->coordinator || !repository.contains("client.key"))
+    return config;
+  // Another coordinator would not accept the worktree's keys.
+  repository.erase("client.key");
+  repository.erase("client.coordinator_key");
+  return load_command_config(line, repository);
 }
 
 int run(int argc, char** argv) {

@@ -1,6 +1,7 @@
 #include "cli/args/operation_request.h"
 
 #include <algorithm>
+#include <cctype>
 #include <cstdlib>
 #include <map>
 #include <utility>
@@ -72,11 +73,20 @@ Status arrange_message_words(Arguments& arguments) {
   return {};
 }
 
-Status warn_of_braces(Arguments& arguments) {
-  for (const std::string& path : arguments.texts("path"))
-    if (path.find('}', path.find(',', path.find('{'))) != std::string::npos)
-      say(fmt::format("the braces in '{}' are literal; give --path for each alternative",
-                      printable(path, 200)));
+// Such names are valid, but the claim would probably miss the files that were meant.
+Status warn_of_literal_paths(Arguments& arguments) {
+  for (const std::string& path : arguments.texts("path")) {
+    const std::string shown = printable(path, 200);
+    const std::size_t escape = path.find('\\');
+    if (path.find('}', path.find(',', path.find('{'))) != std::string::npos) {
+      say(fmt::format("the braces in '{}' are literal; give --path for each alternative", shown));
+    } else if (path.find_first_of(",\n") != std::string::npos && !is_present(path)) {
+      say(fmt::format("'{}' is one path; give --path for each of several", shown));
+    } else if (escape != std::string::npos &&
+               std::isalnum(static_cast<unsigned char>(path[escape + 1])) != 0) {
+      say(fmt::format("the backslash in '{}' is an escape; separate directories with '/'", shown));
+    }
+  }
   return {};
 }
 
@@ -214,7 +224,7 @@ ArgumentHooks hooks_of(const Operation& operation) {
       {"insert", {.expand = arrange_inserted_text}},
       {"append", {.expand = arrange_inserted_text}},
       {"erase", {.expand = set_erased_type}},
-      {"claim", {.expand = warn_of_braces}},
+      {"claim", {.expand = warn_of_literal_paths}},
       {"task_add", {.expand = add_trace_context}},
       {"task_wait", {.timeout_parameter = "wait"}},
       {"message_send", {.expand = arrange_message_words, .load = load_message_body}},

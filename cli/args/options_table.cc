@@ -277,6 +277,9 @@ const char* token_variable(const Arguments& arguments) {
 Status complete_claim_arguments(CommandFunction* function, Arguments& arguments) {
   if (!arguments.has("pattern") && !arguments.has("path"))
     return failed(Code::kRejected, "PATTERN is required, or --path for files");
+  if (function != claim_run && arguments.has("pattern") && arguments.has("path"))
+    return failed(Code::kRejected,
+                  "--path excludes PATTERN; repeat --path for each path, and quote wildcards");
   if (function != claim_run) return {};
   std::vector<std::string> words = arguments.texts("command");
   if (arguments.has("pattern") && arguments.has("path")) {

@@ -28,6 +28,22 @@ std::string pending_commit() {
   return variable_or_empty("WAGGLE_GUARD_COMMIT");
 }
 
+// A directory also stands for the files in it that git does not ignore.
+std::vector<std::string> with_directory_contents(std::vector<std::string> paths) {
+  namespace fs = std::filesystem;
+  for (std::size_t i = 0; i < paths.size(); ++i) {
+    const fs::path directory = paths[i];
+    if (std::error_code ignored; !fs::is_directory(fs::symlink_status(directory, ignored)))
+      continue;
+    const auto listed =
+        run_git(directory, {"ls-files", "-z", "--cached", "--others", "--exclude-standard"});
+    for (const std::string& name : output_fields(listed.value_or(""), '\0'))
+      // A submodule that is not checked out lists itself.
+      if (!name.starts_with("./") && !name.starts_with("../")) paths.push_back(directory / name);
+  }
+  return paths;
+}
+
 // Nobody can have claimed a file that is in no repository, so it is left out.
 std::vector<WorktreeFiles> group_by_worktree(const std::vector<std::string>& paths) {
   std::vector<WorktreeFiles> groups;
@@ -51,7 +67,8 @@ std::vector<WorktreeFiles> group_by_worktree(const std::vector<std::string>& pat
 Result<std::vector<WorktreeFiles>> files_to_check(const Arguments& arguments) {
   if (arguments.flag("staged") == arguments.has("paths"))
     return wrong("give either PATH or --staged");
-  if (arguments.has("paths")) return group_by_worktree(arguments.texts("paths"));
+  if (arguments.has("paths"))
+    return group_by_worktree(with_directory_contents(arguments.texts("paths")));
   const WorktreePtr worktree = current_worktree();
   if (!worktree) return wrong("the current directory is not in a git repository");
   Result<std::vector<std::string>> paths = guard::changed_paths(*worktree, pending_commit());
@@ -117,8 +134,6 @@ int check_guard(const CommandLine& line, const Config& config) {
                     "holder's name{}",
                     file_holder_name(line.arguments.text("agent")),
                     config.key.empty() ? "" : " and WAGGLE_KEY to its key"));
-  if (!pending_commit().empty())
-    say("your changes are kept; `git status` shows how to continue or undo them");
   return exit_code(total.code);
 }
 

@@ -24,9 +24,8 @@ void warn_if_unreachable(Config config) {
 }
 
 Status add_guard(const Worktree& worktree, const std::vector<WorktreePtr>& related) {
-  Status done = guard::write_scripts(worktree);
-  if (done) done = guard::add_transaction_hook(worktree);
-  return done ? guard::add_optional_hooks(worktree, related) : done;
+  const Status done = guard::write_scripts(worktree);
+  return done ? guard::add_hooks(worktree, related) : done;
 }
 
 Status remove_guard(const Worktree& worktree, const std::vector<WorktreePtr>& related) {
@@ -68,8 +67,6 @@ int install_guard(const CommandLine& line, const Config& config) {
   if (done) done = change_guard(*related, installing);
   if (!done) return fail(done.error(), line.json);
   if (installing) warn_if_unreachable(config);
-  if (installing && guard::git_lacks_transaction_hook())
-    say("git before 2.28 lets the guard check at most `git commit`; upgrade git");
   if (line.json) {
     const Json out =
         Json::object({{"hook", (current.hooks / guard::kTransactionHook.name).string()},

@@ -22,8 +22,8 @@ struct GuardState {
 GuardState probe_guard(const Worktree& worktree, std::int64_t timeout_millis) {
   if (const std::string problem = guard::hook_problem(worktree); !problem.empty())
     return {"unchecked", problem + "; run `waggle guard install`"};
-  if (guard::git_lacks_transaction_hook())
-    return {"unchecked", "the guard needs git 2.28 or later"};
+  if (const Status recent = guard::check_git_version(); !recent)
+    return {"unchecked", recent.error().text};
   if (variable_or_empty("WAGGLE_GUARD") == "off") return {"unchecked", "WAGGLE_GUARD is off"};
   const ProgramOutput probe = capture_program(outside_hook(
       {"sh", "-c",

@@ -45,10 +45,4 @@ Status remove_file(const fs::path& file) {
   return error ? file_failure(file, error) : Status();
 }
 
-std::string shell_word(std::string_view text) {
-  std::string word = "'";
-  for (const char c : text) word += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
-  return word + "'";
-}
-
 }  // namespace waggle::cli::guard

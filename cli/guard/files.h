@@ -3,7 +3,6 @@
 
 #include <filesystem>
 #include <string>
-#include <string_view>
 
 #include "base/status.h"
 
@@ -15,7 +14,5 @@ namespace waggle::cli::guard {
                                  const std::filesystem::path& to);
 // Succeeds if there is no such file.
 [[nodiscard]] Status remove_file(const std::filesystem::path& file);
-
-[[nodiscard]] std::string shell_word(std::string_view text);
 
 }  // namespace waggle::cli::guard

@@ -10,14 +10,13 @@ namespace waggle::cli::guard {
 
 // Adds the hook that checks commits. Git ignores the file if it is new and inside the worktree.
 [[nodiscard]] Status add_transaction_hook(const Worktree& worktree);
-// Adds the hooks that the check does not depend on, wherever they disturb nothing. They may be
-// files of the project. `related` is the result of related_worktrees().
-[[nodiscard]] Status add_optional_hooks(const Worktree& worktree,
-                                        const std::vector<WorktreePtr>& related);
+// Adds all hooks, some of which may be files of the project. Warns if only `git commit` can be
+// checked, and fails if nothing can. `related` is the result of related_worktrees().
+[[nodiscard]] Status add_hooks(const Worktree& worktree, const std::vector<WorktreePtr>& related);
 [[nodiscard]] Status remove_hooks(const Worktree& worktree,
                                   const std::vector<WorktreePtr>& related);
 
-[[nodiscard]] bool git_lacks_transaction_hook();
+[[nodiscard]] Status check_git_version();
 // Why the guard would not be the first thing that the worktree's hook runs. Empty if it would.
 [[nodiscard]] std::string hook_problem(const Worktree& worktree);
 // Says so if the repository has a guard that misses this worktree. Accepts null.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/guard/files.h"
+#include "cli/guard/shell_text.h"
 
 namespace waggle::cli::guard {
 namespace {
@@ -57,12 +58,18 @@ if [ "$WAGGLE_GUARD" = probe ]; then
 fi
 
 [ "$WAGGLE_GUARD" != off ] || exit 0
-case $(git_command "$1") in
+# Each run of husky overwrites the hook that extends the guard to new worktrees.
+if [ -f .husky/_/h ] && ! grep -qs waggle-guard .husky/post-checkout .husky/_/post-checkout; then
+  (export WAGGLE_GUARD=extend && run_waggle guard install) >/dev/null 2>&1
+fi
+command=$(git_command "$1")
+case $command in
   commit | revert | cherry-pick | am) ;;
   'commit --no-verify')
     # Git passes this option itself when it commits for another command.
     parent=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$1/status")
-    case $(git_command "$parent" 2>/dev/null) in
+    command=$(git_command "$parent" 2>/dev/null)
+    case $command in
       revert | cherry-pick) ;;
       # Only --continue uses this file. A rebase's other commits repeat earlier changes.
       rebase) tr '\0' '\n' <"/proc/$1/cmdline" | grep -q '/rebase-merge/message$' || exit 0 ;;
@@ -73,8 +80,15 @@ esac
 while read -r _ commit ref; do
   case $ref in HEAD | refs/heads/*)
     export WAGGLE_GUARD_COMMIT="$commit"
-    run_waggle guard check --staged
-    exit ;;
+    run_waggle guard check --staged && exit
+    case $command in
+      commit) advice="\`git commit -C $commit\` reuses the message" ;;
+      am | rebase) advice="use \`git $command --continue\` later, or \`--abort\`" ;;
+      *) advice="use \`git commit -C $commit\` later, or undo them with \`git $command --abort\`"
+        advice="$advice (\`git reset --merge\` if no $command is in progress)" ;;
+    esac
+    echo "waggle: your changes are kept; $advice" >&2
+    exit 1 ;;
   esac
 done
 )sh";
@@ -88,7 +102,9 @@ const Hook kTransactionHook{
   waggle_refs=$(cat)
   case $waggle_refs in *' HEAD'* | *' refs/heads/'*)
     waggle_guard="$(git rev-parse --git-common-dir 2>/dev/null || :)/waggle-guard-transaction"
-    if [ -f "$waggle_guard" ]; then echo "$waggle_refs" | sh "$waggle_guard" "$PPID" || exit 1; fi
+    [ ! -f "$waggle_guard" ] || sh "$waggle_guard" "$PPID" <<WAGGLE_REFS || exit 1
+$waggle_refs
+WAGGLE_REFS
   esac
   [ -z "$waggle_refs" ] || exec <<WAGGLE_REFS
 $waggle_refs

@@ -7,6 +7,7 @@
 
 #include "cli/guard/files.h"
 #include "cli/guard/scripts.h"
+#include "cli/guard/shell_text.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
 
@@ -17,24 +18,6 @@ namespace fs = std::filesystem;
 
 fs::path keys_file(const Worktree& worktree) {
   return worktree.git_directory / "waggle-keys";
-}
-
-std::string default_variable(std::string_view name, std::string_view value) {
-  return fmt::format("[ -n \"${0}\" ] || export {0}={1}\n", name, shell_word(value));
-}
-
-// The value that default_variable() wrote into the file, or an empty string.
-std::string stored_variable(const fs::path& file, std::string_view name) {
-  constexpr std::string_view kQuote = R"('\'')";
-  const std::string text = file_text(file);
-  const std::string assignment = fmt::format("export {}='", name);
-  std::size_t at = text.find(assignment);
-  if (at == std::string::npos) return {};
-  at += assignment.size();
-  std::string value = text.substr(at, text.find("'\n", at) - at);
-  for (at = 0; (at = value.find(kQuote, at)) != std::string::npos; ++at)
-    value.replace(at, kQuote.size(), "'");
-  return value;
 }
 
 Result<std::string> git_config(const Worktree& worktree, std::vector<std::string> arguments) {
@@ -108,7 +91,7 @@ NamedSettings read_settings(const Worktree& worktree, bool for_guard) {
   }
   if (!installed && !(for_guard && is_present(old_script))) return settings;
   const auto read = [&](const char* name, const fs::path& file, const char* variable) {
-    if (std::string value = stored_variable(file, variable); !value.empty())
+    if (std::string value = stored_variable(file_text(file), variable); !value.empty())
       settings[name] = std::move(value);
   };
   read("client.coordinator", old_script, "WAGGLE_COORDINATOR");

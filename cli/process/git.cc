@@ -39,6 +39,11 @@ fs::path git_location(const fs::path& directory, const std::string& option) {
   return text.substr(0, text.rfind('\n'));
 }
 
+void set_superproject(Worktree& worktree, const fs::path& main, WorktreePtr above) {
+  worktree.prefix = above->prefix + main.lexically_relative(above->root).string() + '/';
+  worktree.superproject = std::move(above);
+}
+
 void find_superproject(Worktree& worktree) {
   // Git knows the superproject only of a submodule's main worktree.
   const fs::path main = worktree.is_linked()
@@ -47,18 +52,25 @@ void find_superproject(Worktree& worktree) {
   if (!main.has_relative_path()) return;
   WorktreePtr above = worktree_around(main.parent_path());
   if (!above || git_location(main, "--show-superproject-working-tree") != above->root) return;
-  worktree.prefix = above->prefix + main.lexically_relative(above->root).string() + '/';
-  worktree.superproject = std::move(above);
+  set_superproject(worktree, main, std::move(above));
 }
 
 WorktreePtr ask_git_for_worktree(const fs::path& directory) {
-  const std::vector<std::string> lines =
-      output_fields(run_git(directory, {"rev-parse", "--show-toplevel", "--git-dir",
-                                        "--git-common-dir", "--git-path", "hooks"})
-                        .value_or(""),
-                    '\n');
-  if (lines.size() != 4) return nullptr;
+  const auto ask = [&](const char* first) {
+    return output_fields(run_git(directory, {"rev-parse", first, "--git-dir", "--git-common-dir",
+                                             "--git-path", "hooks"})
+                             .value_or(""),
+                         '\n');
+  };
   const fs::path base = directory.empty() ? fs::path(".") : directory;
+  std::vector<std::string> lines = ask("--show-toplevel");
+  if (lines.empty()) {
+    // A directory of worktrees often has their bare repository as its `.git`.
+    lines = ask("--is-bare-repository");
+    if (lines.empty() || lines[0] != "true") return nullptr;
+    lines[0] = without_links(base);
+  }
+  if (lines.size() != 4) return nullptr;
   auto worktree = std::make_shared<Worktree>();
   worktree->root = lines[0];
   worktree->git_directory = without_links(base / lines[1]);
@@ -81,6 +93,10 @@ WorktreePtr worktree_without_git(const fs::path& root) {
       without_links(root / (link.starts_with(kLink) ? link.substr(kLink.size()) : ".git"));
   worktree->common_directory =
       without_links(worktree->git_directory / first_line_of(worktree->git_directory / "commondir"));
+  if (WorktreePtr above = root.has_relative_path() ? worktree_around(root.parent_path()) : nullptr;
+      above && !worktree->is_linked() &&
+      is_within(worktree->git_directory, above->git_directory / "modules"))
+    set_superproject(*worktree, root, std::move(above));
   return worktree;
 }
 
@@ -121,9 +137,11 @@ Result<std::vector<fs::path>> neighbour_roots(const Worktree& worktree) {
       if (entry.starts_with("160000 "))
         roots.push_back(worktree.root / entry.substr(entry.find('\t') + 1));
   }
-  for (const std::string& line : output_fields(*list, '\n'))
+  for (const std::string& line : output_fields(*list, '\n')) {
     if (line.starts_with(kWorktreeLine))
       roots.push_back(without_links(line.substr(kWorktreeLine.size())));
+    if (line == "bare" && !roots.empty()) roots.pop_back();
+  }
   return roots;
 }
 
@@ -134,7 +152,8 @@ WorktreePtr worktree_around(const fs::path& path) {
   for (std::string rest = path.native() + '/'; rest.contains('/');) {
     rest.resize(rest.rfind('/'));
     if (struct stat marker{}; !rest.ends_with('/') && stat((rest + "/.git").c_str(), &marker) == 0)
-      return cached_worktree(rest.empty() ? "/" : rest, marker.st_ino);
+      if (WorktreePtr found = cached_worktree(rest.empty() ? "/" : rest, marker.st_ino))
+        return found;
   }
   return nullptr;
 }

@@ -35,6 +35,10 @@ bool is_bare_path(const std::string& given) {
   return !first.empty() && first != "." && first != "..";
 }
 
+std::string unmarked_path(const std::string& given) {
+  return given.substr(given.starts_with(kFileMark) ? kFileMark.size() : 0);
+}
+
 std::string worktree_label(const Worktree& worktree) {
   if (worktree.superproject && !worktree.is_linked()) return worktree_label(*worktree.superproject);
   char host[HOST_NAME_MAX + 1] = {};
@@ -133,15 +137,15 @@ std::optional<RepositoryFile> locate_file(const std::string& given, PathBase bas
 
 std::optional<std::string> path_to_claim(const std::string& given) {
   const bool marked = given.starts_with(kFileMark);
-  const std::optional<RepositoryFile> file =
-      locate_file(given.substr(marked ? kFileMark.size() : 0), PathBase::kRoot);
+  const std::optional<RepositoryFile> file = locate_file(unmarked_path(given), PathBase::kRoot);
   if (!file) return std::nullopt;
   return marked || file->is_file ? std::string(kFileMark) + file->path : file->path;
 }
 
 Status act_on_claimed_paths(const std::vector<std::string>& paths, bool taking) {
   WorktreePtr first;
-  for (const std::string& given : paths) {
+  for (const std::string& path : paths) {
+    const std::string given = unmarked_path(path);
     if (Status meant = taking ? check_path_from_root(given) : Status(); !meant) return meant;
     const std::optional<RepositoryFile> file = locate_file(given, PathBase::kRoot);
     if (!file || !file->worktree) continue;

@@ -12,6 +12,8 @@
 #include "base/check.h"
 #include "base/json/json_document.h"
 #include "cli/config/config.h"
+#include "cli/guard/scripts.h"
+#include "cli/guard/shell_text.h"
 #include "crdt/amount.h"
 #include "crdt/op_bytes.h"
 #include "features/claims/path_list.h"
@@ -104,7 +106,19 @@ void try_path_claim(std::string_view text) {
     WAGGLE_CHECK(*again == *claim, "two names for one claim");
 }
 
+void try_guard_file(const std::string& text) {
+  (void)guard::stored_variable(text, "WAGGLE_KEY");
+  WAGGLE_CHECK(guard::stored_variable(guard::default_variable("KEY", text), "KEY") == text);
+  const std::string_view call = guard::kTransactionHook.call;
+  const std::string hook = guard::with_call(text, call);
+  if (text.contains(call)) return;
+  WAGGLE_CHECK(guard::is_shell_script(hook) == guard::is_shell_script(text));
+  WAGGLE_CHECK(guard::with_call(hook, call) == hook, "installing again changes a hook");
+  WAGGLE_CHECK(guard::without_part(hook, call) == text, "removing does not restore a hook");
+}
+
 void try_words(std::string_view text) {
+  try_guard_file(std::string(text));
   try_path_claim(text);
   if (const auto amount = parse_amount(text); told(amount))
     WAGGLE_CHECK(parse_amount(to_text(*amount)) == *amount, "an amount changes when it is printed");
@@ -135,6 +149,7 @@ Seeds seeds() {
       {"size",
        "\4"
        "64KiB"},
+      {"hook", "\4#!/usr/bin/env bash\nexport WAGGLE_KEY='it'\\''s'\n"},
       {"number", "\4-2.50e-3"},
       {"path", "\4/a~0b/c~1d"},
   };

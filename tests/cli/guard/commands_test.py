@@ -70,7 +70,8 @@ class GitCommands(GuardCase):
         self.sh("git rebase change; git reset --hard mine; git rebase --apply change; "
                 "git reset --hard mine; git merge --no-commit change; git commit; "
                 "git checkout -b commit start; git pull --ff-only . change; "
-                "echo 5 >taken; git stash; git stash pop; git gc; git commit -nam forced")
+                "echo 5 >taken; git stash; git stash pop; git gc; "
+                "git fetch . change:fetched; git commit -nam forced")
         self.env["WAGGLE_TIMEOUT"] = "100ms"
         self.refused("git revert HEAD", reason="WAGGLE_GUARD=off")
         self.assertEqual(self.states(), ["refused"])
@@ -79,6 +80,17 @@ class GitCommands(GuardCase):
         self.refused("WAGGLE_AGENT=ada git am ../patch ../patch", reason="does not apply")
         self.sh("git am --abort")
         self.assert_clean_at("start")
+
+    def test_a_refusal_says_how_to_conclude_the_command(self) -> None:
+        refusal = self.attempt("git reset --hard change; git revert --no-edit change").stderr
+        self.sh("WAGGLE_AGENT=ada " + refusal.split("`")[1])
+        self.assertEqual(self.sh("git log -1 --format=%s; git diff start"), 'Revert "change"')
+        self.refused("git am ../patch", reason="`git am --continue`")
+
+    def test_a_large_transaction_passes_a_hook_with_pipefail(self) -> None:
+        self.write(self.hooks / "reference-transaction", "#!/usr/bin/env -S bash -euo pipefail\n")
+        self.install()
+        self.sh("seq -f 'create refs/heads/b%g HEAD' 1000 | git update-ref --stdin")
 
 
 if __name__ == "__main__":

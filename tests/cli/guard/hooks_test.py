@@ -32,8 +32,16 @@ class Hooks(GuardCase):
         self.assert_removes_cleanly()
         self.assertEqual(hook.read_text(), text)
 
-    def test_installing_fails_where_the_hook_cannot_be_added(self) -> None:
-        self.write(self.hooks / "reference-transaction", "#!/usr/bin/env python3\n")
+    def test_only_git_commit_is_checked_beside_a_foreign_transaction_hook(self) -> None:
+        (self.hooks / "reference-transaction").symlink_to("/bin/true")
+        self.assertIn("checks only `git commit`", self.sh("waggle guard install --swarm shop 2>&1"))
+        self.refused("echo more >>taken; git commit -am change")
+        self.refused("waggle guard status", reason="is a link")
+        self.assert_removes_cleanly()
+
+    def test_installing_fails_where_no_hook_can_be_added(self) -> None:
+        for name in "reference-transaction", "pre-commit":
+            self.write(self.hooks / name, "#!/usr/bin/env python3\n")
         self.refused("waggle guard install", reason="not an executable shell script")
         self.assertEqual(self.states(), ["unchecked"])
         self.refused("git config core.hooksPath free; waggle guard install", reason="cannot change")
@@ -74,6 +82,18 @@ class Hooks(GuardCase):
         self.assertEqual(self.states("../a"), ["checked"] * 3)
         self.assert_guarded("../c")
 
+    def test_a_bare_repository_can_hold_its_worktrees(self) -> None:
+        self.sh("git clone --bare . ../all/.git; git -C ../all worktree add one")
+        self.install("../all/one")
+        self.assertEqual(self.states("../all/one"), ["checked"])
+        self.assertIn("ada", self.sh("waggle guard install; waggle claim ls", "../all"))
+        self.assert_guarded("../all/one")
+
+    def test_a_project_without_husky_gets_no_file(self) -> None:
+        self.sh("echo {} >package.json; git add .; git commit -m package")
+        self.install()
+        self.assertEqual(self.sh("git status --short --ignored"), "")
+
     def test_repositories_that_share_hooks_do_not_affect_each_other(self) -> None:
         self.sh('git config --global core.hooksPath "$HOME/hooks"')
         self.install()
@@ -81,6 +101,7 @@ class Hooks(GuardCase):
         self.install("../second")
         self.assert_removes_cleanly()
         self.assert_guarded("../second")
+        self.assertEqual(self.sh("ls ~/hooks"), "reference-transaction")
 
     def test_invalid_settings_can_be_removed(self) -> None:
         self.install()

@@ -6,6 +6,8 @@ import pathlib
 import program
 from guard_case import GuardCase
 
+HUSKY_PACKAGE = '{"devDependencies": {"husky": "9"}}\n'
+
 
 class Managers(GuardCase):
     def setUp(self) -> None:
@@ -36,7 +38,7 @@ class Managers(GuardCase):
         self.sh("test -e ../ran")
 
     def check_husky(self, guard_first: bool) -> None:
-        self.write("package.json", "{}\n")
+        self.write("package.json", HUSKY_PACKAGE)
         self.check_manager(guard_first, "husky init; echo 'touch ../ran' >.husky/pre-commit",
                            "husky")
 
@@ -78,6 +80,15 @@ class Managers(GuardCase):
         for where in ("../early", "../late"):
             self.assert_guarded(where)
             self.assertEqual(self.sh("git status --short", where), "")
+
+    def test_new_worktrees_are_checked_if_husky_comes_second(self) -> None:
+        self.write("package.json", HUSKY_PACKAGE)
+        self.install()
+        self.sh("husky; git worktree add ../second; cd ../second; git worktree add ../third")
+        self.assertEqual(self.states(), ["checked"] * 3)
+        self.assert_guarded("../third")
+        self.assert_removes_cleanly()
+        self.assertEqual(self.sh("git status --short --ignored", "../third"), "")
 
     def test_husky_restores_the_guard_after_a_full_clean(self) -> None:
         self.sh("husky")

@@ -17,8 +17,12 @@ class Paths(GuardCase):
         self.refused(f"{take} -- true", reason="ada")
         self.sh(f"{take} --swarm other -- true; WAGGLE_SWARM=other {take} -- true; "
                 f"{take} --config ~/.config/waggle/waggle.toml -- true")
+        self.env["WAGGLE_CONFIG"] = str(self.directory / ".config/waggle/waggle.toml")
+        self.sh(f"{take} -- true")
+        self.assert_guarded()
 
     def test_a_key_belongs_to_one_worktree(self) -> None:
+        without_keys = self.endpoint
         self.sh("waggle keys new hive.key; waggle keys new bob.key; "
                 "waggle keys authorize bob.key.pub --id bob --authorized-keys authorized_keys")
         self.serve("--memory", "--key", self.main / "hive.key")
@@ -26,6 +30,7 @@ class Paths(GuardCase):
                 "--coordinator-key hive.key.pub; git worktree add ../second; mkdir src; cd src; "
                 "waggle claim take --path free; echo 2 >../free; git commit -am change")
         self.refused("waggle claim ls", "../second", reason="requires a key")
+        self.sh(f"waggle claim ls --coordinator {without_keys}")
 
     def test_a_file_is_checked_for_its_own_worktree_from_anywhere(self) -> None:
         self.install()
@@ -62,6 +67,22 @@ class Paths(GuardCase):
                     f"waggle claim release --path {path} --token $token", "src")
         self.refused("waggle claim take --path b.c", "src", reason="write './b.c'")
         self.assertIn("write './c.c'", self.attempt("waggle claim take --path c.c", "src").stderr)
+
+    def test_a_marked_path_uses_the_settings_of_its_worktree(self) -> None:
+        self.install()
+        self.refused(f'waggle claim take --path ":(file){self.main}/taken"', "..", reason="ada")
+
+    def test_checking_a_directory_checks_its_files(self) -> None:
+        self.install()
+        self.sh("mkdir -p src/deep; touch src/a.c; waggle claim take --path '**/*.md' --as ada; "
+                "waggle guard check src")
+        self.refused("touch src/deep/a.md; waggle guard check src", reason="'src/deep/a.md'")
+        self.refused("waggle guard check .", reason="'taken'")
+
+    def test_several_paths_in_one_word_are_pointed_out(self) -> None:
+        for words, advice in (("a.c,b.c", "is one path"), ("'a.c\nb.c'", "is one path"),
+                              (r"'src\a.c'", "backslash"), ("a.c b.c", "repeat --path")):
+            self.assertIn(advice, self.attempt(f"waggle claim take --path {words}").stderr)
 
     def test_the_number_of_git_processes_does_not_grow_with_the_paths(self) -> None:
         self.install()
@@ -102,6 +123,17 @@ class Submodules(GuardCase):
     def test_a_bump_is_refused_without_the_files_of_the_submodule(self) -> None:
         self.sh("waggle claim take --path lib.js --as ada; git submodule deinit lib.js")
         self.refused(f"git update-index --cacheinfo 160000,{'1' * 40},lib.js; git commit -m bump")
+
+    def test_a_file_keeps_its_name_without_git(self) -> None:
+        self.sh("waggle claim take --path lib.js/free --as ada; mkdir -p lib.js/src/.git")
+        check = 'PATH=/nowhere "$(command -v waggle)" guard check --swarm shop'
+        self.refused(f"{check} lib.js/free")
+        self.refused(f"{check} ../free", "lib.js/src")
+
+    def test_checking_a_directory_checks_its_submodules(self) -> None:
+        self.sh("waggle claim take --path lib.js/free --as eve")
+        self.refused("waggle guard check . --as ada", reason="'lib.js/free'")
+        self.sh("git submodule deinit lib.js; waggle guard check . --as ada")
 
 
 if __name__ == "__main__":

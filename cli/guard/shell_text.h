@@ -1,0 +1,20 @@
+#pragma once
+// Reads and edits the text of hooks and of the guard's own shell files.
+
+#include <string>
+#include <string_view>
+
+namespace waggle::cli::guard {
+
+[[nodiscard]] std::string shell_word(std::string_view text);
+// A line that exports the variable unless it is set.
+[[nodiscard]] std::string default_variable(std::string_view name, std::string_view value);
+// The value that default_variable() wrote into the script, or an empty string.
+[[nodiscard]] std::string stored_variable(std::string_view script, std::string_view name);
+
+[[nodiscard]] bool is_shell_script(const std::string& text);
+// Makes the call the script's first command, so that nothing can exit before it.
+[[nodiscard]] std::string with_call(const std::string& script, std::string_view call);
+[[nodiscard]] std::string without_part(std::string text, std::string_view part);
+
+}  // namespace waggle::cli::guard
