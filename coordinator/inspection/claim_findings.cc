@@ -60,7 +60,7 @@ class ClaimSurvey {
     enum class Mark : std::uint8_t { kNew, kOnPath, kDone } mark = Mark::kNew;
     std::size_t depth = 0;  // its place in path_
     bool in_deadlock = false;
-    [[nodiscard]] const std::string& pattern() const { return waiter->waiting.wanted.pattern; }
+    [[nodiscard]] const Claim& wanted() const { return waiter->waiting.wanted; }
   };
   struct Edge {
     Node* from = nullptr;
@@ -71,6 +71,19 @@ class ClaimSurvey {
     Instant since;
     std::vector<const Claim*> claims{};
   };
+
+  // A list appears as its paths.
+  void add_names(Things& things, const Claim& claim) const {
+    for (const std::string& name : names_in_rules(claim))
+      things.add_claimed(may_see_claim(context_, name) ? name : claim.pattern);
+  }
+
+  [[nodiscard]] std::string quoted_claim(const Claim& claim) const {
+    if (claim.paths.empty()) return quoted_name(claim.pattern);
+    Things paths;
+    add_names(paths, claim);
+    return paths.listed();
+  }
 
   void add_waiter(const Waiter& waiter) {
     const Claim& wanted = waiter.waiting.wanted;
@@ -160,7 +173,7 @@ class ClaimSurvey {
     Things own;
     for (const Claim* claim : held_) {
       if (!diagnosis_.is_subject(holding_agent(*claim))) continue;
-      own.add_claimed(claim->pattern);
+      add_names(own, *claim);
       diagnosis_.in_the_way.insert(claim);
     }
     if (own.count > 0)
@@ -169,17 +182,16 @@ class ClaimSurvey {
     std::size_t described = 0;
     if (is_pattern && !is_task_key(subject))
       for (const Claim* claim : table_.all_overlapping(claim_on(subject))) {
-        if (!may_see_claim(context_, claim->pattern)) continue;
+        const std::string name = part_in_way(*claim, claim_on(subject)).pattern;
+        if (!may_see_claim(context_, name)) continue;
         diagnosis_.in_the_way.insert(claim);
         if (++described > Things::kNamed) continue;
-        diagnosis_.describe("claim",
-                            fmt::format("{} is claimed by {}.", quoted_name(claim->pattern),
-                                        quoted_name(holding_agent(*claim))));
+        diagnosis_.describe("claim", fmt::format("{} is claimed by {}.", quoted_name(name),
+                                                 quoted_name(holding_agent(*claim))));
       }
     std::vector<Node*> own_waits;
     for (Node& node : nodes_)
-      if (node.agent == subject ||
-          (is_pattern && claims_overlap(node.waiter->waiting.wanted, claim_on(subject))))
+      if (node.agent == subject || (is_pattern && claims_overlap(node.wanted(), claim_on(subject))))
         own_waits.push_back(&node);
     for (const Claim* claim : std::set(diagnosis_.in_the_way))
       for (const std::size_t next : waits_of_holder(*claim)) own_waits.push_back(&nodes_[next]);
@@ -225,13 +237,13 @@ class ClaimSurvey {
       if (claim != nullptr) finding.on.add_claimed(claim->pattern);
       if (i >= Things::kNamed) continue;
       std::string step =
-          fmt::format("{} waits for {}", quoted_name(from->agent), quoted_name(from->pattern()));
+          fmt::format("{} waits for {}", quoted_name(from->agent), quoted_claim(from->wanted()));
       if (claim == nullptr) {
         step += " behind " + quoted_name(next.agent);
       } else {
         const std::string holder = holding_agent(*claim);
         step += fmt::format(", which {} holds", quoted_name(holder));
-        if (claim->pattern != from->pattern()) step += " as " + quoted_name(claim->pattern);
+        if (claim->pattern != from->wanted().pattern) step += " as " + quoted_claim(*claim);
         if (holder != next.agent) step += " while it runs " + quoted_name(next.agent);
       }
       steps.push_back(std::move(step));
@@ -259,7 +271,7 @@ class ClaimSurvey {
       if (node.waiter->earlier.test(earlier->waiter->number))
         finding.on.add("agent", earlier->agent);
     finding.text =
-        fmt::format("{} waits for {}", finding.blocked.listed(), quoted_name(node.pattern()));
+        fmt::format("{} waits for {}", finding.blocked.listed(), quoted_claim(node.wanted()));
     if (finding.on.count > 0)
       finding.text += (is_held ? ", which is held by " : " behind ") + finding.on.listed();
     finding.text += '.';
@@ -329,7 +341,7 @@ class ClaimSurvey {
     finding.on.add("agent", holding_agent(*trouble.claims.front()));
     Instant ends = context_.step.now();
     for (const Claim* claim : trouble.claims) {
-      finding.blocked.add_claimed(claim->pattern);
+      add_names(finding.blocked, *claim);
       ends = std::max(ends, table_.end_of(claim->pattern));
     }
     const bool crashed = trouble.cause == Cause::kCrashedWorker;

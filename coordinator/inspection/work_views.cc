@@ -198,10 +198,12 @@ Document claims_of_agent(Context& context, const AgentId& agent) {
                                         context.swarm.filter.visible_to(*context.reader.rights));
   context.scanned += listing.looked_at;
   for (const Change& change : listing.changes) {
-    const Claim* claim = context.swarm.claims.table().find(pattern_of(change.key.value()));
+    const std::string name(pattern_of(change.key.value()));
+    const std::string list = metadata_text(change.record->metadata, "part_of");
+    const Claim* claim = context.swarm.claims.table().find(list.empty() ? name : list);
     if (claim == nullptr || holding_agent(*claim) != agent.value()) continue;
     if (++total > kRelatedItems) continue;
-    if (auto item = claim_item(context, claim->pattern, change)) append(items, *std::move(item));
+    if (auto item = claim_item(context, name, change)) append(items, *std::move(item));
   }
   return {{"claims", {std::move(items)}}, {"claim_count", count(total)}};
 }
@@ -220,7 +222,8 @@ Result<Document> claim_waiters(Context& context) {
       return !name.empty() && glob_match(context.query.match, name) && may_see_claim(context, name);
     };
     if (!may_see_claim(context, wanted.pattern) ||
-        !(matches(wanted.pattern) || matches(place.waiting.told_of)))
+        !(matches(wanted.pattern) || matches(place.waiting.told_of) ||
+          std::ranges::any_of(wanted.paths, matches, without_file_mark)))
       continue;
     append(items, {{"pattern", text(wanted.pattern)},
                    {"agent", text(holding_agent(wanted))},

@@ -38,6 +38,34 @@ Change cancelled_record(Ledger& ledger, const Claim& claim) {
           ledger.system_record(std::nullopt, {{"ended", kTaskCancelled}})};
 }
 
+// An older coordinator ends the paths of a list one by one.
+bool has_lost_paths(const Claim& claim) {
+  ClaimRequest take;
+  take.pattern = claim.pattern;
+  take.paths = claim.paths;
+  return is_path_list(claim.pattern) && !check_claimed_paths(take);
+}
+
+// Empty unless a wanted path conflicts only because it could be a directory.
+std::string file_mark_advice(const Claim& held, const Claim& wanted) {
+  if (!is_path_claim(wanted.pattern)) return {};
+  for (const std::string& path : wanted.extent())
+    if (claims_overlap(held, claim_on(path)) &&
+        !claims_overlap(held, claim_on(with_file_mark(path))))
+      return fmt::format("; if '{0}' is a file, claim '{1}{0}'", path.substr(kPathClaims.size()),
+                         kFileMark);
+  return {};
+}
+
+std::string describe_earlier_waiter(const ClaimLine& line, const Claim& wanted) {
+  for (const ClaimLine::Place& place : line.places())
+    if (const Claim& earlier = place.waiting.wanted; claims_overlap(earlier, wanted))
+      return fmt::format(
+          "'{}' was requested earlier by {}", part_in_way(earlier, wanted).pattern,
+          earlier.label.empty() ? std::string(shown_name(earlier.holder.agent)) : earlier.label);
+  return {};
+}
+
 }  // namespace
 
 ClaimResult claim_refusal(Code code, Reason reason, std::string text) {
@@ -166,12 +194,10 @@ std::optional<std::string> ClaimService::check_access(const Session& session,
   return std::nullopt;
 }
 
-// Of a list, it names the path that is in the way.
 std::string ClaimService::describe_obstacle(const Claim& held, const Claim& wanted) const {
   const Millis remaining = table_.end_of(held.pattern) - step_.now();
-  for (const Claim& part : listed_claims(held))
-    if (claims_overlap(part, wanted)) return describe_holder(part, remaining);
-  return describe_holder(held, remaining);
+  const Claim part = part_in_way(held, wanted);
+  return describe_holder(part, remaining) + file_mark_advice(part, wanted);
 }
 
 ClaimResult ClaimService::not_held(const Session& session, const ClaimRequest& request) const {
@@ -242,6 +268,8 @@ ClaimResult ClaimService::take(const Session& session, const ClaimRequest& reque
   }
   std::string detail = held != nullptr ? describe_obstacle(*held, wanted)
                                        : "an overlapping claim is held or was requested earlier";
+  if (held == nullptr && queued == nullptr && is_path_claim(wanted.pattern))
+    detail = describe_earlier_waiter(table_.line(), wanted);
   if (request.wait_millis <= 0) {
     table_.line().stop_waiting(wanted.holder, request.request);
     return claim_refusal(Code::kConflict, Reason::kClaimed, std::move(detail));
@@ -527,7 +555,7 @@ void ClaimService::restore() {
   for (Claim& claim : claims) {
     const std::string& pattern = claim.pattern;
     if (is_path_list(pattern)) claim.paths = std::move(listed_paths[pattern]);
-    if ((is_path_list(pattern) && claim.paths.empty()) || table_.overlapping(claim) != nullptr) {
+    if (table_.overlapping(claim) != nullptr) {
       step_.count("claims_unreadable");
       continue;
     }
@@ -536,7 +564,8 @@ void ClaimService::restore() {
         step_.options().beat.failed() + step_.policy(pattern).claim_grace_millis;
     if (claim.of_session && missed < claim.ttl_millis)
       table_.ends_at(pattern, step_.now() + Millis{missed}, true);
-    if (is_revoked(claim.key, step_.options())) table_.ends_at(pattern, step_.now(), true);
+    if (is_revoked(claim.key, step_.options()) || has_lost_paths(claim))
+      table_.ends_at(pattern, step_.now(), true);
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/hash.h"
 #include "base/parse_number.h"
 #include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
@@ -22,9 +23,17 @@ const char* holder_field(bool stopping) {
   return stopping ? "stopping" : "holder";
 }
 
+// A coordinator of version 0.2.0 restores each path of a list as a claim, for example in a rolling
+// upgrade, and aborts if two claims have one token.
+std::uint64_t placeholder_token(const Claim& part) {
+  return 1 +
+         hash128(fmt::format("{} {}", part.token.value(), part.pattern)).low % limits::kNumberMax;
+}
+
 std::optional<Claim> read_claim(const Key& key, const Record& record, bool stopping) {
   if (!record.live() || !is_claim_key(key.value())) return std::nullopt;
-  const auto token = number_in<std::uint64_t>(record.metadata, "token", 10);
+  const auto token = number_in<std::uint64_t>(
+      record.metadata, record.metadata.contains("part_of") ? "list_token" : "token", 10);
   const auto process = number_in<std::uint64_t>(record.metadata, "process", 16);
   const auto ttl = number_in<std::int64_t>(record.metadata, "ttl_ms", 10);
   const std::string holder = metadata_text(record.metadata, holder_field(stopping));
@@ -72,7 +81,11 @@ Metadata to_metadata(const Claim& claim) {
     metadata["started"] = fmt::to_string(claim.started_wall_millis);
   if (claim.stopping) metadata["ended"] = kTaskCancelled;
   if (claim.paths.size() == 1) metadata["file"] = "true";
-  if (!claim.part_of.empty()) metadata["part_of"] = claim.part_of;
+  if (!claim.part_of.empty()) {
+    metadata["part_of"] = claim.part_of;
+    metadata["list_token"] = metadata["token"];
+    metadata["token"] = fmt::to_string(placeholder_token(claim));
+  }
   return metadata;
 }
 
@@ -91,6 +104,12 @@ std::vector<Claim> listed_claims(const Claim& list) {
     part.of_session = list.of_session;
   }
   return parts;
+}
+
+Claim part_in_way(const Claim& claim, const Claim& wanted) {
+  for (const Claim& part : listed_claims(claim))
+    if (claims_overlap(part, wanted)) return part;
+  return claim;
 }
 
 std::optional<Claim> claim_of(const Key& key, const Record& record) {

@@ -9,7 +9,7 @@
 //   asked                                       of a task's or a client's: the request that took it
 //   started                                     of a task's with a deadline: Unix milliseconds
 //   file                                        the claimed path is no directory
-//   part_of                                     see listed_claims()
+//   part_of, list_token                         see listed_claims()
 //   ended, token                                nobody holds it, and the checkpoint waits
 //   ended, stopping (in place of holder)        see Claim::stopping
 //
@@ -33,6 +33,8 @@ namespace waggle {
 // Each path of a list also has a record under its own name, so that readers need not know of lists.
 // It names no process, because only the list is renewed and released. Empty for other claims.
 [[nodiscard]] std::vector<Claim> listed_claims(const Claim& list);
+// The first path of a list that overlaps `wanted`, or else the claim itself.
+[[nodiscard]] Claim part_in_way(const Claim& claim, const Claim& wanted);
 // Nothing: nobody holds it, or the record is not one of a claim.
 [[nodiscard]] std::optional<Claim> claim_of(const Key& key, const Record& record);
 [[nodiscard]] std::optional<Claim> stopping_claim_of(const Key& key, const Record& record);

@@ -3,11 +3,13 @@
 #include <iterator>
 
 #include "features/claims/claim_line.h"
+#include "features/claims/path_list.h"
 
 namespace waggle {
 
 void PathIndex::add(const Claim& claim) {
   for (const std::string& path : claim.extent()) {
+    if (is_path_list(path)) continue;  // its paths are unknown
     const PathPattern pattern(path);
     by_root_.emplace(pattern.root(), Entry{pattern, &claim});
   }
@@ -15,6 +17,7 @@ void PathIndex::add(const Claim& claim) {
 
 void PathIndex::remove(const Claim& claim) {
   for (const std::string& path : claim.extent()) {
+    if (is_path_list(path)) continue;
     auto [entry, end] = by_root_.equal_range(PathPattern(path).root());
     while (entry != end)
       entry = entry->second.claim == &claim ? by_root_.erase(entry) : std::next(entry);

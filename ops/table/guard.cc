@@ -8,7 +8,6 @@
 #include "base/text.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/path_index.h"
-#include "features/claims/path_list.h"
 #include "features/claims/path_pattern.h"
 #include "ops/client_executor.h"
 #include "ops/queries/records.h"
@@ -90,7 +89,7 @@ Result<FileClaims> read_file_claims(ClientExecutor& executor, const Request& req
   const Status read = each_record(
       executor.client(), every_claim.value(), executor.options(), [&](const Change& change) {
         std::optional<Claim> claim = claim_of(change.key, *change.record);
-        if (!claim || is_path_list(claim->pattern)) return;
+        if (!claim) return;
         std::vector<Claim>& list = caller.holds(*claim) ? claims.own : claims.of_others;
         list.push_back(*std::move(claim));
       });

@@ -38,7 +38,11 @@ class PathLists(program.Case):
         self.assertEqual(ada.ask(op="claim", path=["a", "c"])["code"], "conflict")
         ada.send({"op": "claim", "path": ["a", "c"], "wait": "1m"})
         self.until(lambda: "waiters" in self.json("claim", "ls"), "the wait")
-        self.assertEqual(bob.ask(op="claim", path="a")["code"], "conflict")
+        self.assertEqual(bob.ask(op="claim", path="a")["text"],
+                         "'~path/a' was requested earlier by ada")
+        self.assertIn("waiters", self.json("claim", "ls", "~path/a"))
+        self.assertIn("waits for '~path/a' and '~path/c'",
+                      self.waggle("why", "ada", "--min-age", "0s").stdout)
         self.assertEqual(self.holders(), {"c": "bob"})
         bob.ask(op="claim_release", path="c")
         self.until(lambda: self.holders() == {"a": "ada", "c": "ada"}, "the grant")
@@ -105,6 +109,34 @@ class PathLists(program.Case):
         self.assertTrue(ada.ask(op="claim_release", path=["a", "b"])["ok"])
         self.assertEqual(ada.ask(op="claim_renew", path=["a", "b"], token=token)["reason"],
                          "stale_token")
+
+    def test_explanations_name_the_paths(self):
+        ada, bob = self.join()
+        ada.ask(op="claim", path=["**/*.md", "b.c"])
+        self.assertIn("'~path/b.c' is claimed by 'ada'", self.out("why", "~path/b.c"))
+        self.assertIn("holds '~path/**/*.md' and '~path/b.c'", self.out("why", "ada"))
+        self.assertIn("':(file)Dockerfile'", bob.ask(op="claim", path="Dockerfile")["text"])
+        self.assertNotIn(":(file)", bob.ask(op="claim", path="b.c")["text"])
+        self.assertIn("list inside a string", bob.ask(op="claim", path='["a.c","b.c"]')["text"])
+
+    def test_no_two_records_have_the_token_that_an_older_coordinator_restores(self):
+        ada, _ = self.join()
+        token = ada.ask(op="claim", path=["a", "b"])["token"]
+        records = ada.ask(op="list", glob="~claim/*")["records"]
+        self.assertEqual(len({one["metadata"]["token"] for one in records}), 3)
+        self.assertEqual({one["token"] for one in self.json("claim", "ls")["claims"]}, {token})
+
+    def test_a_partial_replica_gains_a_list_and_keeps_it_through_a_restart(self):
+        ada, _ = self.join()
+        eve = self.attached_agent("eve", "--subscribe", "plan/*")
+        grant = ada.ask(op="claim", path=["a", "b"], ttl="5m")
+        ada.ask(op="claim_handover", path=["a", "b"], to="eve")
+        eve.wait_for("claim_gained", pattern=grant["pattern"])
+        self.coordinator.signal(signal.SIGKILL)
+        self.coordinator.wait()
+        self.serve(listen=self.endpoint)
+        self.assertTrue(eve.ask(op="claim_renew", path=["b", "a"])["ok"])
+        self.assertEqual(self.holders(), {"a": "eve", "b": "eve"})
 
 
 if __name__ == "__main__":

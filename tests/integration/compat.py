@@ -249,6 +249,21 @@ class Compat(program.Case):
             self.serve("--data", "back")
         self.assertEqual(len(self.json("state", "get", "set")["value"]), 202)
 
+    def test_a_list_of_paths_survives_or_ends_at_the_other_coordinator(self):
+        serve = self.serve()
+        self.out("claim", "take", "--path", "a", "--path", "b", "--ttl", "1h")
+        self.kill(serve)
+        with run_by(OTHER):
+            if "--path" not in self.out("claim", "take", "--help"):
+                self.skipTest("the other program has no claims on files")
+            serve = self.serve()
+            self.expect(4, "claim", "take", "--path", "b")
+            for claim in self.json("claim", "ls")["claims"]:
+                self.waggle("claim", "release", claim["pattern"], "--token", claim["token"])
+        self.kill(serve)
+        self.serve()
+        self.until(lambda: not self.json("claim", "ls")["claims"], "the end of the list")
+
     def test_this_program_takes_over_stores_of_the_other(self):
         self.new_program_takes_over(OTHER, THIS)
 
