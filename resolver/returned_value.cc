@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "protocol/tree_keys.h"
 #include "resolver/schema/value_document.h"
 
 namespace waggle {
@@ -37,8 +38,14 @@ std::optional<Register> as_json_register(const Result<Json>& document) {
 
 Result<Json> operands_of(std::span<const Entry> group) {
   Json::Object operands;
+  const bool edits_node = std::ranges::any_of(group, [](const Entry& one) {
+    return tree::is_field(one.key, tree::Field::kText) ||
+           tree::is_field(one.key, tree::Field::kMeta);
+  });
   for (const Entry& entry : group) {
     Result<Json> operand = operand_of(entry.op);
+    // An embedding can be computed again, so it must not displace the node's content.
+    if (!operand && edits_node && tree::is_field(entry.key, tree::Field::kVector)) continue;
     if (!operand) return operand;
     operands.emplace(entry.key.value(), *std::move(operand));
   }

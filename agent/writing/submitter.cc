@@ -72,12 +72,22 @@ Outcome unsupported_empty_write(const Mutation& mutation, const Outcome& refusal
   return outcome;
 }
 
+// A conditional edit is not parked, and the coordinator hands back at most one of its fields.
+bool loses_node_fields(const std::vector<Entry>& entries, const Outcome& outcome) {
+  const auto is_metadata = [](const Entry& one) {
+    return tree::is_field(one.key, tree::Field::kMeta);
+  };
+  return outcome.code == Code::kConflict && entries.size() > 1 &&
+         tree::is_tree_key(entries.front().key) && has_dependencies(entries) &&
+         (!outcome.returned || std::ranges::any_of(entries, is_metadata));
+}
+
 // The process that made a queued write may be gone, so a refusal carries what was written.
 void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
   Outcome& outcome = settled.outcome;
   const Key& first = entries.front().key;
-  // The outcome names only the dependency.
-  if (outcome.conflict == ConflictKind::kDependencyChanged) {
+  // The outcome names only the dependency, or one field of the node.
+  if (outcome.conflict == ConflictKind::kDependencyChanged || loses_node_fields(entries, outcome)) {
     ReturnedWrite returned = returned_by_key(entries);
     outcome.returned = std::move(returned.value);
     settled.returned_key = std::move(returned.key);
