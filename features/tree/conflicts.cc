@@ -37,6 +37,15 @@ bool is_creation(const Index& index, const std::vector<Entry>& entries, std::str
          entries.back().key == index.key(Field::kPlace, node);
 }
 
+// True if the commit that has just written this key counts as working on its node.
+bool edits_node(const Index& index, const KeyParts& written) {
+  if (written.field != Field::kVector) return std::ranges::count(kEditedFields, written.field) > 0;
+  const Slot* const node = index.find(written.node);
+  return node != nullptr && std::ranges::any_of(kEditedFields, [&](Field field) {
+           return node->has(field) && node->record(field)->version == index.version();
+         });
+}
+
 class WriteJudge {
  public:
   WriteJudge(const Index& index, const Write& write, const Policies& policies)
@@ -213,6 +222,11 @@ Verdict WriteJudge::judge_field() const {
       return Verdict::nothing();
     return Verdict::applies(value_);
   }
+  // A conditional edit also sends an unchanged type, which must not conflict with edits of the
+  // text.
+  if (field_ == Field::kType && has_dependencies(write_.mutation.entries) &&
+      entry_.metadata.empty() && value_ == register_of(standing.record))
+    return Verdict::nothing();
   // Two places cannot be merged, so `merge` lets the later one win, as the default policy does.
   static const Policies kLastWriteWins = [] {
     Policies policies;
@@ -253,9 +267,7 @@ Verdict judge_write(const Index& index, const Write& write, const Policies& poli
 std::vector<DisputedDeletion> disputed_deletions(const Index& index, const KeyParts& edited,
                                                  const Author& author, const Policies& policies) {
   std::vector<DisputedDeletion> disputed;
-  if (index.count(Field::kTrash) == 0 ||
-      std::ranges::find(kEditedFields, edited.field) == kEditedFields.end())
-    return disputed;
+  if (index.count(Field::kTrash) == 0 || !edits_node(index, edited)) return disputed;
   (void)index.find_upward(index.find(edited.node), [&](const Slot& node) {
     const Record* const deletion = node.record(Field::kTrash);
     // A group, as in an import, can hold both the deletion and the edit.
