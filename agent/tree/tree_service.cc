@@ -1,6 +1,8 @@
 #include "agent/tree/tree_service.h"
 
+#include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "features/tree/planner.h"
@@ -16,6 +18,27 @@ std::vector<Key> tree_key_patterns(const std::string& name) {
   for (const tree::Field field : tree::kNodeFields)
     keys.push_back(tree::make_key(name, field, "*"));
   return keys;
+}
+
+// The first conditional write to the key that is not in the view but may still commit, or null.
+const Pending* undecided_write(const View& view, const Key& key) {
+  for (const Pending* write : view.outbox().hoped_for(key))
+    if (write->conditional && !write->in_view() && !view.in_replica(*write, key)) return write;
+  return nullptr;
+}
+
+std::optional<std::string> value_if_committed(const View& view, const Key& key) {
+  if (undecided_write(view, key) == nullptr) return std::nullopt;
+  const RecordPtr record = view.with(key, view.outbox().hoped_for(key));
+  const auto* value = record && record->live() ? std::get_if<Register>(&*record->value) : nullptr;
+  return value != nullptr ? value->bytes : std::string();
+}
+
+// True if the planner computes the key's new value from its current one.
+bool builds_on_value(const tree::Call& call, const Key& key) {
+  const auto* update = std::get_if<tree::NodeUpdate>(&call.action);
+  return update != nullptr && (tree::is_field(key, tree::Field::kMeta) ||
+                               (update->base && tree::is_field(key, tree::Field::kText)));
 }
 
 }  // namespace
@@ -68,9 +91,12 @@ Status TreeService::edit(const TreeCommand& command) {
     for (const tree::Field field : {tree::Field::kText, tree::Field::kMeta})
       trees_.invalidate(tree::make_key(command.call->tree, field, change->id));
   }
+  if (view_.outbox().empty()) last_position_ = {};
+  const tree::Undecided undecided{[this](const Key& key) { return value_if_committed(view_, key); },
+                                  last_position_};
   auto plan = tree::plan_edit(trees_.refresh(command.call->tree, view_), *command.call,
                               tree::Coverage::kWholeTree, step_.options().agent.value(),
-                              link_.welcome().tree_merges);
+                              link_.welcome().tree_merges, undecided);
   if (!plan) return std::unexpected(std::move(plan.error()));
   // Either all writes of an edit enter the outbox or none does.
   if (Status room = writes_.check_all(plan->writes, command.fence); !room) return room;
@@ -86,13 +112,32 @@ Status TreeService::edit(const TreeCommand& command) {
     return {};
   }
   trees_.begin_edit(command.request, plan->writes.size(), std::move(outcome));
-  for (std::vector<Entry>& entries : plan->writes) {
-    const WriteOptions options = write_options(*command.call, entries);
-    writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence}, options);
-  }
+  for (std::vector<Entry>& entries : plan->writes) queue(command, std::move(entries));
   if (const auto* node = std::get_if<tree::NewNode>(&command.call->action))
     note_received(command.call->tree, node->id);
   return {};
+}
+
+void TreeService::queue(const TreeCommand& command, std::vector<Entry> entries) {
+  const tree::Call& call = *command.call;
+  WriteOptions options = write_options(call, entries);
+  for (const Entry& entry : entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put != nullptr && !call.dependencies.empty() &&
+        tree::is_field(entry.key, tree::Field::kPlace))
+      last_position_ =
+          std::max(last_position_, tree::decode_place(put->bytes).value_or(tree::Place()).position);
+    const Pending* const earlier =
+        builds_on_value(call, entry.key) ? undecided_write(view_, entry.key) : nullptr;
+    if (earlier == nullptr) continue;
+    // The value includes that write, so it cannot commit without it, and lacks what arrived since.
+    options.kind = MutationKind::kComputed;
+    const Mutation& source = earlier->mutation;
+    const Revision seen =
+        revision_seen(source, *std::ranges::find(source.entries, entry.key, &Entry::key));
+    options.seen_at_most = std::min(seen, options.seen_at_most.value_or(seen));
+  }
+  writes_.write(WriteCommand{command.request, std::move(entries), {}, command.fence}, options);
 }
 
 void TreeService::note_received(const std::string& name, const std::string& node) {
@@ -129,8 +174,11 @@ bool TreeService::filter(Delivery& delivery) {
   const auto invalidate_write = [this](Incarnation incarnation, Seq seq) {
     const Pending* const pending = view_.outbox().find(incarnation, seq);
     if (pending == nullptr) return;
-    for (const Entry& entry : pending->mutation.entries)
+    for (const Entry& entry : pending->mutation.entries) {
       trees_.invalidate(entry.key, pending->decided_at.value_or(Revision()));
+      // It enters the view with its outcome, which can arrive before its commit.
+      if (pending->conditional) trees_.invalidate(entry.key);
+    }
   };
   // A new claim hides the pending writes that carry an earlier token.
   const auto invalidate_pending = [this](const std::string& pattern) {

@@ -29,6 +29,7 @@ class TreeService final : public Service, private DeliveryFilter {
   void run(const TreeCommand& command);
   [[nodiscard]] Status read(const TreeCommand& command);
   [[nodiscard]] Status edit(const TreeCommand& command);
+  void queue(const TreeCommand& command, std::vector<Entry> entries);
   void note_received(const std::string& name, const std::string& node);
   [[nodiscard]] WriteOptions write_options(const tree::Call& call,
                                            const std::vector<Entry>& entries) const;
@@ -42,6 +43,7 @@ class TreeService final : public Service, private DeliveryFilter {
   Reader& reader_;
   WriteClient& writes_;
   TreeViews trees_;
+  tree::Position last_position_;  // see tree::Undecided
   bool in_use_ = false;
 };
 

@@ -39,11 +39,12 @@ Result<std::string> rebased_content(const NodeUpdate& update, std::string_view c
 class Planner {
  public:
   Planner(const Index& index, Coverage coverage, std::string_view author, const TextMerges& merges,
-          bool conditional)
+          const Undecided& undecided, bool conditional)
       : index_(index),
         coverage_(coverage),
         author_(author),
         merges_(merges),
+        undecided_(undecided),
         conditional_(conditional) {}
 
   Status operator()(const NewNode& node);
@@ -65,8 +66,19 @@ class Planner {
     return {index_.key(field, id), {}, DeleteOp{}, {}};
   }
   void add(Entry entry) { plan_.writes.emplace_back().push_back(std::move(entry)); }
+  [[nodiscard]] std::optional<std::string> undecided_value(Field field, std::string_view id) const {
+    return undecided_.value_of ? undecided_.value_of(index_.key(field, id)) : std::nullopt;
+  }
+  [[nodiscard]] std::string expected_value(const Slot& node, Field field) const {
+    return undecided_value(field, node.id).value_or(std::string(node.bytes(field)));
+  }
+  // True if the index cannot show that a write is unnecessary. Only the coordinator can check the
+  // conditions of this edit and of earlier ones.
+  [[nodiscard]] bool must_write(Field field, std::string_view id) const {
+    return conditional_ || undecided_value(field, id);
+  }
   void set_field(const Slot& node, Field field, const std::string& bytes) {
-    if (conditional_ || node.bytes(field) != bytes) add(put(field, node.id, bytes));
+    if (must_write(field, node.id) || node.bytes(field) != bytes) add(put(field, node.id, bytes));
   }
   // Keeps the entries together, in the same mutation as the previous batch if they fit.
   void add_batched(std::vector<Entry> entries);
@@ -85,7 +97,7 @@ class Planner {
   Coverage coverage_;
   std::string_view author_;
   const TextMerges& merges_;
-  // Only the coordinator can check dependencies, so such an edit skips no write as unnecessary.
+  const Undecided& undecided_;
   bool conditional_;
   Plan plan_;
   std::size_t batch_bytes_ = 0;  // 0: no batch is open
@@ -97,6 +109,9 @@ Status Planner::operator()(const NewNode& node) {
     return failed(Code::kConflict,
                   fmt::format("node '{}' already exists{}", printable(node.id, 64),
                               index_.deleted_at(existing) ? " and is soft-deleted" : ""));
+  if (!undecided_value(Field::kPlace, node.id).value_or("").empty())
+    return failed(Code::kConflict,
+                  fmt::format("node '{}' is already being created", printable(node.id, 64)));
   const Result<Place> place = resolve(node.id, node.place);
   if (!place) return std::unexpected(place.error());
   std::string metadata;
@@ -121,17 +136,18 @@ Status Planner::operator()(const NodeUpdate& update) {
   const Slot& node = **found;
   if (update.content) {
     const Result<std::string> content =
-        rebased_content(update, node.bytes(Field::kText),
+        rebased_content(update, expected_value(node, Field::kText),
                         text_merge_rule(merges_, index_.key(Field::kText, node.id)));
     if (!content) return std::unexpected(content.error());
     set_field(node, Field::kText, *content);
   }
   if (update.type) set_field(node, Field::kType, *update.type);
   if (!update.metadata_patch.empty()) {
-    const auto patched = apply_merge_patch(node.bytes(Field::kMeta), update.metadata_patch);
+    const std::string metadata = expected_value(node, Field::kMeta);
+    const auto patched = apply_merge_patch(metadata, update.metadata_patch);
     if (!patched) return std::unexpected(patched.error());
     set_field(node, Field::kMeta, *patched);
-    if (!node.has(Field::kMeta)) plan_.writes.back().front().metadata[kFirstMetadata] = "true";
+    if (metadata.empty()) plan_.writes.back().front().metadata[kFirstMetadata] = "true";
   }
   return set_embedding(update.id, update.embedding, update.embedding_options);
 }
@@ -178,7 +194,8 @@ Status Planner::operator()(const Undelete& undelete) {
     return failed(Code::kRejected,
                   fmt::format("'{}' is inside the deleted node '{}'; undelete that or move it out",
                               printable(node->id, 64), printable(above->id, 64)));
-  if (conditional_ || node->has(Field::kTrash)) add(erase(Field::kTrash, node->id));
+  if (must_write(Field::kTrash, node->id) || node->has(Field::kTrash))
+    add(erase(Field::kTrash, node->id));
   return {};
 }
 
@@ -186,7 +203,7 @@ Status Planner::operator()(const EmbedNodes& embed) {
   for (const auto& [id, values] : embed.vectors) {
     const Slot* const node = index_.find(id);
     if (node == nullptr) return no_such_node(index_.name(), id);
-    if (values.empty() && (conditional_ || node->has(Field::kVector)))
+    if (values.empty() && (must_write(Field::kVector, id) || node->has(Field::kVector)))
       add_batched({erase(Field::kVector, id)});
     if (Status set = set_embedding(id, values, embed.options); !set) return set;
   }
@@ -221,6 +238,8 @@ Result<Place> Planner::resolve(std::string_view id, const Placement& placement) 
     if (!place) return place;
   } else if (coverage_ == Coverage::kWholeTree) {
     place->position = index_.end_position(place->parent, author_or(id));
+    if (place->position <= undecided_.last_position)
+      place->position = position_between(undecided_.last_position, {}, author_or(id));
   }
   if (place->parent.empty()) return place;
   if (const auto parent = visible(place->parent); !parent) return std::unexpected(parent.error());
@@ -266,7 +285,8 @@ Status Planner::set_embedding(std::string_view id, const std::vector<float>& val
   // A skipped vector is stored nowhere, so small changes add up until they cross the threshold.
   const Slot* const node = index_.find(id);
   const std::string_view sent = node != nullptr ? index_.vector_of(*node) : std::string_view();
-  if (!conditional_ && !sent.empty() && cosine_similarity(values, sent) >= options.threshold) {
+  if (!sent.empty() && !must_write(Field::kVector, id) &&
+      cosine_similarity(values, sent) >= options.threshold) {
     ++plan_.embeddings_skipped;
     return {};
   }
@@ -300,9 +320,10 @@ Status join_writes(Plan& plan, const Call& call) {
 }  // namespace
 
 Result<Plan> plan_edit(const Index& index, const Call& call, Coverage coverage,
-                       std::string_view author, const TextMerges& merges) {
+                       std::string_view author, const TextMerges& merges,
+                       const Undecided& undecided) {
   const bool conditional = !call.dependencies.empty();
-  Planner planner(index, coverage, author, merges, conditional);
+  Planner planner(index, coverage, author, merges, undecided, conditional);
   if (Status planned = std::visit(planner, call.action); !planned)
     return std::unexpected(std::move(planned.error()));
   Plan plan = planner.take();

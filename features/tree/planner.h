@@ -3,7 +3,9 @@
 // Translates an edit of a tree into ordinary writes.
 
 #include <cstddef>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,11 +31,19 @@ enum class Coverage : std::uint8_t {
 
 using TextMerges = std::map<std::string, std::string>;  // Welcome::tree_merges
 
+// An agent's index lacks its conditional writes until they commit, but later edits follow them.
+struct Undecided {
+  // The key's value if they all commit. Returns nothing if none of them writes the key.
+  std::function<std::optional<std::string>(const Key&)> value_of = {};
+  Position last_position = {};  // none of them places a node after this, under any parent
+};
+
 // `author` keeps the nodes that one agent places next to each other together; a one-shot client has
 // none. REQUIRES: the call is an edit that check_call() accepts.
 [[nodiscard]] Result<Plan> plan_edit(const Index& index, const Call& call,
                                      Coverage coverage = Coverage::kWholeTree,
-                                     std::string_view author = {}, const TextMerges& merges = {});
+                                     std::string_view author = {}, const TextMerges& merges = {},
+                                     const Undecided& undecided = {});
 
 // An edit has one outcome: its first failure, if any. Start with initial_outcome(), and add the
 // outcome of each write.

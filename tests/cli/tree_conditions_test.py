@@ -10,6 +10,13 @@ merge_text = "character"
 [[policy]]
 prefix = "~tree/notes/text/code"
 """
+TEXT = "one\n" + "and\n" * 200 + "two\n"  # long enough to be sent as a difference
+HOLDS = {"depends_on": {"alarm": 0}}
+FAILS = {"depends_on": {"alarm": 1}}
+
+
+def replacing(old, new):
+    return {"base": TEXT, "content": TEXT.replace(old, new)}
 
 
 class TreeConditions(program.Case):
@@ -60,20 +67,83 @@ class TreeConditions(program.Case):
         large = ada.ask(**edit, content="x" * 600_000, type="u")
         self.assertIn("one atomic write", large["text"])
 
-    def test_queued_patches_keep_only_what_commits(self):
+
+class QueuedEdits(program.Case):
+    heartbeat = program.SHORT_HEARTBEAT
+
+    def offline(self, *edits, meanwhile=()):
+        """Queues edits of a new node. Returns their outcomes and the node."""
+        coordinator = self.serve()
+        endpoint = self.endpoint
+        self.ada = self.attached_agent("ada")
+        node = {"tree": "notes", "node": "a"}
+        self.ada.ask(op="node_create", **node, content=TEXT, type="t", metadata={"a": 1})
+        coordinator.end()
+        for number, edit in enumerate(edits):
+            self.ada.send({"op": "node_update", **node, **edit, "id": number})
+            self.ada.wait_for("queued", id=number)
+        if meanwhile:
+            elsewhere = self.serve()
+            self.out("tree", meanwhile[0], "notes", "a", *meanwhile[1:])
+            elsewhere.end()
+        self.serve(listen=endpoint)
+        outcomes = [self.ada.wait_for("settled", again=True, id=n) for n in range(len(edits))]
+        return outcomes, self.json("tree", "get", "notes", "a")
+
+    def test_later_edits_keep_a_conditional_one(self):
+        _, node = self.offline({**replacing("one", "1"), "metadata": {"b": 2}, **HOLDS},
+                               {**replacing("two", "2"), "metadata": {"c": 3}},
+                               {"metadata": {"d": 4}, **HOLDS},
+                               meanwhile=["metadata", '{"e":5}'])
+        self.assertEqual(node["content"], TEXT.replace("one", "1").replace("two", "2"))
+        self.assertEqual(node["metadata"], {"a": 1, "b": 2, "c": 3, "d": 4, "e": 5})
+
+    def test_later_edits_do_not_commit_a_refused_one(self):
+        outcomes, node = self.offline({"metadata": {"b": 2}, **HOLDS},
+                                      {**replacing("one", "1"), "metadata": {"c": 3}, **FAILS},
+                                      {"metadata": {"d": 4}}, replacing("two", "second"))
+        self.assertEqual((node["content"], node["metadata"]), (TEXT, {"a": 1, "b": 2, "d": 4}))
+        self.assertEqual([one["code"] for one in outcomes], ["committed", "conflict"] * 2)
+        self.assertIn("second", outcomes[-1]["returned"]["value"])
+
+    def test_later_edits_can_undo_a_conditional_one(self):
+        _, node = self.offline({"content": "new", "type": "u", **HOLDS},
+                               {"content": TEXT, "type": "t"},
+                               {"op": "node_delete", **HOLDS}, {"op": "node_undelete"})
+        self.assertEqual((node["content"], node["type"], node["deleted"]), (TEXT, "t", False))
+
+    def test_new_nodes_keep_their_order(self):
+        self.offline(*({"op": "node_create", "node": name, **condition}
+                       for name, condition in zip("zyxw", [HOLDS, HOLDS, {}, HOLDS])))
+        nodes = self.ada.ask(op="tree_show", tree="notes")["nodes"]
+        self.assertEqual([one["node"] for one in nodes], list("azyxw"))
+
+    def test_a_node_cannot_be_created_twice(self):
         coordinator = self.serve()
         ada = self.attached_agent("ada")
-        ada.ask(op="node_create", tree="notes", node="a", metadata={"a": 1})
         coordinator.end()
-        edit = {"op": "node_update", "tree": "notes", "node": "a"}
-        ada.send({**edit, "metadata": {"b": 2}, "content": "b", "depends_on": {"alarm": 0}},
-                 {**edit, "metadata": {"c": 3}, "content": "c", "depends_on": {"alarm": 1}},
-                 {**edit, "metadata": {"d": 4}, "id": "last"})
-        ada.wait_for("queued", id="last")
-        self.serve(listen=self.endpoint)
-        self.assertTrue(ada.wait_for("settled", id="last")["ok"])
-        self.assertEqual((self.node("a")["content"], self.node("a")["metadata"]),
-                         ("b", {"a": 1, "b": 2, "d": 4}))
+        create = {"op": "node_create", "tree": "notes", "node": "a", **HOLDS}
+        ada.send(create)
+        self.assertEqual(ada.ask(**create)["code"], "conflict")
+
+    def test_a_conflict_hands_back_the_text_and_metadata(self):
+        edit = {"content": "mine", "metadata": {"b": 2}, "embedding": [1, 0]}
+        outcomes, node = self.offline({**edit, **HOLDS}, {**edit, **FAILS},
+                                      meanwhile=["update", "--content", "theirs"])
+        self.assertEqual(node["content"], "theirs")
+        for outcome in outcomes:
+            returned = outcome["returned"]["value"]
+            self.assertEqual(returned["~tree/notes/text/a"], "mine")
+            self.assertEqual(returned["~tree/notes/meta/a"], {"a": 1, "b": 2})
+
+    def test_an_edit_with_an_embedding_undoes_a_concurrent_deletion(self):
+        _, node = self.offline({"content": "new", "embedding": [1, 0], **HOLDS}, meanwhile=["rm"])
+        self.assertFalse(node["deleted"])
+
+    def test_repeating_the_type_conflicts_with_no_edit(self):
+        _, node = self.offline({"content": "new"},
+                               meanwhile=["update", "--type", "t", "--depends-on", "alarm=0"])
+        self.assertEqual(node["content"], "new")
 
 
 if __name__ == "__main__":
