@@ -152,9 +152,11 @@ int run_vote(const CommandLine& line, const Config& config, const Request& reque
 int print_proposals(const Invocation& call, const Arguments& reply) {
   std::vector<std::vector<std::string>> rows = {{"PROPOSAL", "STATE", "BY", "OPENED", "TITLE"}};
   for (const Arguments& proposal : items_of(reply, "proposals"))
-    rows.push_back(
-        {proposal.text("id"), proposal.text("state"), writer_word(AgentId(proposal.text("by"))),
-         wall_text(proposal.integer("opened_at")), printable(proposal.text("title"), 60)});
+    rows.push_back({proposal.text("id"),
+                    proposal.text("state") + (not_applied(proposal) ? ", not applied" : ""),
+                    writer_word(AgentId(proposal.text("by"))),
+                    wall_text(proposal.integer("opened_at")),
+                    printable(proposal.text("title"), 60)});
   return print_table(
       rows, fmt::format("no proposal {} in swarm '{}'",
                         call.arguments.flag("all") ? "exists" : "is open", call.options.swarm));
@@ -169,7 +171,7 @@ int print_proposal(const Invocation&, const Arguments& reply) {
                       duration_text(reply.integer("timeout_ms")));
   for (const char* name :
        {"options", "method", "algorithm", "threshold", "of", "participation", "groups", "cap",
-        "byzantine", "writes", "tally", "reasons", "refused", "equivocators"})
+        "byzantine", "writes", "depends_on", "tally", "reasons", "refused", "equivocators"})
     if (const Json* value = reply.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   std::vector<std::vector<std::string>> rows = {{"AGENT", "WEIGHT", "LABEL", "VOTE"}};

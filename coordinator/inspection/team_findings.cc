@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "coordinator/admission/dependencies.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "protocol/actor.h"
 #include "protocol/instance.h"
@@ -183,6 +184,14 @@ void find_missing_voters(Diagnosis& diagnosis) {
         fmt::format("Ask for the missing votes, or cancel it. It closes in {}.",
                     time_left_text(proposal->opened_wall_millis + proposal->timeout_millis -
                                    context.step.wall_millis()));
+    context.scanned += proposal->dependencies.size();
+    const auto changed = std::ranges::find_if(proposal->dependencies, [&](const Dependency& one) {
+      return visible(one.key) && live_version(context.swarm.ledger, one.key) != one.version;
+    });
+    if (changed != proposal->dependencies.end())
+      finding.advice =
+          fmt::format("It depends on {}, which has changed, so it would not be applied. Cancel it.",
+                      quoted_name(changed->key.value()));
     finding.commands = {diagnosis.command("proposal show", proposal->id)};
     diagnosis.add(std::move(finding));
   }

@@ -108,6 +108,7 @@ function details(proposal) {
     problems(proposal),
     ballots(proposal),
     titledValue("Body", proposal.body),
+    titledValue("Depends on versions", proposal.depends_on),
     writes(proposal),
   );
 }
