@@ -9,7 +9,7 @@ import { matchesKey } from "../../bindings/typescript/dist/glob.js";
 import { Client, Rejected } from "../../bindings/typescript/dist/index.js";
 import { parseJson, toJson } from "../../bindings/typescript/dist/json.js";
 import { encodeOffers } from "../../bindings/typescript/dist/offers.js";
-import { millis } from "../../bindings/typescript/dist/values.js";
+import { encodeArguments, millis } from "../../bindings/typescript/dist/values.js";
 
 /** A seeded generator of whole numbers below a limit. */
 function random(seed) {
@@ -59,6 +59,11 @@ test("objects whose contents JSON would drop are refused", () => {
   ];
   for (const value of values) assert.throws(() => toJson({ value }), Rejected, String(value));
   assert.throws(() => encodeOffers(new Map([["a", 1]])), Rejected);
+});
+
+test("an undefined dependency is refused", () => {
+  assert.throws(() => encodeArguments({ depends_on: { a: undefined } }), Rejected);
+  assert.deepEqual(encodeArguments({ depends_on: { a: 0 } }), { depends_on: { a: 0 } });
 });
 
 test("objects that JSON keeps are written as JSON.stringify() writes them", () => {

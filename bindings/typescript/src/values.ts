@@ -64,6 +64,9 @@ function convert(args: object, durations: readonly string[]): object {
   const converted = Object.entries(args).map(([name, value]) => {
     if (value === undefined || value === null) return [name, value];
     if (durations.includes(name)) return [name, durationText(value)];
+    // JSON would omit it, and the write would lose that condition.
+    if (name === "depends_on" && Object.values(value).includes(undefined))
+      throw new Rejected("a version in depends_on is undefined; pass 0 for an absent key");
     // A failure must be reported even if its text was cut within a character.
     if ((name === "why" || name === "output") && typeof value === "string")
       return [name, wellFormed(value)];
