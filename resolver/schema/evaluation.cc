@@ -92,7 +92,8 @@ std::optional<std::uint64_t> Evaluation::unabridged_size(const Json& value) cons
 }
 
 bool Evaluation::matches(const Pattern& pattern, std::string_view text) {
-  return spend(1 + text.size() * pattern.instructions() / kPatternInstructionsPerStep) &&
+  return spend(pattern.passes() +
+               text.size() * pattern.instructions() / kPatternInstructionsPerStep) &&
          pattern.occurs_in(text);
 }
 

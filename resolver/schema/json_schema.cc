@@ -50,10 +50,12 @@ constexpr Needs needs_of() {
   return by_parts ? Needs::kExcerpt : Needs::kWholeValue;
 }
 
-// Generators write an optional value as a union with null.
-bool is_nullable(const Json::Array& alternatives) {
-  return alternatives.size() == 2 &&
-         std::ranges::count(alternatives, Json::object({{"type", "null"}})) == 1;
+// Generators write an optional value as a union with null. Returns its other alternative, if any.
+const Json* alternative_to_null(const Json::Array& alternatives) {
+  if (alternatives.size() != 2) return nullptr;
+  const Json null = Json::object({{"type", "null"}});
+  if (alternatives.front() == null) return &alternatives.back();
+  return alternatives.back() == null ? &alternatives.front() : nullptr;
 }
 
 class ApplyRuleSet final : public constraints::PolyConstraint {
@@ -312,26 +314,34 @@ class RuleBuilder {
     for (const Json& item : *operand->array()) constraint.addSubschema(callback(&item));
   }
 
-  // A value with a known tag passes the general rule. A second rule then applies its alternative,
-  // and reports the violation inside it.
   template <typename Constraint>
   void add_union(const char* keyword, const char* requirement) {
     const Json* const operand = find(keyword);
     if (operand == nullptr) return;
     add_list<Constraint>(keyword, requirement);
+    if (const Json* other = alternative_to_null(*operand->array())) {
+      rules_.back().needs = Needs::kExcerpt;
+      narrow_union([set = document_.index_of.at(other)](const Json& value) {
+        return value.is_null() ? std::nullopt : std::optional(set);
+      });
+    } else if (const auto found = as_tagged_union(document_, *operand->array())) {
+      narrow_union([tagged = *found](const Json& value) { return tagged.subschema_for(value); });
+    }
+  }
+
+  // If `choose` finds the only alternative that a value can match, the value passes the union's
+  // rule. A second rule then applies that alternative, and reports the violation inside it.
+  void narrow_union(const std::function<std::optional<std::size_t>(const Json&)>& choose) {
     Rule& general = rules_.back();
-    if (is_nullable(*operand->array())) general.needs = Needs::kExcerpt;
-    const std::optional<TaggedUnion> found = as_tagged_union(document_, *operand->array());
-    if (!found) return;
-    general.test = [tagged = *found, inner = std::move(general.test)](const Json& value,
-                                                                      Evaluation& evaluation) {
-      return tagged.subschema_for(value) || inner(value, evaluation);
+    general.test = [choose, inner = std::move(general.test)](const Json& value,
+                                                             Evaluation& evaluation) {
+      return choose(value) || inner(value, evaluation);
     };
-    const auto test = [tagged = *found](const Json& value, Evaluation& evaluation) {
-      const std::optional<std::size_t> set = tagged.subschema_for(value);
+    const auto test = [choose](const Json& value, Evaluation& evaluation) {
+      const std::optional<std::size_t> set = choose(value);
       return !set || evaluation.satisfies(*set, value);
     };
-    rules_.push_back({keyword, "", test});
+    rules_.push_back({general.keyword, "", test, general.needs});
   }
 
   void add_conditional() {

@@ -203,6 +203,10 @@ Result<Pattern> Pattern::compile(std::string_view source) {
       options.set_max_mem(options.max_mem() * kLargePatternWeight);
       compiled = std::make_shared<const re2::RE2>(*translated, options);
     }
+    if (compiled->error_code() == re2::RE2::ErrorRepeatSize)
+      return failed(Code::kRejected,
+                    printable(compiled->error(), 200) +
+                        R"(; the limit is 1000, so use "minLength" and "maxLength")");
     if (!compiled->ok()) return failed(Code::kRejected, printable(compiled->error(), 200));
     const auto size = static_cast<std::size_t>(compiled->ProgramSize());
     const std::size_t width = std::min(size, pattern_width(*translated));

@@ -26,6 +26,8 @@ class Pattern {
   [[nodiscard]] bool occurs_in(std::string_view text) const;
   // At worst, matching runs about this many instructions for each byte.
   [[nodiscard]] std::size_t instructions() const { return instructions_; }
+  // Each lookahead is matched separately.
+  [[nodiscard]] std::size_t passes() const { return conditions_.size(); }
   // The number of ordinary patterns that could take as much memory.
   [[nodiscard]] std::size_t weight() const { return weight_; }
 

@@ -234,6 +234,9 @@ class SchemaReader {
     if (keyword.draft == Draft::k2020 && draft_ == Draft::k7)
       return invalid_at(location,
                         R"(a keyword of draft 2020-12, but "$schema" names an older one)");
+    if (keyword.operand == Operand::kDialect && draft_ == Draft::k7 &&
+        draft_named(source.find("$schema")) == Draft::k2020)
+      return invalid_at(location, "a part of a draft 7 schema cannot use draft 2020-12");
     const bool old_tuple = keyword.draft == Draft::k7 || (keyword.operand == Operand::kItems &&
                                                           source.find("items")->array() != nullptr);
     if (old_tuple && (draft_ == Draft::k2020 || source.find("prefixItems") != nullptr))

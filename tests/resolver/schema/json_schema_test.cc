@@ -193,6 +193,35 @@ BOOST_AUTO_TEST_CASE(lookahead_works_at_the_start_of_an_anchored_pattern) {
   });
 }
 
+BOOST_AUTO_TEST_CASE(each_lookahead_costs_a_step_even_for_an_empty_string) {
+  const std::vector<std::string> lookaheads(100, "(?!a)");
+  const auto compiled =
+      JsonSchema::compile(fmt::format(R"({{"pattern":"^{}"}})", fmt::join(lookaheads, "")));
+  BOOST_TEST(compiled.value().validate(Json(""), 2).steps > lookaheads.size());
+}
+
+BOOST_AUTO_TEST_CASE(a_repetition_that_is_too_long_names_the_limit) {
+  expect_answers({{R"({"pattern":"^.{1,2000}$"})", "1", "{1,2000}; the limit is 1000"}});
+}
+
+BOOST_AUTO_TEST_CASE(a_newer_draft_cannot_be_nested_in_an_older_one) {
+  expect_answers({{R"({"$schema":"http://json-schema.org/draft-07/schema#",)"
+                   R"("items":{"$schema":"https://json-schema.org/draft/2020-12/schema"}})",
+                   "1", "#/items/$schema: a part of a draft 7 schema"}});
+}
+
+BOOST_AUTO_TEST_CASE(an_optional_value_reports_the_violation_inside_it) {
+  const std::string optional =
+      R"({"anyOf":[{"type":"array","items":{"minimum":0}},{"type":"null"}]})";
+  expect_answers({
+      {optional, "null", "valid"},
+      {optional, "[0]", "valid"},
+      {optional, "[0,-1]", "/1 must be at least 0 (rule #/anyOf/0/items/minimum)"},
+      {R"({"oneOf":[{"type":"null"},true]})", "null", "exactly one"},
+      {R"({"oneOf":[{"type":"null"},true]})", "1", "valid"},
+  });
+}
+
 BOOST_AUTO_TEST_CASE(a_pattern_costs_only_what_can_be_active_at_once) {
   BOOST_TEST(schema::pattern_width(R"(^[\p{L}\]]{1,900}$)") == 1);
   BOOST_TEST(schema::pattern_width(R"(^\d{8}(?:-\x{41}{4}){3}$|^b)") == 2);
