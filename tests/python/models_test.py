@@ -45,6 +45,15 @@ class ModelsTest(Case):
         with self.assertRaisesRegex(waggle.Rejected, "/day must be a date"):
             self.client(check_formats=True).patch("visit", {"day": "soon"})
 
+    def test_patterns_cover_all_scripts_as_in_pydantic(self) -> None:
+        pydantic = importlib.import_module("pydantic")
+        keyword = "regex" if pydantic.VERSION.startswith("1.") else "pattern"
+        name = pydantic.constr(**{keyword: r"^[^\W\d][\w.-]{1,100}\W\d\\w$"})
+        self.model = pydantic.create_model("Visit", name=(name | None, ...))
+        self.visit = self.model(name=r"Él-José ٣\w")
+        with self.assertRaisesRegex(waggle.Rejected, "/name must match"):
+            self.client().put("visit", {"name": r"Él€José ٣\w"})
+
     def test_an_instance_or_another_class_is_no_schema(self) -> None:
         for source, cause in [(self.visit, "pass the class Visit"), (date, "date is neither")]:
             with self.assertRaisesRegex(waggle.Rejected, cause):

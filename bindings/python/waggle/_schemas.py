@@ -2,6 +2,7 @@
 
 import importlib
 import json
+import re
 from decimal import Decimal
 from typing import Any
 
@@ -10,6 +11,8 @@ from .errors import Rejected
 from .values import to_json
 
 _DECIMAL = {"type": "string", "pattern": r"^-?\d+(\.\d+)?(E[+-]\d+)?$"}
+_UNICODE_CLASSES = {r"\d": r"\p{Nd}", r"\D": r"\P{Nd}", r"\w": r"\p{L}\p{M}\p{N}\p{Pc}",
+                    r"\W": r"\p{C}\p{S}\p{Z}\p{Pd}\p{Pe}\p{Pf}\p{Pi}\p{Po}\p{Ps}"}
 
 
 def schema_text(source: Any) -> str:
@@ -37,9 +40,13 @@ def _model_schema(model: Any, package: str) -> object:
         def decimal_schema(_: object, core: dict[str, Any]) -> dict[str, str]:
             return {"type": "string"} if core.get("allow_inf_nan") else dict(_DECIMAL)
 
+        def str_schema(generator: object, core: dict[str, Any]) -> dict[str, Any]:
+            return _use_unicode_classes(standard.str_schema(generator, core))
+
+        overrides = {"decimal_schema": decimal_schema, "str_schema": str_schema}
         return model.model_json_schema(
             mode="serialization", by_alias=model.model_config.get("serialize_by_alias", False),
-            schema_generator=type("Generator", (standard,), {"decimal_schema": decimal_schema}))
+            schema_generator=type("Generator", (standard,), overrides))
     root = json.loads(model.schema_json(by_alias=False))
     tools = importlib.import_module(f"{package}.schema")
     for one, name in tools.get_model_name_map(tools.get_flat_models_from_model(model)).items():
@@ -49,11 +56,23 @@ def _model_schema(model: Any, package: str) -> object:
     return root
 
 
+def _use_unicode_classes(schema: dict[str, Any]) -> dict[str, Any]:
+    r"""Rewrites \w and \d in place, because JSON Schema limits them to ASCII."""
+    def rewrite(token: re.Match[str]) -> str:
+        text = f"[{token[0]}]" if token[0] in _UNICODE_CLASSES else token[0]
+        return re.sub(r"\\.", lambda escape: _UNICODE_CLASSES.get(escape[0], escape[0]), text)
+
+    if "pattern" in schema:
+        schema["pattern"] = re.sub(r"\\.|\[(?:\\.|[^\\\]])*\]", rewrite, schema["pattern"])
+    return schema
+
+
 def _widen(field: Any, schema: dict[str, Any]) -> None:
     """Adds what pydantic 1 leaves out: null for an Optional, and a string for a Decimal."""
     parts = schema.get("anyOf") or schema.get("items") or schema.get("additionalProperties") or []
     for inner, part in zip(field.sub_fields or [], parts if isinstance(parts, list) else [parts]):
         _widen(inner, part)
+    _use_unicode_classes(schema)
     others = [{"type": "null"}] if field.allow_none else []
     if schema.get("type") == "number" and Decimal in getattr(field.type_, "__mro__", ()):
         others.append(_DECIMAL)
