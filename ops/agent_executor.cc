@@ -187,14 +187,6 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   return std::unexpected(std::move(taken.error()));
 }
 
-void AgentExecutor::note_refused(const Json& call) {
-  const Json* name = call.find("op");
-  const Operation* row =
-      name != nullptr && name->text() != nullptr ? find_operation(*name->text()) : nullptr;
-  if (row == nullptr || row->on_failure == nullptr) return;
-  if (const std::optional<Command> command = row->on_failure(call)) post_on_failure(*command);
-}
-
 void AgentExecutor::post_on_failure(const Command& command) {
   if (closing_ || runtime_->post(command)) return;
   runtime_->inspect([](const Agent&) {});  // waits until the full queue has been taken

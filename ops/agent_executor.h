@@ -90,8 +90,6 @@ class AgentExecutor {
   void run(Json call, const ReplyHandler& on_reply);
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
   [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
-  // The owner refuses this call without submitting it; see Request::on_failure.
-  void note_refused(const Json& call);
 
   [[nodiscard]] int fd() const { return queue_.fd(); }
   // Makes fd() readable. Thread-safe.

@@ -49,7 +49,7 @@ CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment a
                                  Observer observe) {
   calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe)});
   if (waiting_bytes_ >= bytes_max_) {
-    executor_.note_refused(call);
+    note_dropped(call);
     waiting_.push_back({last_id_, std::nullopt, 0});
   } else {
     const std::size_t bytes = json_bytes(call);
@@ -57,6 +57,10 @@ CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment a
     waiting_.push_back({last_id_, std::move(call), bytes});
   }
   return last_id_;
+}
+
+void CallQueue::note_dropped(DroppedCalls& calls, DroppedCalls::Position before) {
+  while (const std::optional<Json> call = calls.take_before(before)) note_dropped(*call);
 }
 
 void CallQueue::start(Waiting waiting) {
@@ -76,7 +80,13 @@ void CallQueue::start_last() {
 }
 
 void CallQueue::start() {
-  while (!waiting_.empty() && executor_.has_capacity()) {
+  while (executor_.has_capacity()) {
+    const CallId next = waiting_.empty() ? DroppedCalls::kEnd : waiting_.front().id;
+    if (std::optional<Json> dropped = dropped_.take_before(next)) {
+      executor_.run(*std::move(dropped), [](const Reply&) {});
+      continue;
+    }
+    if (waiting_.empty()) break;
     Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
     start(std::move(first));

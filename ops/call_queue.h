@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "ops/agent_executor.h"
+#include "ops/presence/dropped_calls.h"
 
 namespace waggle::cli {
 
@@ -42,6 +43,10 @@ class CallQueue {
 
   // Queues {"op":NAME, ...arguments}. Calls start in order, and their ids are consecutive.
   CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {});
+  // The owner drops this call instead of adding it; see DroppedCalls.
+  void note_dropped(const Json& call) { dropped_.add(call, last_id_); }
+  // The same for the calls that the owner's own queue has dropped before this position.
+  void note_dropped(DroppedCalls& calls, DroppedCalls::Position before);
   // Starts as many calls as the executor has room for. Call it after add() and after each poll.
   void start();
   // Starts the call that was just added, even if earlier ones wait for room.
@@ -103,6 +108,7 @@ class CallQueue {
   std::unordered_map<CallId, Call> calls_;
   std::deque<Waiting> waiting_;
   std::size_t waiting_bytes_ = 0;
+  DroppedCalls dropped_;
   std::map<CallId, Claimed> claiming_;
   std::map<Claimed, Json> unwanted_claims_;  // the calls that release what abandoned calls got
   std::size_t open_writes_ = 0;

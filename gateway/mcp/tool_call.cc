@@ -17,14 +17,23 @@ namespace {
 
 constexpr std::int64_t kWaitMillisMax = 20'000;
 
-Result<const Operation*> select_action(const Tool& tool, const Arguments& arguments) {
+Result<const Operation*> select_action(const Tool& tool, Arguments& arguments) {
   if (tool.actions.size() == 1 && !is_given(arguments, "action")) return tool.actions.front();
   std::vector<std::string_view> names;
   for (const Operation* action : tool.actions) {
     if (action->name == arguments.text("action")) return action;
     names.push_back(action->name);
   }
-  return wrong(fmt::format(R"("action" must be one of {})", fmt::join(names, ", ")));
+  const std::string error = fmt::format(R"("action" must be one of {})", fmt::join(names, ", "));
+  // If later calls depend on this failure, it must happen in the agent.
+  for (const Operation* action : tool.actions) {
+    if (action->on_failure == nullptr || arguments.flag("describe") ||
+        !action->on_failure(arguments.json()))
+      continue;
+    arguments.set(kConversionError, error);
+    return action;
+  }
+  return wrong(error);
 }
 
 // Removes these parameters from the call's arguments, and returns their validated values.

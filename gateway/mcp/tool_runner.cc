@@ -77,14 +77,19 @@ const std::optional<Error>& ToolRunner::failure() const {
 void ToolRunner::add(Json id, ToolCall call, ResultHandler on_result) {
   join();
   if (failure()) return on_result(failure_json(*failure()), {});
-  if (pending_.size() >= kPendingMax)
+  if (pending_.size() >= kPendingMax) {
+    dropped_.add(call.json(), last_position_);
     return on_result(failure_json({Code::kOverloaded, "too many calls are open; retry later"}), {});
+  }
   pending_.emplace_back(std::move(id), std::move(call), std::move(on_result));
+  pending_.back().position = ++last_position_;
 }
 
 void ToolRunner::cancel(const Json& id) {
   const auto found = std::ranges::find(pending_, id, &Pending::id);
   if (found == pending_.end()) return;
+  if (found->steps.is_action() && found->started == 0)
+    dropped_.add(found->steps.call().json(), found->position);
   if (calls_) calls_->abandon(found->started);
   if (const Json* grant = found->steps.new_grant()) release(found->steps.call(), *grant);
   if (found->observed) note_received(received_reads(*found->observed, {}));
@@ -113,6 +118,7 @@ void ToolRunner::poll() {
       ++pending;
     }
   }
+  if (calls_ && connected_ && idle()) calls_->note_dropped(dropped_, DroppedCalls::kEnd);
   if (calls_) calls_->start();
 }
 
@@ -124,6 +130,7 @@ void ToolRunner::start(Pending& pending) {
     if (!pending.steps.is_action()) return note_received(received_reads(*observed, {}));
     pending.observed = observed;
   };
+  calls_->note_dropped(dropped_, pending.position);
   pending.started = calls_->add(
       pending.steps.next_call(options_.agent),
       [&pending](Json result) { pending.result = std::move(result); }, {}, observe);
@@ -162,6 +169,7 @@ std::optional<Json> ToolRunner::advance(Pending& pending, bool may_start) {
   } else if (connected_) {
     if (may_start) start(pending);
   } else if (age >= std::min(kCallTime, std::chrono::milliseconds(timeout_millis_))) {
+    dropped_.add(steps.call().json(), pending.position);
     // A model retries after an error, so a write that was queued offline could apply twice.
     return failure_json(
         {Code::kUnavailable,

@@ -56,6 +56,7 @@ class ToolRunner {
     CallSteps steps;
     ResultHandler on_result;
     Clock::time_point since = Clock::now();
+    DroppedCalls::Position position = 0;
     CallQueue::CallId started = 0;  // the current step
     std::optional<Json> result;     // of the current step
     ObservedPtr observed;           // by the action
@@ -80,6 +81,8 @@ class ToolRunner {
   std::optional<CallQueue> calls_;
   std::optional<Error> open_failure_;
   std::list<Pending> pending_;
+  DroppedCalls dropped_;
+  DroppedCalls::Position last_position_ = 0;
   Notices notices_;
   bool joining_ = false;
   bool id_taken_ = false;  // by another process

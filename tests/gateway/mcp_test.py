@@ -96,6 +96,49 @@ class WindowsTest(McpCase):
         self.assertEqual(self.call("state_read", action="list")["notices"][-1]["agent"], "ada~2")
 
 
+class DroppedPrivacyTest(McpCase):
+    """Calls with privacy settings that never reach the agent."""
+
+    def start_offline(self, timeout):
+        self.serve().end()
+        self.mcp = self.start("mcp", "--coordinator", self.endpoint, "--timeout", timeout)
+
+    def move(self, entity, **settings):
+        return self.send("tools/call", name="presence_write", arguments={
+            "action": "presence_set", "space": "yard", "entity": entity, "at": [1, 2], **settings})
+
+    def code(self, number):
+        return self.receive(number)["structuredContent"].get("code")
+
+    def test_a_call_without_a_valid_action_blocks_updates(self):
+        self.serve()
+        self.mcp = self.start("mcp", "--coordinator", self.endpoint)
+        for entity, action in ("van", None), ("bus", "set"):
+            reply = self.receive(self.move(entity, action=action, privacy={"noise": 9}))
+            self.assertIn('"action" must be', reply["structuredContent"]["text"])
+            self.assertEqual(self.code(self.move(entity)), "rejected")
+
+    def test_a_call_that_failed_offline_blocks_updates(self):
+        self.start_offline("500ms")
+        self.assertEqual(self.code(self.move("van", privacy={"noise": 9})), "unavailable")
+        self.serve(listen=self.endpoint)
+        self.until(lambda: self.code(self.move("bus")) is None, "it connects")
+        self.assertEqual(self.code(self.move("van")), "rejected")
+
+    def test_cancelled_and_overflowing_calls_block_only_later_updates(self):
+        self.start_offline("30s")
+        earlier = [self.move(name, privacy={}) for name in ("van", "bus")]
+        self.mcp.send({"jsonrpc": "2.0", "method": "notifications/cancelled",
+                       "params": {"requestId": self.move("bus", privacy={"noise": 9})}})
+        earlier += [self.move("van") for _ in range(254)]
+        self.assertEqual(self.code(self.move("van", privacy={"noise": 9})), "overloaded")
+        self.serve(listen=self.endpoint)
+        for _ in earlier:
+            reply = self.mcp.next_event(time.monotonic() + PATIENCE)
+            self.assertTrue(reply["result"]["structuredContent"]["ok"], reply)
+        self.assertEqual([self.code(self.move(name)) for name in ("van", "bus")], ["rejected"] * 2)
+
+
 class McpTest(McpCase):
     def setUp(self):
         super().setUp()

@@ -6,6 +6,7 @@
 
 #include "memory/rocksdb_store.h"
 #include "ops/agent_executor.h"
+#include "ops/call_queue.h"
 #include "ops/client_executor.h"
 #include "tests/cpp/scratch.h"
 
@@ -63,6 +64,16 @@ BOOST_FIXTURE_TEST_CASE(both_executors_run_the_same_calls, ExecutorFixture) {
   BOOST_TEST(run(client, R"({"op":"watch"})").message.contains("only an agent"));
   agent->close();
   BOOST_TEST((run(*agent, R"({"op":"status"})").code == Code::kUnavailable));
+}
+
+BOOST_FIXTURE_TEST_CASE(privacy_that_overflows_a_queue_blocks_in_its_turn, ExecutorFixture) {
+  CallQueue calls(*agent, AgentId("ada"), /*bytes_max=*/1);
+  const std::string move = R"({"op":"presence_set","space":"s","entity":"e","at":[1,2])";
+  for (const char* rest : {R"(,"privacy":{}})", R"(,"privacy":{"noise":9}})"})
+    calls.add(test::take(parse_json(move + rest)), [](const Json&) {});
+  calls.start();
+  BOOST_TEST(run(*agent, move + "}").message.contains("privacy settings"));
+  calls.close();
 }
 
 BOOST_FIXTURE_TEST_CASE(a_long_lived_client_writes_against_the_current_state, ExecutorFixture) {

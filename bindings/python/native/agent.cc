@@ -247,8 +247,10 @@ class NativeAgent : public ProcessBound {
                    const cli::CallQueue::Amendment& amend = {}) {
     const CallGate::Pass pass(gate_);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
-    if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax)
+    if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax) {
+      for (const Json& call : calls) calls_->note_dropped(call);
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
+    }
     report_received();
     Batch& batch = batches_[ticket];
     batch.ticket = ticket;

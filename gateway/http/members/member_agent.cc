@@ -83,7 +83,7 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
 void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
   if (waiting_.size() + calls_->size() >= kMemberCallsMax ||
       waiting_bytes_ >= kMemberCallBytesMax) {
-    executor_->note_refused(call.json);
+    dropped_.add(call.json, last_position_);
     return on_result(
         failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
         nullptr);
@@ -92,8 +92,8 @@ void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
   const Instant deadline = call.numbered ? Instant::never() : monotonic_now() + timeout_;
   ReadVersions::Basis basis = versions_.basis_of(call.json);
   waiting_bytes_ += bytes;
-  waiting_.push_back(
-      {id, std::move(call), std::move(basis), std::move(on_result), deadline, bytes});
+  waiting_.push_back({id, std::move(call), std::move(basis), std::move(on_result), deadline, bytes,
+                      ++last_position_});
   if (connected()) start_waiting();
 }
 
@@ -101,6 +101,7 @@ void MemberAgent::withdraw(CallId id) {
   if (const auto waiting = std::ranges::find(waiting_, id, &WaitingCall::id);
       waiting != waiting_.end()) {
     waiting_bytes_ -= waiting->bytes;
+    dropped_.add(waiting->call.json, waiting->position);
     pass_received(waiting, std::move(waiting->received_after));
     waiting_.erase(waiting);
   }
@@ -120,6 +121,7 @@ void MemberAgent::poll() {
 }
 
 void MemberAgent::start_waiting() {
+  if (waiting_.empty()) calls_->note_dropped(dropped_, DroppedCalls::kEnd);
   calls_->start();
   const Instant now = monotonic_now();
   while (!waiting_.empty() && (connected() || waiting_.front().deadline <= now)) {
@@ -127,10 +129,11 @@ void MemberAgent::start_waiting() {
     waiting_.pop_front();
     waiting_bytes_ -= next.bytes;
     ReceivedCommand received = std::move(next.received_after);
+    calls_->note_dropped(dropped_, next.position);
     if (connected()) {
       start(std::move(next));
     } else {
-      executor_->note_refused(next.call.json);
+      calls_->note_dropped(next.call.json);
       next.on_result(failure_json({Code::kUnavailable,
                                    fmt::format("the member is not connected: {}; nothing was done",
                                                offline_reason_.value_or(Error{}).text)}),

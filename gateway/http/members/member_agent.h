@@ -74,6 +74,7 @@ class MemberAgent {
     ResultHandler on_result;
     Instant deadline;
     std::size_t bytes;
+    DroppedCalls::Position position;
     ReceivedCommand received_after{};
   };
   struct AskedRound {
@@ -104,6 +105,8 @@ class MemberAgent {
   std::optional<CallQueue> calls_;
   std::list<WaitingCall> waiting_;
   std::size_t waiting_bytes_ = 0;
+  DroppedCalls dropped_;
+  DroppedCalls::Position last_position_ = 0;
   std::map<CallId, CallQueue::CallId> started_;
   std::map<CallId, Json> recent_grants_;        // a grant can cross the abandonment of its call
   std::map<std::uint64_t, AskedRound> rounds_;  // by request id
