@@ -36,13 +36,16 @@ void BlockedEntities::on_success(const Call& call, std::uint64_t number) {
     for (const std::string& entity : remove->entities) unblock(remove->space, entity);
 }
 
+bool BlockedEntities::contains(const std::string& space, const std::string& entity,
+                               std::uint64_t number) const {
+  if (overflowed_ || failures_.empty()) return overflowed_;
+  const auto found = failures_.find({space, entity});
+  return found != failures_.end() && *found->second.begin() < number;
+}
+
 const std::string* BlockedEntities::find(const SetCall& call, std::uint64_t number) const {
-  if (failures_.empty() && !overflowed_) return nullptr;
-  for (const Update& update : call.updates) {
-    const auto found = failures_.find({call.space, update.move.entity});
-    if (overflowed_ || (found != failures_.end() && *found->second.begin() < number))
-      return &update.move.entity;
-  }
+  for (const Update& update : call.updates)
+    if (contains(call.space, update.move.entity, number)) return &update.move.entity;
   return nullptr;
 }
 

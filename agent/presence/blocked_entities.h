@@ -20,6 +20,8 @@ class BlockedEntities {
   void add(const BlockCall& block, std::uint64_t number, std::uint64_t oldest_pending);
   // Unblocks the entities that the call has removed or given privacy settings.
   void on_success(const Call& call, std::uint64_t number);
+  [[nodiscard]] bool contains(const std::string& space, const std::string& entity,
+                              std::uint64_t number) const;
   // The first of the call's entities that is blocked, or null.
   [[nodiscard]] const std::string* find(const SetCall& call, std::uint64_t number) const;
 

@@ -70,7 +70,7 @@ void OwnEntities::begin_request(Instant now) {
 std::optional<OwnEntities::Plan> OwnEntities::plan(const SetCall& call, Instant made, Instant now,
                                                    SetCall& wire, bool may_hold) {
   // A held update is older than the prediction. Sent afterwards, it would replace it.
-  if (call.prediction && release_held(call, now)) return std::nullopt;
+  if (call.prediction && may_hold && release_held(call, now)) return std::nullopt;
   auto& entities = spaces_[call.space];
   entities.prefetch(call.updates, Update::name_of);
   if (wire.updates.empty()) {
@@ -165,6 +165,7 @@ void OwnEntities::confirm_prediction(const SetCall& call, const Plan& plan,
     const auto& [entity, state, held] = plan.items[i];
     Move move = call.updates[i].move;
     if (move.position) move.position.system = response.system;
+    entity->held.reset();  // only a blocked entity still has one
     // A longer ttl must not bring back a real state that has already expired.
     if (!entity->alive(state.at)) entity->sent.position = {};
     entity->sent.settings = state.settings;
@@ -206,13 +207,18 @@ Instant OwnEntities::next_due() const {
   return due_.empty() ? Instant::never() : due_.begin()->first;
 }
 
-std::vector<SetCall> OwnEntities::take_due(Instant now) {
+std::vector<SetCall> OwnEntities::take_due(Instant now,
+                                           const std::function<bool(const Name&)>& is_blocked) {
   while (next_due() <= now) {
     const Name name = std::move(due_.extract(due_.begin()).mapped());
     Entity* entity = find(name);
     if (entity == nullptr) continue;
     const bool restore = std::exchange(entity->unrestored, false);
     if (!restore && (!entity->held || entity->held->due > now)) continue;
+    if (is_blocked(name)) {
+      if (restore && entity->alive(now)) return {restore_call(name, entity->sent, now)};
+      continue;
+    }
     std::vector<SetCall> calls;
     if (entity->held || entity->alive(now)) calls.push_back(real_state_call(name, *entity, now));
     if (entity->predicting(now)) calls.push_back(prediction_call(name, *entity, now));
@@ -226,14 +232,18 @@ SetCall OwnEntities::real_state_call(const Name& name, Entity& entity, Instant n
     entity.sent = std::exchange(entity.held, nullptr)->state;
     entity.sent_at = now;
   }
-  const EntityState& state = entity.sent;
+  SetCall call = restore_call(name, entity.sent, now);
   // A held update may have been lost with the previous session, so it is never skipped.
-  const bool coalescing = coalesces(state.settings);
-  SetCall call{.space = name.first,
-               .age = age_of(state.at, now),
-               .mode = coalescing ? SetMode::kCreateOrUpdate : SetMode::kRestore};
-  call.updates.push_back(
-      {{name.second, state.position, state.velocity}, state.settings, coalescing});
+  if (coalesces(entity.sent.settings)) {
+    call.mode = SetMode::kCreateOrUpdate;
+    call.updates.front().reapply = true;
+  }
+  return call;
+}
+
+SetCall OwnEntities::restore_call(const Name& name, const EntityState& state, Instant now) {
+  SetCall call{.space = name.first, .age = age_of(state.at, now), .mode = SetMode::kRestore};
+  call.updates.push_back({{name.second, state.position, state.velocity}, state.settings, false});
   return call;
 }
 

@@ -4,6 +4,7 @@
 // back minor updates. It changes only after the coordinator has accepted a call.
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -34,6 +35,7 @@ class OwnEntities {
   void begin_request(Instant now);
   // Appends the updates that are not held to `wire`. Returns nothing if the call depends on the
   // outcome of an earlier one in this request, or if a held update must be sent before it.
+  // `may_hold` is false if the call unblocks entities.
   [[nodiscard]] std::optional<Plan> plan(const SetCall& call, Instant made, Instant now,
                                          SetCall& wire, bool may_hold = true);
   // REQUIRES: at least one call, all of the same space.
@@ -46,8 +48,9 @@ class OwnEntities {
   [[nodiscard]] bool restoring() const { return next_due() <= session_began_; }
   [[nodiscard]] Instant next_due() const;
   // The calls, in order, that restore the next entity or send its held update. Empty if none is
-  // due.
-  [[nodiscard]] std::vector<SetCall> take_due(Instant now);
+  // due. The held update of a blocked entity waits for the call that unblocks it.
+  [[nodiscard]] std::vector<SetCall> take_due(Instant now,
+                                              const std::function<bool(const Name&)>& is_blocked);
   // Stops restoring and coalescing an entity that was refused. Keeps its settings.
   void disown(const Name& name);
 
@@ -82,6 +85,8 @@ class OwnEntities {
   bool release_held(const SetCall& call, Instant now);
   static void confirm_prediction(const SetCall& call, const Plan& plan, const Response& response);
   [[nodiscard]] static SetCall real_state_call(const Name& name, Entity& entity, Instant now);
+  [[nodiscard]] static SetCall restore_call(const Name& name, const EntityState& state,
+                                            Instant now);
   [[nodiscard]] static SetCall prediction_call(const Name& name, const Entity& entity, Instant now);
 
   std::map<std::string, NameTable<Entity>> spaces_;

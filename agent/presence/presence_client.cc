@@ -112,8 +112,13 @@ void Client::requeue_in_flight() {
 // These go first, because they are older than any queued call.
 void Client::queue_due_entities(Instant now) {
   if (!queue_.empty() && queue_.front().internal && writes_in(*queue_.front().call) > 0) return;
+  const auto next = std::ranges::find(queue_, false, &Pending::internal);
+  const std::uint64_t number = next != queue_.end() ? next->number : calls_made_ + 1;
+  const auto is_blocked = [&](const OwnEntities::Name& name) {
+    return blocked_.contains(name.first, name.second, number);
+  };
   for (std::size_t i = 0; i < limits::kPresenceCalls; ++i) {
-    std::vector<SetCall> calls = entities_.take_due(now);
+    std::vector<SetCall> calls = entities_.take_due(now, is_blocked);
     if (calls.empty()) return;
     for (; !calls.empty(); calls.pop_back())
       queue_.push_front({.call = make_call(std::move(calls.back())), .internal = true});

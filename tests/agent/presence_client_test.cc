@@ -146,6 +146,20 @@ BOOST_AUTO_TEST_CASE(failed_privacy_blocks_exactly_the_updates_before_the_next_t
   BOOST_TEST(exchange() == "a1 block b3 a4 a5 block ");
 }
 
+BOOST_AUTO_TEST_CASE(the_held_move_of_a_blocked_entity_is_neither_sent_nor_restored) {
+  submit("a", 1,
+         std::make_shared<const Settings>(
+             Settings{.coalescing = Coalescing{.min_interval = Duration(500)}}));
+  submit("a", 2);
+  submit("a", 3, with_privacy({.precision = -1}));
+  BOOST_TEST(exchange() == "a1 block ");
+  now = now + Millis{600};
+  BOOST_TEST(exchange() == "");
+  BOOST_TEST(restored_after(Millis{1}) == "a1 ");
+  submit("a", 4, with_privacy({.precision = 1}), Prediction{0.5, Duration(1'000)});
+  BOOST_TEST(exchange() == "a4? ");
+}
+
 BOOST_AUTO_TEST_CASE(a_rule_in_local_time_fails_closed_with_an_older_coordinator) {
   form = Form::kExtended;
   submit("a", 1, with_privacy({.rules = {{.during = {{.from = 1, .time_zone = "UTC"}}}}}));
