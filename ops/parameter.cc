@@ -220,6 +220,8 @@ Status Parameter::check(const Json& value) const {
       return std::unexpected(millis.error());
   }
   if (type == ParameterType::kTime && is_string(value)) {
+    if (parse_duration(*value.text()))
+      return wrong(R"(expected a timestamp; give a duration as "max_age")");
     if (const auto micros = parse_timestamp(*value.text()); !micros)
       return std::unexpected(micros.error());
   }

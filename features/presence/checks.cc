@@ -253,9 +253,22 @@ Status check_prediction(const Prediction& prediction) {
                                       .attributes = prediction.attributes})});
 }
 
+// 0 and other numbers that stand for "any time" pass.
+Status check_period_bound(std::string_view name, std::int64_t millis) {
+  constexpr std::int64_t kSecondsAt2001 = 1'000'000'000;
+  const auto counts = [&](std::int64_t per_second) {
+    return millis / per_second >= kSecondsAt2001 && millis / per_second < 4 * kSecondsAt2001;
+  };
+  const bool is_date = millis >= 2001'01'01 && millis <= 2099'12'31;
+  if (!is_date && !counts(1'000'000) && !counts(1'000'000'000))
+    return check_unix_millis(name, millis);
+  return invalid(fmt::format(R"("{}" is in Unix milliseconds, but {} looks like {})", name, millis,
+                             is_date ? "a date" : "microseconds or nanoseconds"));
+}
+
 Status check_period(std::int64_t since, std::int64_t until, Duration max_age) {
-  if (Status valid = check_unix_millis("since", since); !valid) return valid;
-  if (Status valid = check_unix_millis("until", until); !valid) return valid;
+  if (Status valid = check_period_bound("since", since); !valid) return valid;
+  if (Status valid = check_period_bound("until", until); !valid) return valid;
   if (until != 0 && since > until) return invalid(R"("since" is later than "until")");
   return check_duration("max_age", max_age);
 }

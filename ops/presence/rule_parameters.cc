@@ -35,6 +35,10 @@ Result<std::vector<Item>> read_each(std::string_view what, const Json& given,
 Result<std::int64_t> window_time(const std::string& text, const std::string& zone) {
   const Result<std::int64_t> micros = parse_timestamp(text);
   if (micros) return *micros / 1'000;
+  if (text.find(':') <= 2)
+    return wrong(
+        R"(a time of day needs a date; for daily hours, give the first opening and its length, )"
+        R"(as in {"from":"2026-01-05T09:00","every":"1d","for":"8h","time_zone":"UTC"})");
   if (zone.empty()) return std::unexpected(micros.error());
   for (const char* omitted : {"Z", ":00Z", "T00:00:00Z"}) {
     const Result<std::int64_t> local = parse_timestamp(text + omitted);

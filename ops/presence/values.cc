@@ -4,7 +4,8 @@
 #include <limits>
 #include <utility>
 
-#include "features/presence/checks.h"
+#include <fmt/format.h>
+
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
 #include "ops/timestamp.h"
@@ -23,6 +24,9 @@ double to_double(const Json& number) {
 }  // namespace
 
 Result<Arguments> nested_arguments(const Operation& schema, const Json& object) {
+  if (const std::string* text = object.text())
+    if (const Result<Json> parsed = parse_json(*text); !parsed)
+      return wrong(fmt::format("{}: expected a JSON object: {}", schema.name, parsed.error().text));
   Result<Request> checked = make_request(schema, object);
   if (!checked) return std::unexpected(checked.error());
   return std::move(checked->arguments);
@@ -33,7 +37,7 @@ std::int64_t period_bound_from(const Arguments& arguments, std::string_view name
   if (given == nullptr || given->text() == nullptr) return arguments.integer(name);
   const std::int64_t millis = parse_timestamp(*given->text()).value() / 1'000;
   // No update is as old as 1970, but such a time must not pass for seconds or for an open bound.
-  return millis > 0 && presence::check_unix_millis(name, millis) ? millis : 1;
+  return millis >= 10'000'000'000 ? millis : 1;
 }
 
 std::optional<double> number_from(const Arguments& arguments, std::string_view name) {

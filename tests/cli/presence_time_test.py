@@ -61,6 +61,7 @@ class LocalTime(PresenceCase):
                 ({"every": "7d", "for": "1h"}, "at most one day"),
                 ({"for": "24h"}, "whole days"),
                 ({"for": "0s"}, "positive"),
+                ({"from": "09:00", "until": "17:00"}, '"for":"8h"'),
                 ({"from": "2024-03-31T02:30"}, "does not exist"),
                 ({"until": "2024-10-27T02:30"}, "it ends at 1729989000000")]:
             reply = self.ask(ada, "presence_set", entity="e", at=[1, 1], timetable={
@@ -95,6 +96,9 @@ class Periods(PresenceCase):
             for name, value, cause in [("since", 1_800_000_000, "looks like seconds"),
                                        ("until", "1800000000", "looks like seconds"),
                                        ("since", 1_800_000_000.5, "RFC 3339"),
+                                       ("since", 20300101, "looks like a date"),
+                                       ("until", 18 * 10**14, "microseconds"),
+                                       ("since", "5m", "give a duration as"),
                                        ("until", "2030-01-01T09:00:00", "no time zone")]:
                 fields = {name: value, **dict(zip(["entity"], entity))}
                 self.assertIn(cause, self.ask(ada, f"presence_{verb}", **fields)["text"])

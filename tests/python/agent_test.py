@@ -1,5 +1,6 @@
 """The blocking agent against a real coordinator."""
 
+import contextlib
 import itertools
 import sys
 import threading
@@ -241,6 +242,8 @@ class AgentTest(Case):
         earlier = datetime.now() - 2 * hour
         self.assertEqual(len(self.ada.presence_near("yard", since=earlier).entities), 4)
         self.assertEqual(self.ada.presence_near("yard", until=earlier).entities, [])
+        self.assertEqual(self.ada.presence_near("yard", until=1.5e12 + 0.25).entities, [])
+        self.assertRaisesRegex(waggle.Rejected, "max_age", self.ada.presence_near, "s", since=hour)
 
     def test_privacy_that_fails_in_python_blocks_updates(self):
         for name, privacy, cause in [("a", {"retention": float("inf")}, "not a duration"),
@@ -250,6 +253,21 @@ class AgentTest(Case):
                 self.ada.presence_set("yard", name, at=(1, 2), privacy=privacy)
             with self.assertRaisesRegex(waggle.Rejected, "give its privacy settings"):
                 self.ada.presence_set("yard", name, at=(1, 2))
+
+    def test_privacy_that_an_overloaded_agent_refuses_blocks_updates(self):
+        self.server.end()
+        queued = []
+        with self.assertRaises(waggle.Overloaded):
+            for number in range(500):
+                with contextlib.suppress(waggle.Overloaded):
+                    queued += (self.ada.nowait.presence_set("yard", "bus", at=(1, 2))
+                               for _ in range(1_000))
+                self.ada.nowait.presence_set("yard", f"e{number}", at=(1, 2), privacy={"noise": 9})
+        self.serve(listen=self.endpoint)
+        for future in queued:
+            future.exception(PATIENCE)
+        with self.assertRaisesRegex(waggle.Rejected, "give its privacy settings"):
+            self.ada.presence_set("yard", f"e{number}", at=(1, 2))
 
     def test_presence_is_queried_and_watched(self):
         self.ada.presence_set("yard", "r1", position=(3, 4))

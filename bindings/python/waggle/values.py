@@ -21,6 +21,7 @@ OMITTED: Any = object()
 _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "capabilities",
                              "paths"})
 _NESTED_DURATIONS = frozenset({"every", "for", "retention", "min_interval"})
+_TIMESTAMPS = frozenset({"since", "from", "until"})
 
 
 class Reply(dict[str, Any]):
@@ -90,8 +91,9 @@ def _convert_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str
             call[name] = [make_call(entry.get("op"), entry, ["ttl"]) for entry in call[name]]
         elif name == "not_before":
             call[name] = _start_time(call[name])
-        elif name in ("privacy", "timetable", "coalesce", "since", "until"):
-            call[name] = _with_times_as_text(call[name])
+        elif name in ("privacy", "timetable", "coalesce") or (
+                name in _TIMESTAMPS and str(op).startswith("presence_")):
+            call[name] = _with_times_as_text(call[name], name)
         elif name in ("why", "output") and isinstance(call[name], str):
             # A failure must be reported even if UTF-8 cannot encode its text.
             call[name] = re.sub("[\ud800-\udfff]", "\ufffd", call[name])
@@ -148,6 +150,10 @@ def _with_times_as_text(value: Any, name: str = "", has_zone: bool = False) -> A
         return [_with_times_as_text(item) for item in value]
     if name in _NESTED_DURATIONS and isinstance(value, (int, float, timedelta)):
         return _duration_text(value)
+    if name in _TIMESTAMPS and isinstance(value, timedelta):
+        raise Rejected(f'"{name}" takes a datetime; give a duration as "max_age" or "for"')
+    if name in _TIMESTAMPS and isinstance(value, float) and isfinite(value):
+        return round(value)
     if isinstance(value, datetime):
         # A naive time is on the clock of the window's zone, if it has one.
         return value.isoformat() if has_zone else _start_time(value)
