@@ -171,25 +171,33 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
 }
 
 // A privacy marker covers the time when the entity does not exist.
-void EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_store) {
-  if (session.role == Role::kObserver || call.entities.size() > limits::kBlockedEntities) return;
+bool EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_store) {
+  if (session.role == Role::kObserver) return true;
+  if (call.entities.size() > limits::kBlockedEntities) return false;
   const AgentId agent = owner_name(owner_of(session).agent);
   presence::Space* const space = find_mutable(call.space);
-  std::vector<Key> markers;
+  std::vector<std::pair<Key, bool>> markers;  // and whether the session may write the entity
   std::vector<Markers::Edit> edits;
   for (const std::string& name : call.entities) {
     presence::Entity* entity = space != nullptr ? space->find(name) : nullptr;
     if (entity != nullptr && same_owner(entity->profile->owner.agent, agent))
       presence::Space::set_blocked(*entity, true);
-    markers.push_back(privacy_marker(call.space, name, agent));
-    if (may_store && session.rights->allows(Act::kWrite, presence::entity_key(call.space, name)))
-      edits.push_back({markers.back(), true});
+    const bool may_write =
+        session.rights->allows(Act::kWrite, presence::entity_key(call.space, name));
+    markers.emplace_back(privacy_marker(call.space, name, agent), may_write);
+    if (may_store && may_write) edits.push_back({markers.back().first, true});
   }
   markers_.trim_to_spare_room(edits);
   markers_.commit(edits);
-  for (Key& marker : markers)
-    if (unstored_blocks_.size() < limits::kBlockedEntities && !markers_.has(marker))
-      unstored_blocks_.insert(std::move(marker));
+  bool complete = true;
+  for (auto& [marker, may_write] : markers) {
+    if (markers_.has(marker) || unstored_blocks_.contains(marker)) continue;
+    // A reader must not be able to take the room that protects writers.
+    const bool fits = unstored_blocks_.size() < limits::kBlockedEntities / (may_write ? 1 : 10);
+    if (fits) unstored_blocks_.insert(std::move(marker));
+    complete = complete && fits;
+  }
+  return complete;
 }
 
 Status EntityTable::check_unblocked(const presence::SetCall& call,

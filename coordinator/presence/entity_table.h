@@ -32,7 +32,8 @@ class EntityTable {
                                                   const presence::RemoveCall& call);
   // Refuses the owner's updates of these entities until one gives privacy settings. With
   // `may_store`, that outlasts a restart if the session may write them and the store has room.
-  void block(const Session& session, const presence::BlockCall& call, bool may_store);
+  // False if there was no room to remember them all.
+  bool block(const Session& session, const presence::BlockCall& call, bool may_store);
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);

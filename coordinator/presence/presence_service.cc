@@ -53,8 +53,8 @@ struct PresenceService::Parts {
     return entities.remove(session, call);
   }
   CallResult run(const Session& session, const presence::BlockCall& call) {
-    entities.block(session, call, /*may_store=*/true);
-    return presence::Response{};
+    if (entities.block(session, call, /*may_store=*/true)) return presence::Response{};
+    return presence::Response{Code::kOverloaded, "too many entities are blocked"};
   }
   CallResult run(const Session& session, presence::QueryCall& call);
   CallResult run(const Session& session, const presence::TrailQuery& call);
@@ -96,8 +96,9 @@ presence::Response PresenceService::Parts::respond(const Session& session, prese
                              : CallResult(std::unexpected(valid.error()));
   if (outcome) return *std::move(outcome);
   step.count("presence_refused");
-  if (const auto block = presence::block_on_failure(call))
-    entities.block(session, *block, /*may_store=*/true);
+  if (const auto block = presence::block_on_failure(call);
+      block && !entities.block(session, *block, /*may_store=*/true))
+    outcome.error() = presence::with_unblocked_warning(outcome.error());
   return {outcome.error().code, outcome.error().text};
 }
 
@@ -251,6 +252,10 @@ std::size_t PresenceService::on_request(const Session& session, const PresenceRe
 void PresenceService::on_rate_limited(const Session& session, const PresenceRequest& request) {
   // An agent retries, and remembers its own failures. A client makes one call per request.
   if (session.role != Role::kClient || request.writes == 0) return;
+  // A request that is resent because its reply was lost has already run.
+  if (const auto reader = parts_->readers.find(session.id);
+      reader != parts_->readers.end() && reader->second.stream().has_begun(request.request))
+    return;
   const Result<std::vector<presence::Call>> calls = calls_of(request);
   if (const auto block = calls ? presence::block_on_failure(calls->front()) : std::nullopt)
     parts_->entities.block(session, *block, /*may_store=*/false);

@@ -19,6 +19,7 @@ class ReplyStream {
 
   // False for a request that was already answered. The latest answer is then sent again.
   [[nodiscard]] bool begin_request(RequestId request);
+  [[nodiscard]] bool has_begun(RequestId request) const { return request <= last_request_; }
   // `request` is 0 for events.
   void send(RequestId request, std::string payload);
   void acknowledge(std::uint64_t number);

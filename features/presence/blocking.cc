@@ -33,4 +33,10 @@ std::unexpected<Error> update_blocked(std::string_view space, std::string_view e
                   entity, space));
 }
 
+Error with_unblocked_warning(Error error) {
+  error.text +=
+      "; give the privacy settings with the next update, or it may be published without them";
+  return error;
+}
+
 }  // namespace waggle::presence

@@ -21,5 +21,7 @@ namespace waggle::presence {
 [[nodiscard]] std::optional<BlockCall> block_on_failure(const Call& call);
 [[nodiscard]] std::unexpected<Error> update_blocked(std::string_view space,
                                                     std::string_view entity);
+// Adds a warning to the error of a call whose entities the coordinator has not blocked.
+[[nodiscard]] Error with_unblocked_warning(Error error);
 
 }  // namespace waggle::presence

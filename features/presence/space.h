@@ -60,8 +60,8 @@ class Space {
   // calls, a move without a position REQUIRES that the entity has a real one.
   void predict(Entity& entity, const Move& move, const ProfilePtr& real,
                const ProfilePtr& predicted, const Now& when, Millis duration);
-  // Its trail stays, unless it is durable.
   static void set_blocked(Entity& entity, bool blocked);
+  // Its trail stays, unless it is durable.
   void erase(Entity& entity);
   void erase_if(const std::function<bool(const Profile&)>& selected);
   // Drops the trails that have outlived their entity, which releases their profiles.

@@ -1,9 +1,11 @@
 // The parameters of presence_set.
 
 #include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "features/presence/blocking.h"
+#include "ops/nearest.h"
 #include "ops/op_fields.h"
 #include "ops/operation.h"
 #include "ops/presence/parameters.h"
@@ -150,6 +152,21 @@ presence::Settings plain_settings(const Arguments& arguments) {
   return settings;
 }
 
+// Also true for a misspelling, which makes the call fail.
+bool means_privacy(std::string name) {
+  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return name.starts_with("priv") ||
+         (name.starts_with('p') && name.size() <= 7 && edit_distance(name, "privacy") <= 1);
+}
+
+bool asks_for_privacy(const Json& object) {
+  if (object.object() == nullptr) return false;
+  return std::ranges::any_of(*object.object(), [](const auto& member) {
+    const auto& [name, value] = member;
+    return means_privacy(name) && !value.is_null() && value != Json(Json::Object());
+  });
+}
+
 }  // namespace
 
 std::vector<Parameter> entity_parameters() {
@@ -204,23 +221,19 @@ Result<presence::SetCall> set_call_from(const Arguments& arguments) {
 }
 
 std::optional<presence::BlockCall> block_call_from(const Json& arguments) {
-  const Json* privacy = arguments.find("privacy");
-  if (privacy == nullptr || *privacy == Json(Json::Object())) return std::nullopt;
   const auto name_in = [](const Json& object, std::string_view field) -> std::string {
     const Json* name = object.find(field);
     if (name == nullptr) return {};
     return name->text() != nullptr ? *name->text() : name->dump();
   };
-  presence::BlockCall block{name_in(arguments, "space"), {name_in(arguments, "entity")}};
+  const bool all_private = asks_for_privacy(arguments);
+  presence::BlockCall block{name_in(arguments, "space")};
+  if (all_private) block.entities.push_back(name_in(arguments, "entity"));
+  // Settings inside an item are an error, but show that its owner wants it private.
   if (const Json* list = arguments.find("entities"); list != nullptr && list->array() != nullptr)
-    for (const Json& item : *list->array()) block.entities.push_back(name_in(item, "entity"));
+    for (const Json& item : *list->array())
+      if (all_private || asks_for_privacy(item)) block.entities.push_back(name_in(item, "entity"));
   return presence::with_valid_names(std::move(block));
-}
-
-Error with_unblocked_warning(Error error) {
-  error.text +=
-      "; give the privacy settings with the next update, or it may be published without them";
-  return error;
 }
 
 }  // namespace waggle::cli

@@ -20,8 +20,6 @@ namespace waggle::cli {
 [[nodiscard]] Result<presence::SetCall> set_call_from(const Arguments& arguments);
 // The entities to block if a presence_set fails. Its arguments may be invalid.
 [[nodiscard]] std::optional<presence::BlockCall> block_call_from(const Json& arguments);
-// Adds a warning to the error of such a call, for when the coordinator could not be told.
-[[nodiscard]] Error with_unblocked_warning(Error error);
 
 // `more` is appended.
 [[nodiscard]] std::vector<Parameter> selector_parameters(const std::vector<Parameter>& more);

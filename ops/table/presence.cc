@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "features/presence/blocking.h"
 #include "features/presence/checks.h"
 #include "features/presence/codec.h"
 #include "ops/client_executor.h"
@@ -114,9 +115,13 @@ Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
   if (request.refusal || !response || response->code != Code::kCommitted) {
     const Error error = request.refusal.value_or(response ? Error{response->code, response->text}
                                                           : response.error());
-    const bool blocked = response && presence::form_for(executor.client().welcome().features) ==
-                                         presence::Form::kAny;
-    return std::unexpected(request.on_failure && !blocked ? with_unblocked_warning(error) : error);
+    // A coordinator that refuses the call itself also adds the warning, if it is due.
+    const bool told =
+        response && (request.refusal ? response->code == Code::kCommitted
+                                     : presence::form_for(executor.client().welcome().features) ==
+                                           presence::Form::kAny);
+    return std::unexpected(request.on_failure && !told ? presence::with_unblocked_warning(error)
+                                                       : error);
   }
   Result<Json> body = request.operation->presence_reply(request.arguments, *response);
   if (!body) return std::unexpected(body.error());

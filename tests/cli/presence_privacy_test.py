@@ -141,10 +141,33 @@ class FailedPrivacy(PresenceCase):
             self.out(*move, name, "--privacy", "{}")
             self.out(*move, name)
 
+    def test_privacy_that_is_misplaced_in_a_list_of_entities_blocks_its_entity(self):
+        ada, = self.swarm("ada")
+        self.ask(ada, "presence_set", entities=[{"entity": "a", "at": [1, 1], "privacy": self.BLUR},
+                                                {"entity": "b", "at": [1, 1]}])
+        self.assertFalse(self.ask(ada, "presence_set", entity="a", at=[1, 1]).get("ok"))
+        self.put(ada, "b", 1, 1)
+
+    def test_a_misspelled_privacy_blocks_too(self):
+        ada, = self.swarm("ada")
+        for name in "Privacy", "private", "pirvacy":
+            self.ask(ada, "presence_set", entity=name, at=[1, 1], **{name: self.BLUR})
+            self.assertFalse(self.ask(ada, "presence_set", entity=name, at=[1, 1]).get("ok"), name)
+
+    def test_a_move_that_was_held_back_is_sent_with_the_next_privacy_settings(self):
+        ada, bob = self.swarm("ada", "bob")
+        for entity in "van", "witness":
+            self.put(ada, entity, 1, 1, coalesce={"min_interval": "1s"})
+            self.put(ada, entity, 112, 1)
+        self.ask(ada, "presence_set", entity="van", privacy="blur")
+        self.until(lambda: "witness" in self.names(bob, at=[112, 1], radius=1), "the hold ends")
+        self.put(ada, "van", privacy=self.BLUR)
+        self.assertEqual(self.names(bob, at=[150, 50], radius=1), ["van"])
+
     def test_a_command_warns_if_it_cannot_tell_the_coordinator(self):
         self.serve().end()
         done = self.expect(2, *"presence set a --space yard --privacy blur --timeout 200ms".split())
-        self.assertIn("may be published", done.stderr)
+        self.assertRegex(done.stderr, "privacy: expected a JSON object.*may be published")
 
 
 class AreaProposals(PresenceCase):

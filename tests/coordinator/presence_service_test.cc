@@ -263,6 +263,16 @@ BOOST_AUTO_TEST_CASE(privacy_that_a_rate_limit_refuses_blocks_the_updates_of_a_c
   BOOST_TEST((send({.privacy = Privacy{.noise = 9}}) == Code::kOverloaded));
   limited.wait(2'000);
   BOOST_TEST((send({}) == Code::kRejected));
+
+  // A copy of a request that has succeeded blocks nothing.
+  limited.wait(2'000);
+  const RequestId previous = request;
+  for (const Code expected : {Code::kCommitted, Code::kCommitted, Code::kOverloaded}) {
+    request = previous;
+    BOOST_TEST((send({.privacy = Privacy{.noise = 9}}) == expected));
+  }
+  limited.wait(2'000);
+  BOOST_TEST((send({}) == Code::kCommitted));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

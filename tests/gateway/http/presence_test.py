@@ -63,6 +63,17 @@ class Presence(HttpCase):
         self.reload("access rules reloaded")
         self.assertIn("give its privacy settings", self.set(MOVE))
 
+    def test_a_reader_can_block_few_entities_and_is_warned_beyond_that(self):
+        rules = self.directory / "rules.toml"
+        rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["plan"]\nallow = ["read", "write"]\n')
+        self.serve_http("--access-rules", rules)
+        self.put("plan")
+        many = [{"entity": f"e{n}"} for n in range(10_000)]
+        reply = self.set({"space": "yard", "entities": many, "privacy": "blur"})
+        self.assertNotIn("may be published", reply)
+        for call in BLURRED, MISSPELLED:
+            self.assertIn("may be published", self.set(call))
+
     def test_a_new_token_gets_no_trail_from_before_it(self):
         self.token, old = self.new_token("ada"), self.new_token("bob")
         self.serve_http(config='[http]\ntokens = "tokens"\n')
