@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::chrono::seconds kPurgeStepInterval{1};
 constexpr std::chrono::milliseconds kPurgeFilePoll{100};
+constexpr std::chrono::seconds kMinSwarmRewriteSpacing{10};
+constexpr std::uint64_t kSwarmRewriteBytesPerSecond = 1'000'000;  // on average
 
 // The tables, blob files and write-ahead logs on disk, except for the log that is being written.
 Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
@@ -97,12 +99,24 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
   next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
   if (rewrite_.valid() && rewrite_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     return;
-  rewrite_ = {};
+  const bool rewritten = std::exchange(rewrite_, {}).valid();
+  if (rewritten) {
+    const std::chrono::seconds spacing(database_.file_bytes() / kSwarmRewriteBytesPerSecond);
+    next_swarm_rewrite_ =
+        std::chrono::steady_clock::now() + std::max(spacing, kMinSwarmRewriteSpacing);
+  }
   if (!progress().pending) {
     marked_ = false;
     (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
     return;
   }
+  const bool only_swarms = !inherited_ && erased_ == purges_;
+  if (only_swarms && rewritten) {
+    // A cluster's standbys rewrite their files when the mark is deleted, which must not wait.
+    (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
+    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
+  }
+  if (only_swarms && std::chrono::steady_clock::now() < next_swarm_rewrite_) return;
   if (!can_start()) return;
   rewrite_ =
       std::async(std::launch::async, [this, covered = purges_.load(), swarms = swarms_.load()] {

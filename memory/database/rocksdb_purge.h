@@ -3,7 +3,8 @@
 // Removes the bytes of purged rows from a database's files. RocksDB keeps a deleted row until it
 // rewrites the file, keeps it even then for a snapshot that can see it, and keeps a replaced file
 // for as long as an iterator reads it. A purge therefore counts as erased only once every file
-// that could hold its rows is gone. All purges that wait share one rewrite.
+// that could hold its rows is gone. All purges that wait share one rewrite. Deleting swarms
+// can be routine, so the rewrites for that are spaced by the size of the store.
 //
 // The row store_keys::kPurged marks unfinished work, so that it resumes after a restart.
 
@@ -53,6 +54,7 @@ class PurgeCompactor {
   bool marked_;
   std::uint64_t sequence_ = 0;  // RocksDB's sequence number after the newest purge
   std::chrono::steady_clock::time_point next_step_;
+  std::chrono::steady_clock::time_point next_swarm_rewrite_;
   std::atomic<bool> inherited_;
   std::atomic<std::uint64_t> purges_ = 0;
   std::atomic<std::uint64_t> erased_ = 0;

@@ -4,6 +4,7 @@ import base64
 import json
 import random
 import subprocess
+import time
 
 import program
 
@@ -50,6 +51,22 @@ class Purge(program.Case):
         self.expect(2, "state", "rm", "secret/a", "--wait")
         self.out("state", "rm", "secret/a")
         self.out("state", "rm", "secret/a", "--purge")  # it still has a history
+
+    def test_deleted_swarms_after_the_first_share_a_later_rewrite(self):
+        def delete_swarm(name):
+            self.out("state", "put", "password", SECRET, "--swarm", name)
+            self.out("swarm", "rm", name, "--yes")
+
+        def await_erasure():
+            self.until(lambda: not self.on_disk() and self.pending() == 0, "the rewrite")
+
+        start = time.monotonic()
+        delete_swarm("a")
+        await_erasure()
+        for name in "bcd":
+            delete_swarm(name)
+        await_erasure()
+        self.assertGreater(time.monotonic() - start, 10)  # the least spacing of such rewrites
 
     def test_a_purge_stays_pending_during_a_backup_and_across_a_crash(self):
         self.out("state", "put", "password", SECRET)

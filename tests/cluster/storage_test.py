@@ -87,7 +87,8 @@ class Storage(DatabaseCase):
 
     def test_a_deleted_swarms_values_leave_the_database_and_every_node(self):
         secret = "Zq8xKw3vJp7mYt5r"
-        owner = self.node("a", "--http", "127.0.0.1:0")
+        owner = self.node("a", "--http", "127.0.0.1:0",
+                          config='[[policy]]\nprefix = "n"\nschema = \'{"type":"number"}\'\n')
         self.put("key", "kept", "--swarm", "other")
         self.node("b")
         self.put("key", secret)
@@ -100,6 +101,8 @@ class Storage(DatabaseCase):
         refused = fetch(owner, "/v1/put", {"key": "key", "value": 1, "if_version": 99},
                         **{"Idempotency-Key": "once"})
         self.assertIn(secret, refused[1])
+        invalid = fetch(owner, "/v1/put", {"key": "n", "value": secret}, **{"Idempotency-Key": "n"})
+        self.assertRegex(invalid[1], f'"returned".*{secret}')
         wait_until(lambda: self.files_with(secret) == {"a", "b"}, "the standby")
         self.out("swarm", "rm", "default", "--yes", "--force")
         self.put("key", "created again")
