@@ -29,10 +29,12 @@ constexpr const char* kDescribeServer = R"(
     SELECT ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int8
     WHERE NOT pg_is_in_recovery())";
 
-// libpq gives no code for a failed login. In another language, a refusal counts as an outage.
+// libpq gives no code for a failed login or a wrong option. In another language, a refusal counts
+// as an outage.
 constexpr std::string_view kLoginRefusals[] = {
     "authentication failed", "no password supplied", "does not exist", "no such database",
-    "pg_hba.conf",           "permission denied",    "certificate"};
+    "pg_hba.conf",           "permission denied",    "certificate",    "invalid ",
+    "does not support SSL"};
 
 using ConninfoOptions = std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)>;
 
@@ -114,7 +116,7 @@ Result<DialedHost> Dialer::dial_writable(const Host& host, const std::stop_token
   // A pooler announces a process id of its own making.
   if (process != pq().PQbackendPID(server.get()) && !pooling_checked_) {
     if (shares_sessions(host, server, process, stop))
-      return failed(Code::kDenied, fmt::format("{}\n", kNeedsSessionPooling));
+      return failed(Code::kDenied, fmt::format("{}.\n", kNeedsSessionPooling));
     pooling_checked_ = true;
   }
   return DialedHost{std::move(server), timeline};

@@ -46,9 +46,10 @@ class CommandOutages(MoveCase):
         self.assertEqual(drain.process.wait(program.PATIENCE), 0)
         self.assertEqual(self.shards("owner"), ["b"])
 
-    def test_a_wrong_password_is_not_retried(self) -> None:
-        done = self.expect(5, "cluster", "drain", "a", "--cluster", f"{self.cluster[1]} password=x")
-        self.assertNotIn("retrying", done.stderr)
+    def test_a_wrong_password_or_option_is_not_retried(self) -> None:
+        for option in ("password=x", "sslmode=requier", "sslmode=require", "port=x"):
+            done = self.expect(5, "cluster", "status", "--cluster", f"{self.cluster[1]} {option}")
+            self.assertNotIn("retrying", done.stderr)
 
     def test_a_change_whose_confirmation_was_lost_is_reported_as_done(self) -> None:
         single = self.serve("--data", "single")
