@@ -104,8 +104,8 @@ Status Conversation::join(Instant deadline) {
         again = std::min(deadline, in(refusal->retry_millis));
         if (refusal->owner.empty()) continue;
         refused->text = fmt::format(
-            "the swarm's owner at {} does not answer; check that its port is reachable, and see "
-            "`waggle cluster status`",
+            "the swarm's owner at {} does not answer; `waggle cluster status` shows whether it "
+            "waits for the database or its port is unreachable",
             refusal->owner);
         delay = kResendMillis;
         break;

@@ -298,7 +298,7 @@ SwarmStatus: A swarm of the coordinator
 CoordinatorState: A running coordinator
   @base
   version string: Its program version
-  epoch string: Epoch of its store
+  epoch string: Epoch of its store, or of the caller's swarm if that was moved here
   writable boolean: Whether it accepts writes
   uptime_ms integer: Its uptime
   counters {integer}: Its counters since startup
