@@ -17,6 +17,7 @@ constexpr std::size_t kMaxPeeks = 256;
 constexpr std::size_t kMaxCachedLookups = 100'000;
 constexpr std::chrono::milliseconds kUnplacedLifetime{250};  // also that of an error
 constexpr std::chrono::milliseconds kRefreshLiveAfter{1'000};
+constexpr std::chrono::milliseconds kConnectionCheckInterval{500};
 
 std::int64_t generation_of(const ClusterView& view) {
   return view.shards.empty() ? 0 : view.shards.front().generation;
@@ -42,6 +43,7 @@ void Directory::update(Result<ClusterView> view) {
     if (view) outdated_before_ = std::chrono::steady_clock::now();
   }
   if (!view) {
+    connected_ = {};  // unknown until the database is back
     last_read_ = std::unexpected(view.error());
     return;
   }
@@ -59,6 +61,12 @@ Status Directory::check_database() const {
   const std::lock_guard lock(mutex_);
   if (!last_read_ || monotonic_now() - viewed_at_ < max_age_) return last_read_;
   return failed(Code::kUnavailable, "cannot use the database: it does not answer");
+}
+
+Status Directory::check_lookups() const {
+  const Status database = check_database();
+  const std::lock_guard lock(mutex_);
+  return database ? connected_ : database;
 }
 
 std::optional<Result<Placement>> Directory::route(const SwarmId& swarm, Millis wait) {
@@ -126,11 +134,23 @@ Result<ShardRow> Directory::find_owner(std::int64_t shard) const {
       fmt::format("shard {} is waiting for an owner; see `waggle cluster status`", shard));
 }
 
+void Directory::keep_connected() {
+  if (view()->shards.empty() || !check_database()) return;
+  Status connected = to_status(database_.query("SELECT 1"));
+  const std::lock_guard lock(mutex_);
+  if (last_read_) connected_ = std::move(connected);
+}
+
 void Directory::look_up_placements(const std::stop_token& stop) {
   database_.abandon_on(stop);
-  while (!stop.stop_requested()) {
+  for (Moment next_check; !stop.stop_requested();) {
+    if (std::chrono::steady_clock::now() >= next_check) {
+      keep_connected();
+      next_check = std::chrono::steady_clock::now() + kConnectionCheckInterval;
+    }
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, stop, [this] { return !wanted_.empty() || !peeks_.empty(); });
+    changed_.wait_until(lock, stop, next_check,
+                        [this] { return !wanted_.empty() || !peeks_.empty(); });
     const std::set<SwarmId> swarms = wanted_;
     lock.unlock();
     for (const SwarmId& swarm : swarms)

@@ -34,6 +34,8 @@ class Directory {
   // The last view that could be read; never null.
   [[nodiscard]] std::shared_ptr<const ClusterView> view() const;
   [[nodiscard]] Status check_database() const;
+  // Also fails if the lookups have no connection, as when a pooler has none left.
+  [[nodiscard]] Status check_lookups() const;
 
   // Where to send a client; the answer may be out of date. Starts a lookup if necessary, and
   // returns nothing if that takes longer than `wait`.
@@ -63,6 +65,7 @@ class Directory {
   void request(const SwarmId& swarm);
   void look_up(const SwarmId& swarm);
   void answer_next_peek();
+  void keep_connected();
   void look_up_placements(const std::stop_token& stop);
 
   Connection database_;
@@ -75,6 +78,7 @@ class Directory {
   std::shared_ptr<const ClusterView> view_ = std::make_shared<ClusterView>();
   Instant viewed_at_;
   Status last_read_;
+  Status connected_;
   std::map<SwarmId, Lookup> lookups_;
   Moment outdated_before_;    // lookups that began earlier are repeated
   std::set<SwarmId> wanted_;  // until their lookups end

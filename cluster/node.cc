@@ -285,8 +285,8 @@ Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
 }
 
 Observation ClusterNode::observe() const {
-  Observation all = observe_node(describe().replicas, *node_.directory->view(),
-                                 node_.directory->check_database());
+  Observation all =
+      observe_node(describe().replicas, *node_.directory->view(), node_.directory->check_lookups());
   all.wall_millis = SystemClock().now().wall_millis;
   all.ready = !stop_.stop_requested();
   endpoint_.add_metrics(all.metrics);

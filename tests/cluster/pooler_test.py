@@ -9,6 +9,7 @@ import subprocess
 import threading
 
 import program
+from database_case import fetch
 from move_case import MoveCase
 from postgres import Server, free_port, server_command, wait_until
 
@@ -60,9 +61,11 @@ class Pools(PoolerCase):
 
     def test_a_full_pool_is_named(self) -> None:
         self.connect_through(self.pooler(self.postgres.primary, "default_pool_size = 1"))
-        node = self.node("a")
+        node = self.node("a", "--http", "127.0.0.1:0")
         node.wait_for_message("its pool is full (raise pool_size)")
         self.assertNotIn("replica", node.messages)
+        wait_until(lambda: "failed health checks: cluster_database" in fetch(node, "/readyz")[1],
+                   "the node to be unready without a connection for its lookups")
 
     def test_a_transaction_pooler_is_refused_before_anything_is_written(self) -> None:
         for settings in ("pool_mode = transaction", "pool_mode = statement"):

@@ -100,7 +100,8 @@ bool Redirector::answer(const Lookup& lookup) {
   std::optional<SwarmLocation> location = locate_(hello.swarm);
   if (!location) {
     if (monotonic_now() < lookup.deadline) return false;
-    location.emplace().reason = "the database is slow to look up the swarm's shard";
+    location.emplace().reason =
+        "the database is slow to look up the swarm's shard; see the node's log";
   }
   const bool forward = is_local(peer) || (hello.features & kFeatureForwardMe) != 0;
   if (forward && !location->owner.empty()) {
