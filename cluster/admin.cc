@@ -28,35 +28,55 @@ Result<ClusterView> view_with_node(Catalog& catalog, const std::string& name) {
 
 bool has_other_node(const ClusterView& view, const std::string& name) {
   return std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
-    return node.name != name && node.alive && !node.draining;
+    return node.name != name && node.alive && !node.draining && !view.is_unreachable(node.name);
   });
 }
 
+// A new owner that turns out to be unreachable passes the shard on, or returns it.
+bool stays_with_owner(const ClusterView& view, const ShardRow& shard) {
+  const NodeRow* const owner = view.find_node(shard.node);
+  if (!shard.served() || owner == nullptr) return false;
+  if (!owner->probes()) return true;
+  const std::optional<bool> reachable = view.is_reachable(shard.node, shard.address);
+  return reachable.has_value() && (*reachable || !view.has_better_node(*owner, shard.address));
+}
+
+std::string_view standby_remedy(const ClusterView& view) {
+  const bool unreachable = std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
+    return node.alive && view.is_unreachable(node.name);
+  });
+  return unreachable ? "`waggle cluster status` shows which node is unreachable"
+                     : "start another node first";
+}
+
 // Otherwise the drain would take place after its command had failed.
-Error withdraw_drain(Connection& database, const std::string& name) {
+Error withdraw_drain(Connection& database, const std::string& name, std::string_view remedy) {
   if (const Status withdrawn = Catalog(database).set_draining(name, false); !withdrawn)
     return unconfirmed(withdrawn.error());
   return {Code::kUnavailable, fmt::format("no standby is left to take over from '{}', so the drain "
-                                          "was cancelled; start another node first",
-                                          name)};
+                                          "was cancelled; {}",
+                                          name, remedy)};
 }
 
-Result<std::size_t> await_drained(Connection& database, const std::string& name,
-                                  Result<ClusterView> view, Instant deadline) {
+Result<Drained> await_drained(Connection& database, const std::string& name,
+                              Result<ClusterView> view, Instant deadline) {
   std::set<std::int64_t> moved;
   Instant alone_since = Instant::never();
   for (; view; view = Catalog(database).read_view()) {
     std::size_t pending = 0;
+    std::string warning;
     for (const ShardRow& shard : view->shards) {
       if (shard.node == name) moved.insert(shard.id);
-      if (moved.contains(shard.id) && (shard.node == name || !shard.served())) ++pending;
+      if (!moved.contains(shard.id)) continue;
+      if (shard.node == name || !stays_with_owner(*view, shard)) ++pending;
+      if (view->is_cut_off(shard)) warning = unreachable_text(shard.address);
     }
-    if (pending == 0) return moved.size();
+    if (pending == 0) return Drained{moved.size(), warning};
     const NodeRow* const node = view->find_node(name);
     const bool alone = node != nullptr && node->alive && !has_other_node(*view, name);
     alone_since = alone ? std::min(alone_since, monotonic_now()) : Instant::never();
     if (alone && monotonic_now() - alone_since >= kStandbyGrace)
-      return std::unexpected(withdraw_drain(database, name));
+      return std::unexpected(withdraw_drain(database, name, standby_remedy(*view)));
     if (monotonic_now() >= deadline)
       return failed(Code::kTimeout,
                     fmt::format("node '{}' is still draining ({} of {} shards left); run the "
@@ -95,8 +115,7 @@ Result<ClusterStatus> read_status(const ClusterOptions& options) {
   return status;
 }
 
-Result<std::size_t> drain_node(const ClusterOptions& options, const std::string& name,
-                               Millis timeout) {
+Result<Drained> drain_node(const ClusterOptions& options, const std::string& name, Millis timeout) {
   const Instant deadline = monotonic_now() + timeout;
   const Result<ClusterIdentity> identity = find_cluster(options);
   if (!identity) return std::unexpected(identity.error());
@@ -107,9 +126,8 @@ Result<std::size_t> drain_node(const ClusterOptions& options, const std::string&
   Result<ClusterView> view = view_with_node(catalog, name);
   if (!view) return std::unexpected(view.error());
   if (!has_other_node(*view, name))
-    return failed(
-        Code::kUnavailable,
-        fmt::format("no standby can take over from '{}'; start another node first", name));
+    return failed(Code::kUnavailable, fmt::format("no standby can take over from '{}'; {}", name,
+                                                  standby_remedy(*view)));
   if (const Status marked = catalog.set_draining(name, true); !marked)
     return std::unexpected(marked.error());
   return await_drained(database, name, std::move(view), deadline);

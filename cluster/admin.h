@@ -25,10 +25,14 @@ struct ClusterStatus {
 };
 [[nodiscard]] Result<ClusterStatus> read_status(const ClusterOptions& options);
 
-// Waits until other nodes serve the node's shards, and returns how many there were. The node stays
+struct Drained {
+  std::size_t shards = 0;
+  std::string warning;  // if no node reaches a new owner, but none is known to be better
+};
+// Waits until other nodes serve the node's shards and their ports have been probed. The node stays
 // drained until it restarts. The drain goes on after kTimeout, and may after kUnknown.
-[[nodiscard]] Result<std::size_t> drain_node(const ClusterOptions& options, const std::string& name,
-                                             Millis timeout);
+[[nodiscard]] Result<Drained> drain_node(const ClusterOptions& options, const std::string& name,
+                                         Millis timeout);
 [[nodiscard]] Status cancel_drain(const ClusterOptions& options, const std::string& name);
 
 // Starts the move unless it is under way, and waits until both shards serve again. Returns the

@@ -1,6 +1,7 @@
 #include "cluster/balancer.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace waggle::cluster {
@@ -8,18 +9,31 @@ namespace {
 
 using ShardCounts = std::map<std::string, int>;
 
-const NodeRow* least_loaded_standby(const ClusterView& view, const ShardRow& shard,
-                                    ShardCounts& counts) {
+const NodeRow* least_loaded(const ClusterView& view, const ShardRow& shard, ShardCounts& counts,
+                            const auto& qualifies) {
   const NodeRow* best = nullptr;
   for (const NodeRow& node : view.nodes) {
-    if (node.name == shard.node || !node.can_take(shard.id)) continue;
+    if (node.name == shard.node || !node.is_standby(shard.id) || !qualifies(node)) continue;
     if (best == nullptr || counts[node.name] < counts[best->name]) best = &node;
   }
-  if (best != nullptr || !view.is_cut_off(shard)) return best;
+  return best;
+}
+
+// A standby that does not reach the owner may be cut off from the clients too.
+const NodeRow* preferred_standby(const ClusterView& view, const ShardRow& shard,
+                                 ShardCounts& counts) {
+  return least_loaded(view, shard, counts, [&](const NodeRow& node) {
+    return !node.draining && (!node.probes() || node.reaches(shard.address));
+  });
+}
+
+const NodeRow* any_standby(const ClusterView& view, const ShardRow& shard, ShardCounts& counts) {
+  const NodeRow* best = preferred_standby(view, shard, counts);
+  if (best == nullptr) best = least_loaded(view, shard, counts, std::not_fn(&NodeRow::draining));
   // A draining node is better than an unreachable one.
-  for (const NodeRow& node : view.nodes)
-    if (node.name != shard.node && node.is_standby(shard.id)) return &node;
-  return nullptr;
+  if (best == nullptr && view.is_unreachable(shard.node))
+    best = least_loaded(view, shard, counts, std::mem_fn(&NodeRow::draining));
+  return best;
 }
 
 bool must_move(const ClusterView& view, const ShardRow& shard) {
@@ -37,7 +51,7 @@ std::map<std::int64_t, std::string> plan_moves(const ClusterView& view) {
 
   std::map<std::int64_t, std::string> moves;
   for (const ShardRow& shard : view.shards) {
-    const NodeRow* target = least_loaded_standby(view, shard, counts);
+    const NodeRow* target = any_standby(view, shard, counts);
     if (target == nullptr || !must_move(view, shard)) continue;
     moves[shard.id] = target->name;
     ++counts[target->name];
@@ -46,7 +60,7 @@ std::map<std::int64_t, std::string> plan_moves(const ClusterView& view) {
 
   int widest_gap = 1;
   for (const ShardRow& shard : view.shards) {
-    const NodeRow* target = least_loaded_standby(view, shard, counts);
+    const NodeRow* target = preferred_standby(view, shard, counts);
     const int gap = target == nullptr ? 0 : counts[shard.node] - counts[target->name];
     if (gap <= widest_gap) continue;
     widest_gap = gap;

@@ -22,6 +22,10 @@ constexpr Millis kTargetReportDelay{50};
 constexpr Millis kPlacementWait{1'000};
 constexpr std::int64_t kReportsPerLease = 5;
 
+bool shows_outage(const HealthCheck& check) {
+  return check.status >= (check.name == "joins" ? CheckStatus::kWarning : CheckStatus::kCritical);
+}
+
 class ClusterNode final : public Node {
  public:
   explicit ClusterNode(NodeContext context)
@@ -138,7 +142,7 @@ void ClusterNode::add_failing_checks(ReplicaStates& states) const {
   for (auto& [shard, state] : states)
     replicas_.at(shard).with_owner([&failing = state.failing](ShardOwner& owner) {
       for (const HealthCheck& check : owner.runtime().backend().observe().checks)
-        if (check.status == CheckStatus::kCritical) failing = check.evidence + ". " + check.remedy;
+        if (shows_outage(check)) failing = check.evidence + ". " + check.remedy;
     });
 }
 

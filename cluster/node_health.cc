@@ -16,7 +16,7 @@ void add_shard_metrics(const ClusterView& view, const ShardRow& shard, const Rep
   metrics.gauge("waggle_cluster_lag_entries",
                 "Confirmed log entries that this node has yet to apply.", replica.lag);
   metrics.gauge("waggle_cluster_shard_served", "1 if a node serves the shard on a reachable port.",
-                shard.served() && !view.is_cut_off(shard));
+                view.is_available(shard));
   metrics.gauge("waggle_cluster_shard_standbys", "Nodes that are ready to take the shard over.",
                 view.standbys(shard));
   metrics.gauge("waggle_cluster_shard_term", "Rises with each takeover of the shard.", shard.term);

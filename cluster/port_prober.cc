@@ -5,11 +5,13 @@
 #include <utility>
 
 #include "cluster/sleep.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {
 
 constexpr Millis kPortProbeTime{1'500};  // allows for one lost SYN
+constexpr Millis kPortProbePoll{100};
 constexpr int kFailuresToReport = 3;
 constexpr int kMaxDiscardedFrames = 100'000;
 
@@ -18,8 +20,11 @@ std::set<std::string> addresses_to_probe(const ClusterView& view, bool current) 
   std::set<std::string> addresses;
   for (const ShardRow& shard : view.shards)
     if (current && view.owner_state(shard) != nullptr) addresses.insert(shard.address);
-  for (const NodeRow& node : view.nodes)
-    if (node.alive && !node.ports.blocked.empty()) addresses.insert(node.ports.blocked);
+  for (const NodeRow& node : view.nodes) {
+    if (!node.alive) continue;
+    addresses.insert(node.address);
+    if (!node.ports.blocked.empty()) addresses.insert(node.ports.blocked);
+  }
   return addresses;
 }
 
@@ -45,10 +50,13 @@ PortFindings PortProber::findings() const {
 }
 
 void PortProber::run(const std::stop_token& stop) {
-  const Directory& directory = *node_.directory;
-  while (!stop.stop_requested()) {
-    PortFindings next{probe(*directory.view(), stop), find_blocked(*directory.view())};
-    keep_open(next.blocked);
+  while (sleep_for(kPortProbePoll, stop)) {
+    const std::shared_ptr<const ClusterView> view = node_.directory->view();
+    PortFindings next{probe_all(*view), find_blocked(*view)};
+    const bool in_use = std::ranges::any_of(view->shards, [&](const ShardRow& shard) {
+      return shard.address == next.blocked && view->owner_state(shard) != nullptr;
+    });
+    keep_open(in_use ? std::string() : next.blocked);
     if (next.blocked != findings().blocked)
       next.blocked.empty() ? node_.inform("this node's shard port is reachable again")
                            : node_.alarm(unreachable_text(next.blocked));
@@ -57,26 +65,38 @@ void PortProber::run(const std::stop_token& stop) {
   }
 }
 
-std::map<std::string, bool> PortProber::probe(const ClusterView& view,
-                                              const std::stop_token& stop) {
-  std::map<std::string, Socket> attempts;
-  const bool current = node_.directory->check_database().has_value();
-  for (const std::string& address : addresses_to_probe(view, current)) {
-    const Result<Endpoint> endpoint = parse_dial(address);
-    if (!endpoint) continue;
-    Result<Socket> socket = open_plain_socket(context_, *endpoint);
-    if (socket && socket->connect(*endpoint)) attempts.emplace(address, *std::move(socket));
-  }
-  sleep_for(kPortProbeTime, stop);
-  std::map<std::string, int> earlier = std::exchange(failures_, {});
+std::map<std::string, bool> PortProber::probe_all(const ClusterView& view) {
+  const std::set<std::string> addresses =
+      addresses_to_probe(view, node_.directory->check_database().has_value());
+  std::erase_if(probes_, [&](const auto& probe) { return !addresses.contains(probe.first); });
   std::map<std::string, bool> reached;
-  for (auto& [address, socket] : attempts) {
-    const bool connected = (socket.events() & ZMQ_POLLIN) != 0;
-    const int failures = connected ? 0 : std::min(earlier[address] + 1, kFailuresToReport);
-    failures_[address] = failures;
-    if (connected || failures == kFailuresToReport) reached[address] = connected;
+  for (const std::string& address : addresses) {
+    Probe& probe = probes_[address];
+    advance(address, probe);
+    if (probe.reached.has_value()) reached[address] = *probe.reached;
   }
   return reached;
+}
+
+// A success is reported at once, because drains and rebalancing wait for it.
+void PortProber::advance(const std::string& address, Probe& probe) const {
+  if (probe.attempt.is_open() && (probe.attempt.events() & ZMQ_POLLIN) != 0) {
+    probe.attempt.close();
+    probe.failures = 0;
+    probe.reached = true;
+  }
+  if (monotonic_now() < probe.next) return;
+  // This attempt counts as failed until it connects.
+  if (probe.failures == kFailuresToReport)
+    probe.reached = false;
+  else
+    ++probe.failures;
+  probe.attempt.close();
+  probe.next = monotonic_now() + kPortProbeTime;
+  const Result<Endpoint> endpoint = parse_dial(address);
+  if (!endpoint) return;
+  Result<Socket> socket = open_plain_socket(context_, *endpoint);
+  if (socket && socket->connect(*endpoint)) probe.attempt = *std::move(socket);
 }
 
 std::string PortProber::find_blocked(const ClusterView& view) const {
@@ -84,7 +104,8 @@ std::string PortProber::find_blocked(const ClusterView& view) const {
   if (const std::string blocked = findings().blocked; !blocked.empty())
     return view.is_reachable(self, blocked).value_or(false) ? std::string() : blocked;
   for (const ShardRow& shard : view.shards)
-    if (shard.node == self && view.is_cut_off(shard)) return shard.address;
+    if (shard.node == self && view.owner_state(shard) != nullptr && view.is_cut_off(shard))
+      return shard.address;
   return {};
 }
 
@@ -99,7 +120,7 @@ void PortProber::keep_open(const std::string& address) {
   } else {
     Endpoint local = listen_;
     local.port = advertised->port;
-    // Binding fails for as long as the shard itself has the port.
+    // Binding fails until the shard has closed the port.
     Result<Socket> socket = open_plain_socket(context_, local);
     if (socket && socket->bind(local)) placeholder_ = *std::move(socket);
   }

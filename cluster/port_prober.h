@@ -1,14 +1,15 @@
 #pragma once
 
 // A lease shows only that an owner reaches the database. So each node also connects to the port of
-// every shard, on a thread of its own, and reports the results with its state.
+// every shard and node, on a thread of its own, and reports the results with its state.
 //
-// A node whose port is unreachable has a problem, which sends its shards to other nodes. It then
+// A node whose port is unreachable hands its shards over if there is a better node. It then
 // keeps that port open without a shard behind it, so that the probes notice a repair without
 // another outage.
 
 #include <map>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -29,9 +30,16 @@ class PortProber {
   [[nodiscard]] PortFindings findings() const;
 
  private:
+  struct Probe {
+    Socket attempt;  // open until it connects
+    Instant next{0};
+    int failures = 0;  // in a row
+    std::optional<bool> reached;
+  };
+
   void run(const std::stop_token& stop);
-  [[nodiscard]] std::map<std::string, bool> probe(const ClusterView& view,
-                                                  const std::stop_token& stop);
+  [[nodiscard]] std::map<std::string, bool> probe_all(const ClusterView& view);
+  void advance(const std::string& address, Probe& probe) const;
   [[nodiscard]] std::string find_blocked(const ClusterView& view) const;
   // An empty address closes the port.
   void keep_open(const std::string& address);
@@ -40,7 +48,7 @@ class PortProber {
   Endpoint listen_;
   ZmqContext context_;
   Socket placeholder_;
-  std::map<std::string, int> failures_;  // in a row, by address
+  std::map<std::string, Probe> probes_;  // by address
 
   mutable std::mutex mutex_;  // guards findings_
   PortFindings findings_;

@@ -1,5 +1,6 @@
 #include "cluster/shard_outages.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,19 +15,21 @@ constexpr Millis kTakeoverGrace{10'000};
 
 struct ShardOutage {
   std::string evidence;
-  std::optional<Millis> critical_after{};  // nothing if the cause is on another node
+  std::optional<Millis> critical_after{};  // nothing if other nodes would do no better
 };
 
 std::optional<ShardOutage> find_outage(const ClusterView& view, const ShardRow& shard,
                                        std::string_view self) {
-  if (!shard.served()) {
-    if (shard.owner == 0 || shard.expired) return ShardOutage{"it has no owner", kTakeoverGrace};
+  const bool owned = shard.node == self;
+  const auto is_available = [&](const ShardRow& one) { return view.is_available(one); };
+  if (!is_available(shard)) {
+    std::optional<Millis> grace;
+    if (std::ranges::none_of(view.shards, is_available)) grace = kTakeoverGrace;
+    if (shard.served())
+      return ShardOutage{unreachable_text(shard.address), owned ? Millis{} : grace};
+    if (shard.owner == 0 || shard.expired) return ShardOutage{"it has no owner", grace};
     return ShardOutage{fmt::format("node '{}' is loading it", shard.node)};
   }
-  const bool owned = shard.node == self;
-  if (view.is_cut_off(shard))
-    return ShardOutage{unreachable_text(shard.address),
-                       owned ? std::optional(Millis{}) : std::nullopt};
   const NodeRow* const node = view.find_node(self);
   if (owned || node == nullptr || !node->fails_to_reach(shard.address)) return std::nullopt;
   return ShardOutage{fmt::format("this node cannot reach {}", shard.address), kTakeoverGrace};
@@ -37,14 +40,17 @@ std::optional<ShardOutage> find_outage(const ClusterView& view, const ShardRow& 
 void ShardOutages::update(const ClusterView& view, std::string_view self, Instant now) {
   const std::map<std::int64_t, Instant> earlier = std::exchange(since_, {});
   checks_.clear();
+  const bool needed = std::ranges::any_of(view.shards, [&](const ShardRow& shard) {
+    return shard.node == self && view.is_available(shard);
+  });
   for (const ShardRow& shard : view.shards) {
     const std::optional<ShardOutage> outage = find_outage(view, shard, self);
     CheckStatus status = CheckStatus::kOk;
     if (outage) {
       const Instant since = earlier.contains(shard.id) ? earlier.at(shard.id) : now;
-      // A dead owner is unreachable until its lease ends, and only then can a takeover begin.
-      if (!view.is_cut_off(shard)) since_[shard.id] = since;
-      const bool critical = outage->critical_after && now - since >= *outage->critical_after;
+      since_[shard.id] = since;
+      const bool critical =
+          !needed && outage->critical_after && now - since >= *outage->critical_after;
       status = critical ? CheckStatus::kCritical : CheckStatus::kWarning;
     }
     checks_.push_back(

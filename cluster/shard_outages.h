@@ -1,8 +1,8 @@
 #pragma once
 
-// The health check `cluster_shard`, which fails while clients cannot reach a shard. It is critical,
-// and so makes a node unready, only on the nodes that are part of the problem: the others still
-// serve the remaining shards.
+// The health check `cluster_shard`, which fails while clients cannot reach a shard. When critical,
+// it takes the node out of a load balancer. So it is only a warning on the owner of an available
+// shard, and on other nodes unless they are at fault or no shard is available.
 
 #include <cstdint>
 #include <map>

@@ -230,9 +230,8 @@ ReplicaState ShardReplica::state() const {
     current.lag = std::max<std::int64_t>(row->confirmed - applied_, 0);
   if (current.problem.empty() && space && *space < node_.runtime.disk_reserve_bytes)
     current.problem = "the node's disk is nearly full";
-  const NodeRow* const self = view->find_node(node_.cluster.node);
-  if (current.problem.empty() && self != nullptr && !self->ports.blocked.empty())
-    current.problem = unreachable_text(self->ports.blocked);
+  if (current.problem.empty() && view->is_unreachable(node_.cluster.node))
+    current.problem = unreachable_text(view->find_node(node_.cluster.node)->ports.blocked);
   return current;
 }
 

@@ -1,22 +1,48 @@
 #include "cluster/view.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 namespace waggle::cluster {
 
 std::optional<bool> ClusterView::is_reachable(std::string_view owner,
                                               const std::string& address) const {
-  std::optional<bool> own;
-  std::optional<bool> others;
+  const bool alone = std::ranges::none_of(
+      nodes, [&](const NodeRow& node) { return node.name != owner && node.probes(); });
+  std::optional<bool> reachable;
   for (const NodeRow& node : nodes) {
-    const auto probe = node.ports.reached.find(address);
-    if (!node.alive || probe == node.ports.reached.end()) continue;
-    if (node.name == owner)
-      own = probe->second;
-    else
-      others = others.value_or(false) || probe->second;
+    if (node.reaches(address) && (alone || node.name != owner)) return true;
+    if (node.fails_to_reach(address)) reachable = false;
   }
-  return others.has_value() ? others : own;
+  return reachable;
+}
+
+bool ClusterView::has_better_node(const NodeRow& node, const std::string& address) const {
+  return std::ranges::any_of(nodes, [&](const NodeRow& other) {
+    if (other.name == node.name || !other.alive || !other.ports.blocked.empty()) return false;
+    const auto is_reached = [&](const std::string& port) {
+      return is_reachable(other.name, port).value_or(false);
+    };
+    // A node that probes is worth a try, because it will report if its shard ports are closed too.
+    if (other.probes() && (is_reached(other.address) || node.fails_to_reach(address))) return true;
+    return std::ranges::any_of(shards, [&](const ShardRow& shard) {
+      return shard.node == other.name && is_reached(shard.address);
+    });
+  });
+}
+
+bool ClusterView::is_unreachable(std::string_view name) const {
+  const NodeRow* const node = find_node(name);
+  return node != nullptr && !node->ports.blocked.empty() &&
+         has_better_node(*node, node->ports.blocked);
+}
+
+bool ClusterView::is_available(const ShardRow& shard) const {
+  if (!is_cut_off(shard)) return shard.served();
+  const NodeRow* const owner = find_node(shard.node);
+  return owner != nullptr && !owner->fails_to_reach(shard.address) &&
+         !has_better_node(*owner, shard.address);
 }
 
 const ReplicaState* ClusterView::owner_state(const ShardRow& shard) const {

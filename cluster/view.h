@@ -55,7 +55,7 @@ struct ReplicaState {
   ShardRole role = ShardRole::kCatchingUp;
   std::int64_t lag = 0;   // confirmed entries that are not applied yet
   std::string problem{};  // makes the shard prefer other nodes
-  std::string failing{};  // an owner's critical health check; another node may do no better
+  std::string failing{};  // an owner's failed health check; another node may do no better
 };
 using ReplicaStates = std::map<std::int64_t, ReplicaState>;
 
@@ -66,7 +66,7 @@ struct NodeSettings {
   bool single_database = false;
 };
 
-// What a node has found out by connecting to shard ports; see port_prober.h.
+// What a node has found out by connecting to the ports of all nodes; see port_prober.h.
 struct PortFindings {
   std::map<std::string, bool> reached{};  // by address
   std::string blocked{};  // an address of this node that was found unreachable, until it is reached
@@ -84,6 +84,11 @@ struct NodeRow {
   PortFindings ports{};
   std::map<std::string, std::string> digests{};  // by setting; empty for earlier versions
 
+  // Probes and digests were added in the same version.
+  [[nodiscard]] bool probes() const { return alive && !digests.empty(); }
+  [[nodiscard]] bool reaches(const std::string& target) const {
+    return alive && ports.reached.contains(target) && ports.reached.at(target);
+  }
   [[nodiscard]] bool fails_to_reach(const std::string& target) const {
     return alive && ports.reached.contains(target) && !ports.reached.at(target);
   }
@@ -147,12 +152,20 @@ struct ClusterView {
     return count;
   }
   // Whether an address of node `owner` can be reached; nothing if that is not known yet. One other
-  // node's success is enough. The owner's own attempts bypass its firewall, so they count last.
+  // node's success is enough. The owner bypasses its firewall, so its own success counts only if no
+  // other node probes.
   [[nodiscard]] std::optional<bool> is_reachable(std::string_view owner,
                                                  const std::string& address) const;
   [[nodiscard]] bool is_cut_off(const ShardRow& shard) const {
     return shard.served() && !is_reachable(shard.node, shard.address).value_or(true);
   }
+  // Whether another node is likely to do better than `node`, whose `address` is cut off. A failed
+  // probe does not show which end is at fault, and clients may reach both.
+  [[nodiscard]] bool has_better_node(const NodeRow& node, const std::string& address) const;
+  // Whether the node must leave the shards to others because of its ports.
+  [[nodiscard]] bool is_unreachable(std::string_view name) const;
+  // Whether the shard is served, and its owner is not to blame for any failed probes.
+  [[nodiscard]] bool is_available(const ShardRow& shard) const;
   // What the owner reports about the shard; null unless it is serving.
   [[nodiscard]] const ReplicaState* owner_state(const ShardRow& shard) const;
   // Why clients cannot use the shard, apart from a missing owner. Empty if nothing is known.

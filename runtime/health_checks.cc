@@ -45,10 +45,10 @@ constexpr HealthRule kHealthRules[] = {
     {"broadcast_ports", "availability", "swarms_without_port", nullptr, exceeds<0>,
      "swarms without a broadcast port: {}", kWidenPortRange},
     // Commands and plain HTTP requests need no such port, so only a refused agent is an outage.
+    // It is not critical, because an unready server would lose the traffic of all other swarms.
     {"joins", "availability", "recent_joins_without_port", "swarms_without_port",
      [](std::uint64_t refused, std::uint64_t swarms) { return refused > 0 && swarms > 0; },
-     "joins refused for lack of a broadcast port in the last minute: {}", kWidenPortRange,
-     CheckStatus::kCritical},
+     "joins refused for lack of a broadcast port in the last minute: {}", kWidenPortRange},
     {"agents", "availability", "agents_unhealthy", "agents", exceeds<0>,
      "agents missing heartbeats: {} of {}",
      "Find them with `waggle agent health`, then check their processes and network."},

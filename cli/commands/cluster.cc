@@ -174,8 +174,10 @@ Result<Report> cluster_drain(const CommandLine& line, const Config& config) {
   }
   const auto moved = cluster::drain_node(config.cluster, node, cluster_timeout(config));
   if (!moved) return std::unexpected(moved.error());
-  return Report{Json::object({{"node", node}, {"draining", true}, {"moved", *moved}}),
-                fmt::format("drained node '{}': moved {}\n", node, counted(*moved, "shard"))};
+  if (!moved->warning.empty()) log_warning(moved->warning);
+  return Report{
+      Json::object({{"node", node}, {"draining", true}, {"moved", moved->shards}}),
+      fmt::format("drained node '{}': moved {}\n", node, counted(moved->shards, "shard"))};
 }
 
 Result<Report> cluster_move(const CommandLine& line, const Config& config) {

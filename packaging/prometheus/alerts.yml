@@ -21,7 +21,7 @@ groups:
       - alert: WaggleShardUnreachable
         expr: >
           waggle_cluster_shard_served == 0
-          or waggle_health_check_status{check=~"cluster_shard|joins"} == 2
+          or waggle_health_check_status{check=~"cluster_shard|joins"} > 0
         for: 20s
         labels: {severity: critical}
         annotations:

@@ -37,6 +37,16 @@ class Reachability(DatabaseCase):
         bad.wait_for_message("reachable again")
         self.await_shards("owner", ["bad", "good"])
 
+    def test_a_drain_onto_an_unreachable_node_fails_and_is_undone(self) -> None:
+        self.node("good")
+        self.put("key", "value")
+        self.node("bad", "--cluster-advertise", NEAR)
+        for outcome in ("drain was cancelled", "no standby can take over"):
+            refused = self.expect(5, "cluster", "drain", "good", *self.cluster)
+            self.assertRegex(refused.stderr, f"{outcome}.*unreachable")
+        self.assertEqual((self.get("key"), self.shards("owner")), ("value", ["good"]))
+        self.assertFalse(any(node["draining"] for node in self.admin("status")["nodes"]))
+
     def test_a_swarm_without_a_broadcast_port_is_reported(self) -> None:
         # Bound but not listening, so that only the node can take the port.
         with socket.socket() as reserved:
@@ -52,11 +62,12 @@ class Reachability(DatabaseCase):
 
         agent = self.agent("ada")
         self.assertIn("broadcast_ports", wait_until(lambda: self.shards("problem")[0], "status"))
-        self.assertEqual(fetch(node, "/readyz")[0], 503)
+        self.assertIn('waggle_health_check_status{check="joins"} 1', fetch(node, "/metrics")[1])
+        self.assertEqual(fetch(node, "/readyz")[0], 200)
         agent.end()
         self.out("swarm", "rm", "default", "--yes")
         node.wait_for_message("every swarm has a broadcast port again")
-        self.assertEqual(fetch(node, "/readyz")[0], 200)
+        self.await_shards("problem", [None])
 
 
 if __name__ == "__main__":

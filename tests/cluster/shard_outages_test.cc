@@ -11,6 +11,10 @@ BOOST_AUTO_TEST_SUITE(shard_outages_test)
 ClusterView probed_view(std::string_view probes) {
   ClusterView view{{{.owner = 1, .node = "a", .address = "port"}}, {{"a"}, {"b"}, {"c"}}};
   view.nodes[0].replicas[0].role = ShardRole::kOwner;
+  for (NodeRow& node : view.nodes) {
+    node.address = node.name;
+    node.digests["policies"] = "0";
+  }
   for (std::size_t i = 0; i < probes.size(); ++i)
     if (probes[i] != '?') view.nodes[i].ports.reached["port"] = probes[i] == 'y';
   return view;
@@ -29,8 +33,32 @@ std::string statuses_after(const ClusterView& view, std::int64_t millis) {
 }
 
 BOOST_AUTO_TEST_CASE(an_owner_behind_a_firewall_is_unready_although_it_reaches_itself) {
-  BOOST_TEST(statuses_after(probed_view("ynn"), 0) == "cww");
-  BOOST_TEST(statuses_after(probed_view("ynn"), 60'000) == "cww");
+  ClusterView view = probed_view("ynn");
+  view.nodes[0].ports.reached["b"] = true;
+  BOOST_TEST(statuses_after(view, 0) == "cww");
+  BOOST_TEST(statuses_after(view, 60'000) == "ccc");
+  view.shards.push_back({.id = 1, .owner = 2, .node = "b", .address = "other"});
+  BOOST_TEST(statuses_after(view, 60'000) == "cww");
+}
+
+BOOST_AUTO_TEST_CASE(an_owner_is_blamed_only_if_another_node_is_reachable) {
+  ClusterView view = probed_view("ynn");
+  view.nodes[0].ports.blocked = "port";
+  view.nodes[1].ports.reached["b"] = true;
+  BOOST_TEST(!view.is_unreachable("a"));
+  BOOST_TEST(statuses_after(view, 60'000) == "occ");
+  view.nodes[2].ports.reached["b"] = true;
+  BOOST_TEST(view.is_unreachable("a"));
+  view.nodes[1].ports.blocked = "other";
+  BOOST_TEST(!view.is_unreachable("a"));
+}
+
+BOOST_AUTO_TEST_CASE(the_outage_of_one_shard_leaves_the_nodes_ready_for_the_others) {
+  ClusterView view = probed_view("yyn");
+  view.shards.push_back({.id = 1, .owner = 2, .node = "c", .address = "other"});
+  BOOST_TEST(statuses_after(view, 60'000) == "oow");
+  view.shards[0].expired = true;
+  BOOST_TEST(statuses_after(view, 60'000) == "www");
 }
 
 BOOST_AUTO_TEST_CASE(an_owners_own_probe_counts_only_without_other_live_nodes) {

@@ -6,7 +6,7 @@ tests:
   - interval: 10s
     input_series:
       - {series: 'waggle_cluster_shard_served{instance="bad"}', values: 1 1 1 0 0 0 0}
-      - {series: 'waggle_health_check_status{instance="bad",check="joins"}', values: 0 0 0 2 2 2 2}
+      - {series: 'waggle_health_check_status{instance="bad",check="joins"}', values: 0 0 0 1 1 1 1}
       - {series: 'waggle_cluster_shard_served{instance="good"}', values: 1 1 1 1 1 0 0}
     promql_expr_test:
       - expr: count by (instance) (ALERTS{alertstate="firing",severity="critical"})
