@@ -87,6 +87,15 @@ Sender sender_of(const Received& received, const Hello& hello) {
                                      : Sender::of_agent(hello.swarm, hello.agent);
 }
 
+// Agents take an empty lineage for an unrelated store. A swarm that a restore has lost entirely has
+// none, so it gets one unknown epoch of which nothing remains. `row` is null if it does not exist.
+Lineage announced_lineage(const StoreRow& store, const SwarmRow* row) {
+  Lineage lineage = row != nullptr ? ended_epochs(*row) : Lineage();
+  const Revision base = row != nullptr ? revision_base_of(store, *row) : store.revision_base;
+  if (lineage.empty() && base) lineage.emplace_back();
+  return lineage;
+}
+
 }  // namespace
 
 void Membership::on_hello(const Received& received, const Hello& hello) {
@@ -294,8 +303,9 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
                                          step_.options().policies.longest_timeout_millis()));
   welcome.tree_merges = step_.options().policies.tree_merges();
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
-  if (const SwarmRow* row = swarms_.row_of(hello.swarm)) {
-    welcome.lineage = ended_epochs(*row);
+  const SwarmRow* const row = swarms_.row_of(hello.swarm);
+  welcome.lineage = announced_lineage(step_.store(), row);
+  if (row != nullptr) {
     welcome.head = row->head;
     welcome.floor = row->floor;
   }

@@ -18,7 +18,7 @@ class Writer:
 
     def __init__(self, case, name):
         self.name = name
-        self.agent = case.attached_agent(name, "--swarm", name)
+        self.agent = case.attached_agent(name, "--swarm", name, "--data", name)
         self.replies = {}
         self._done = threading.Event()
         case.addCleanup(self._done.set)
