@@ -20,10 +20,19 @@ void open_standard_descriptors() {
       _exit(1);
 }
 
+// The kernel drops signals for process 1 unless it handles them. Commands that stop in an orderly
+// way block these signals, so this handler does not run for them.
+void end_on_signals_as_init() {
+  if (getpid() != 1) return;
+  for (const int number : {SIGINT, SIGTERM})
+    std::signal(number, [](int received) { _exit(128 + received); });
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   open_standard_descriptors();
+  end_on_signals_as_init();
   // Where our parent ignored it we would never hear how a command ended.
   std::signal(SIGCHLD, SIG_DFL);
   try {

@@ -117,6 +117,12 @@ def check_remote_listening(image: Image) -> None:
             require(listening_hosts(pid) == {"0.0.0.0"}, f"it ignores --listen with {permission}")
 
 
+def check_stopping_a_command(image: Image) -> None:
+    script = "exec waggle cluster status --cluster host=/nonexistent 2> >(read -r; kill 1; cat)"
+    done = subprocess.run(image.command(["bash", "-c", script]), timeout=SECONDS)
+    require(done.returncode == 128 + signal.SIGTERM, "a command ignores SIGTERM as process 1")
+
+
 def check_cluster(image: Image) -> None:
     with contextlib.closing(Postgres()) as database:
         image.check_script(CLUSTER, ["2 shards, 1 swarm"], [
@@ -134,6 +140,7 @@ def main() -> None:
         image = Image(archive, Path(scratch))
         check_defaults(image)
         check_remote_listening(image)
+        check_stopping_a_command(image)
         check_cluster(image)
     print(f"checked {archive.name}")
 
