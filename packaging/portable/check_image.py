@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from check_portable import ROOT, SECONDS, check_output, quickstart
-from make_image import inside
+from make_image import BACKUPS, inside
 from shared_libraries import output
 
 sys.path.append(str(ROOT / "tests/cluster"))
@@ -100,8 +100,7 @@ def listening_hosts(pid: int) -> set[str]:
 
 def check_defaults(image: Image) -> None:
     commands, expected = quickstart()
-    image.check_script(f"test $UID != 0\ntest -s /usr/share/zoneinfo/Europe/Berlin\n{commands}",
-                       expected)
+    image.check_script(f"test $UID != 0\ntest -O {BACKUPS}\n{commands}", expected)
     with image.serving("--json") as (line, pid):
         ready = json.loads(line)
         require(ready["pid"] == 1, "the server is not process 1")

@@ -16,10 +16,16 @@ SECONDS = 60
 
 # Both commands must get past loading their library, to fail for want of a server or a network.
 ON_DEMAND = """
-waggle cluster status --cluster 'host=/nonexistent user=waggle' || true
+waggle cluster status --cluster 'host=/nonexistent user=waggle' --timeout 100ms || true
 waggle status --coordinator auto || true
 """
 ON_DEMAND_OUTPUT = ["/nonexistent/.s.PGSQL.5432", "cannot open UDP port"]
+# The root has no time zone files. Only the built-in database knows that this hour was skipped.
+TIME_ZONE = """
+waggle presence set bar --space street --at 0,0 \
+    --timetable '{"from":"2026-03-29T02:30","time_zone":"Europe/Berlin"}' || true
+"""
+TIME_ZONE_OUTPUT = ["skip"]
 # ssl is imported last, so that it would meet our OpenSSL if that had kept its name.
 PYTHON = """
 python -I /python_swarm.py
@@ -69,8 +75,8 @@ def check(package: Path, python: Path) -> None:
     root = MinimalRoot(["bash", "sleep", "tar", "gzip"])
     root.add(package, Path("/", package.name))
     commands, expected = quickstart()
-    commands += ON_DEMAND
-    expected += ON_DEMAND_OUTPUT
+    commands += TIME_ZONE + ON_DEMAND
+    expected += TIME_ZONE_OUTPUT + ON_DEMAND_OUTPUT
     name = shlex.quote(f"/{package.name}")
     if package.suffix == ".whl":
         root.add(ROOT / "examples/python_swarm.py", Path("/python_swarm.py"))

@@ -13,10 +13,11 @@ from shared_libraries import output
 
 USER = 10001
 VOLUME = "/var/lib/waggle"
+# A new volume gets the owner of the directory that it is mounted on.
+BACKUPS = "/var/backups/waggle"
 PREFIX = "/usr/local"
 # Handlers such as --on-change need a shell. The rest is for looking after the volume.
 COMMANDS = ("bash", "sh", "cat", "ls", "mv", "rm", "sleep")
-TIME_ZONES = Path("/usr/share/zoneinfo")
 SETTINGS = {
     "passwd": f"root:x:0:0::/:/bin/sh\nwaggle:x:{USER}:{USER}::{VOLUME}:/bin/sh\n",
     "group": f"root:x:0:\nwaggle:x:{USER}:\n",
@@ -30,7 +31,7 @@ def inside(root: Path, path: str | Path) -> Path:
 
 
 def fill_root(root: Path, tarball: Path) -> None:
-    for folder in PREFIX, VOLUME, "/dev", "/etc", "/proc", "/sys", "/tmp":
+    for folder in PREFIX, VOLUME, BACKUPS, "/dev", "/etc", "/proc", "/sys", "/tmp":
         inside(root, folder).mkdir(parents=True)
     output("tar", "--extract", "--file", tarball, "--strip-components=1", "--no-same-owner",
            "--directory", inside(root, PREFIX))
@@ -38,20 +39,19 @@ def fill_root(root: Path, tarball: Path) -> None:
     for at, original in system.items():
         inside(root, at).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(original, inside(root, at))
-    shutil.copytree(TIME_ZONES, inside(root, TIME_ZONES), symlinks=True,
-                    ignore=shutil.ignore_patterns("localtime", "posix", "right"))
     for name, text in SETTINGS.items():
         (root / "etc" / name).write_text(text)
     (root / NOTICES).write_text(third_party_notices(
-        [*system.values(), TIME_ZONES / "UTC"], f"\n{PREFIX}/{NOTICES} lists further libraries.\n"))
+        system.values(), f"\n{PREFIX}/{NOTICES} lists further libraries.\n"))
 
 
 def set_owner_and_mode(entry: tarfile.TarInfo) -> tarfile.TarInfo:
     """The result depends on neither the builder's user nor its umask."""
     path = entry.name.removeprefix(".")
-    entry.uid = entry.gid = USER if path == VOLUME else 0
+    entry.uid = entry.gid = USER if path in (VOLUME, BACKUPS) else 0
     entry.uname = entry.gname = ""
-    entry.mode = {VOLUME: 0o700, "/tmp": 0o1777}.get(path, 0o755 if entry.mode & 0o100 else 0o644)
+    modes = {VOLUME: 0o700, BACKUPS: 0o700, "/tmp": 0o1777}
+    entry.mode = modes.get(path, 0o755 if entry.mode & 0o100 else 0o644)
     return entry
 
 
