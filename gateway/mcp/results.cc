@@ -20,7 +20,7 @@ constexpr std::size_t kProposalsNamedMax = 10;
 void Notices::add(const Json& event) {
   const std::string& name = *event.find("event")->text();
   if (name != "claim_lost" && name != "claim_gained" && name != "entity_lost" &&
-      name != "writes_lost")
+      name != "writes_lost" && name != "new_epoch")
     return;
   if (waiting_.size() == kNoticesMax) waiting_.erase(waiting_.begin());
   waiting_.push_back(event);

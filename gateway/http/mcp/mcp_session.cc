@@ -1,12 +1,14 @@
 #include "gateway/http/mcp/mcp_session.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "gateway/mcp/instance_finder.h"
 #include "ops/call_queue.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -18,6 +20,7 @@ constexpr Millis kMcpStreamCheck{1'000};
 constexpr Millis kTtlAfterStream{30'000};
 constexpr milliseconds kChangesPauseMin{50};
 constexpr milliseconds kChangesPauseMax{1'000};
+constexpr std::int64_t kNewEpochNoticeMillis = 3'600'000;  // the longest ttl of a session
 
 bool is_waiting_call(const mcp::ToolCall& call) {
   return call.paging.millis("wait") > 0 || call.arguments.millis("wait") > 0 ||
@@ -50,6 +53,18 @@ std::optional<std::string> path_below(const std::string& root, const std::string
   return '.' + path.substr(root.size() - 1);
 }
 
+// A session ends with its server, so nobody knows which of its writes a restore has undone.
+// Revisions continue from the time of the restore (protocol/revision_bump.h).
+void warn_of_recent_restore(Revision head, mcp::Notices& notices) {
+  const auto restored_millis = static_cast<std::int64_t>(head.value() / 1'000);
+  if (std::abs(SystemClock().now().wall_millis - restored_millis) > kNewEpochNoticeMillis) return;
+  notices.add(
+      Json::object({{"event", "new_epoch"},
+                    {"text",
+                     "the store began a new epoch within the last hour, as it does after a "
+                     "restore; earlier writes may be gone, so read again what you rely on"}}));
+}
+
 }  // namespace
 
 Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Caller& caller,
@@ -64,6 +79,9 @@ Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Cal
   Result<std::shared_ptr<Member>> member = host.open(caller, std::move(options.member));
   if (!member) return std::unexpected(member.error());
   session->member_ = *std::move(member);
+  const Revision head = session->member_->state().joined_at.revision;
+  const std::lock_guard lock(session->shared_->mutex);
+  warn_of_recent_restore(head, session->shared_->notices);
   return session;
 }
 

@@ -214,10 +214,10 @@ bool Member::step(MemberServices& services, Instant now) {
   if (sequence_->is_sweep_due(now)) sequence_->sweep(now);
   running_->poll();
   if (running_->failure()) close(*running_->failure());
-  const Epoch epoch = before.joined ? before.epoch : running_->epoch();
+  const Cursor joined_at = before.joined ? before.joined_at : running_->cursor();
   if (!running_->connected() || !before.connected)
-    update_state([this, epoch](State& state) {
-      state.epoch = epoch;
+    update_state([this, joined_at](State& state) {
+      state.joined_at = joined_at;
       if (!state.joined) expires_ = monotonic_now() + ttl_.load();
       state.joined = running_->joined();
       state.connected = running_->connected();

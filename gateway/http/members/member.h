@@ -69,7 +69,7 @@ class Member {
 
   struct State {
     bool joined = false;
-    Epoch epoch{};  // in which it joined
+    Cursor joined_at{};
     bool connected = false;
     Error offline_reason{Code::kUnavailable, "no coordinator answers"};
     std::optional<Error> ending{};  // why it is ending or has ended

@@ -284,11 +284,10 @@ bool MemberAgent::holds_task() {
   return found;
 }
 
-Epoch MemberAgent::epoch() {
-  Epoch current;
+Cursor MemberAgent::cursor() {
+  Cursor current;
   if (joined_)
-    executor_->runtime().inspect(
-        [&](const Agent& agent) { current = agent.replica().cursor().epoch; });
+    executor_->runtime().inspect([&](const Agent& agent) { current = agent.replica().cursor(); });
   return current;
 }
 

@@ -55,7 +55,7 @@ class MemberAgent {
   void close(bool as_lost);
 
   [[nodiscard]] bool holds_task();
-  [[nodiscard]] Epoch epoch();
+  [[nodiscard]] Cursor cursor();
   // True if a state request among the events up to this id is still open.
   [[nodiscard]] bool awaits_answer(std::uint64_t event_id) const;
   [[nodiscard]] bool joined() const { return joined_; }

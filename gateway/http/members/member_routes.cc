@@ -174,7 +174,7 @@ Response MemberRoutes::join(const Caller& caller, const MemberOptions& options) 
   if (!lost->is_null()) (*member)->events().append(*lost, (*member)->copy_stamp());
   Json reply = Json::object({{"member", (*member)->secret()}});
   reply.add_all(membership_json(**member)).set("body_bytes", body_bytes_);
-  return json_response(reply.set("epoch", to_hex((*member)->state().epoch.value())));
+  return json_response(reply.set("epoch", to_hex((*member)->state().joined_at.epoch.value())));
 }
 
 OrResponse<std::shared_ptr<Member>> MemberRoutes::find(const RequestHead& request,

@@ -56,6 +56,23 @@ class McpHttpCase(HttpCase):
         return [claim["holder"] for claim in self.call("/v1/claim_list")["claims"] if claim["held"]]
 
 
+class Restored(McpHttpCase):
+    def notices(self, session: dict[str, str]) -> list[str]:
+        result = self.tool(session, "state_read", action="get", key="plan")
+        return [notice["event"] for notice in result.get("notices", [])]
+
+    def test_a_new_session_is_warned_once_that_writes_may_be_gone(self) -> None:
+        self.serve_http("--data", "old")
+        self.put("plan", "north")
+        self.assertEqual(self.notices(self.initialize()), [])
+        self.out("snapshot", "save", "saved", "--store", "old")
+        self.out("snapshot", "restore", "saved", "--store", "new")
+        self.serve_http("--data", "new")
+        for query in "", "?swarm=lost":
+            session = self.initialize(query)
+            self.assertEqual([self.notices(session), self.notices(session)], [["new_epoch"], []])
+
+
 class Anonymous(McpHttpCase):
     def setUp(self):
         super().setUp()
