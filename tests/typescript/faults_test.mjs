@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 
+import { AcknowledgedWrites } from "../../bindings/typescript/dist/acknowledged_writes.js";
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
 
@@ -59,6 +60,15 @@ await scenario("an agent reports the writes that a restore has lost, once", asyn
   const third = await ada.incr("visits");
   assert.deepEqual(await restore(), [third.revision]);
   assert.deepEqual([await ada.get("kept"), await ada.get("visits")], [1, undefined]);
+});
+
+await scenario("a loss during a membership is reported with its revisions", () => {
+  const writes = new AcknowledgedWrites();
+  writes.begin("e");
+  writes.note({ code: "committed", changed: true, revision: 7, incarnation: "i", seq: 1 });
+  const event = { event: "writes_lost", writes: [{ incarnation: "i", seq: 1 }] };
+  writes.onEvent(event);
+  assert.deepEqual([event.writes[0].revision, writes.argument(1e6)], [7, {}]);
 });
 
 await scenario("a failure says whether the call may have taken effect", async (swarm) => {

@@ -35,6 +35,12 @@ export class AcknowledgedWrites {
 
   onEvent(event: AgentEvent): void {
     if (event.event === "writes_lost") {
+      // A membership that outlives a rollback names its writes without their revisions.
+      const revisions = new Map(this.writes.map((write) => [identityOf(write), write.revision]));
+      for (const write of event.writes) {
+        const revision = revisions.get(identityOf(write));
+        if (revision) Object.assign(write, { revision });
+      }
       const lost = new Set(event.writes.map(identityOf));
       this.writes = this.writes.filter((write) => !lost.has(identityOf(write)));
     } else if (event.event === "link" && event.state === "lost") {
