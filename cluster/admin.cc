@@ -109,6 +109,7 @@ Result<ClusterStatus> read_status(const ClusterOptions& options) {
   if (!problem) return std::unexpected(problem.error());
   ClusterStatus status{
       identity->address.cluster_id, std::move(*view), {}, *security, *settings, *problem};
+  if (identity->key_fingerprint == kRestoringFingerprint) status.problem = kUnfinishedRestore;
   for (const ShardRow& shard : status.view.shards) status.swarms[shard.id] = {};
   for (const auto& [swarm, placement] : *placements)
     if (placement.live) status.swarms[placement.shard].push_back(swarm.value());

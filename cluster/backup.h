@@ -6,6 +6,7 @@
 #include <functional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "cluster/options.h"
 #include "memory/snapshot/cluster_snapshot.h"
@@ -17,12 +18,15 @@ struct SnapshotRequest {
   std::string file;
   bool replace = false;
   SnapshotStamp stamp;
-  // If set, the database must hold this cluster and must not have lost writes, so that the snapshot
-  // is fit to replace an older one.
-  std::string cluster_id{};
+  std::string cluster_id{};  // if set, the database must hold this cluster
   std::stop_token stop{};
   // Called before about that many bytes are written. An error ends the snapshot.
   std::function<Status(std::uint64_t bytes)> before_write = [](std::uint64_t) { return Status(); };
+  // Called for each shard of which the database has lost writes. An error ends the snapshot.
+  std::function<Status(const std::string& evidence)> on_loss =
+      [](const std::string& evidence) -> Status { return failed(Code::kStale, evidence); };
+  // From an earlier snapshot. They reveal a loss that no node has noticed yet.
+  std::vector<ClusterManifest::Shard> earlier_shards{};
 };
 // Saves all shards as they were at one moment, with every write acknowledged so far. It builds
 // temporary copies of them beside the file.

@@ -27,10 +27,12 @@ constexpr std::string_view kDeleteAbandonedParts = R"(
 // Generation 1 makes a shard's first owner start a new epoch, and skip the revisions and fencing
 // tokens of the lost history. Shards that are added later need that too, because they may get the
 // names of lost swarms. Placements get the current time, so that clients follow the new owners.
-// It is safe to repeat.
+// A repetition keeps the settings that nodes have changed since.
 constexpr std::string_view kFinishRestore = R"(
     WITH opened AS (
-      UPDATE waggle.cluster SET key_fingerprint = $2, security = $3, first_generation = 1
+      UPDATE waggle.cluster
+      SET key_fingerprint = $2, first_generation = greatest(first_generation, 1),
+          security = CASE key_fingerprint WHEN $2 THEN security ELSE $3 END
       WHERE id = $1 RETURNING 1),
     placed AS (
       INSERT INTO waggle.placement (swarm, shard, state)
@@ -51,6 +53,15 @@ std::unexpected<Error> database_not_empty() {
                 "node starts on it");
 }
 
+// Only the last statement can complete a restore, so an earlier failure leaves no doubt.
+std::unexpected<Error> restore_not_finished(const Error& error) {
+  if (error.code != Code::kUnknown && error.code != Code::kUnavailable)
+    return std::unexpected(error);
+  const std::string cause = error.text.substr(0, error.text.rfind(unconfirmed({}).text));
+  return failed(Code::kUnavailable,
+                cause + "; the cluster was not restored, so run the command again");
+}
+
 Result<DatabaseAddress> begin_restore(const ClusterOptions& options) {
   Result<ClusterIdentity> identity = ensure_cluster(options, kRestoringFingerprint);
   if (!identity && identity.error().code == Code::kDenied) return database_not_empty();
@@ -62,22 +73,20 @@ Result<DatabaseAddress> begin_restore(const ClusterOptions& options) {
   if (begun->size() == 0) return database_not_empty();
   identity->address.cluster_id = begun->text(0, "id");
   while (true) {
-    const auto deleted = database.follow_up(kDeleteAbandonedParts, {begun->number(0, "horizon")});
+    const auto deleted = database.query(kDeleteAbandonedParts, {begun->number(0, "horizon")});
     if (!deleted) return std::unexpected(deleted.error());
     if (deleted->size() == 0) return identity->address;
   }
 }
 
 Result<CheckpointInfo> upload_saved_shard(ShardLog log, const RecordSealer& sealer,
-                                          const std::string& file, const StoreKeyPtr& file_key,
+                                          SnapshotInput& input,
                                           const ClusterManifest::Shard& saved) {
-  SnapshotInput input;
-  if (const Status opened = input.open(file, file_key, saved.range); !opened)
-    return std::unexpected(opened.error());
+  if (const Status found = input.select(saved.range); !found) return std::unexpected(found.error());
   const Result<std::int64_t> id = log.new_checkpoint_id();
   if (!id) return std::unexpected(id.error());
   CheckpointInfo checkpoint{.id = *id};
-  SnapshotReader reader(file, input.source());
+  SnapshotReader reader(input.name(), input.source());
   Status uploaded;  // kept apart, because the reader would blame the file
   const Status read = dump_snapshot(reader, sealer, *id, [&](auto part, auto body) {
     checkpoint.size += std::ssize(body);
@@ -85,38 +94,39 @@ Result<CheckpointInfo> upload_saved_shard(ShardLog log, const RecordSealer& seal
   });
   if (!read) return std::unexpected(uploaded ? read.error() : uploaded.error());
   if (reader.summary().digest == saved.digest) return checkpoint;
-  return failed(Code::kCorrupt, file + ": changed while it was read; restore again");
+  return failed(Code::kCorrupt, input.name() + ": changed while it was read; restore again");
 }
 
 }  // namespace
 
 Result<RestoredCluster> restore_cluster(const ClusterOptions& options, const StoreKeyPtr& key,
                                         const std::string& file, const StoreKeyPtr& file_key) {
-  Result<ClusterSnapshot> snapshot = check_cluster_snapshot(file, file_key);
+  SnapshotInput input;
+  if (const Status opened = input.open(file, file_key); !opened)
+    return std::unexpected(opened.error());
+  Result<ClusterSnapshot> snapshot = check_cluster_snapshot(input);
   if (!snapshot) return std::unexpected(snapshot.error());
   const ClusterManifest& manifest = snapshot->manifest;
   const Result<DatabaseAddress> address = begin_restore(options);
-  if (!address) return std::unexpected(address.error());
+  if (!address) return restore_not_finished(address.error());
   Connection database(*address);
   Catalog catalog(database);
   if (const auto room = check_capacity(catalog, std::ssize(manifest.shards), 0); !room)
-    return std::unexpected(room.error());
+    return restore_not_finished(room.error());
 
   Json shards{Json::Array{}};
   for (std::int64_t shard = 0; shard < std::ssize(manifest.shards); ++shard) {
     const auto checkpoint = upload_saved_shard({database, shard}, {address->cluster_id, shard, key},
-                                               file, file_key, manifest.shards[shard]);
-    if (!checkpoint) return std::unexpected(checkpoint.error());
+                                               input, manifest.shards[shard]);
+    if (!checkpoint) return restore_not_finished(checkpoint.error());
     shards.push(Json::object(
         {{"shard", shard}, {"checkpoint", checkpoint->id}, {"size", checkpoint->size}}));
   }
   const Result<SqlRows> added = database.commit(
       kFinishRestore, {address->cluster_id, Bytea{key_fingerprint(key)}, manifest.security,
                        manifest.placements, shards.dump(), ImportSource::kSeq});
-  if (!added)
-    return failed(
-        added.error().code,
-        added.error().text + "; restore again unless `waggle cluster status` lists shards");
+  if (!added && added.error().code == Code::kUnknown) return std::unexpected(added.error());
+  if (!added) return restore_not_finished(added.error());
   if (added->size() == 0)
     return failed(Code::kConflict, "another restore into this database has replaced this one");
   return RestoredCluster{address->cluster_id, *std::move(snapshot)};

@@ -12,6 +12,7 @@
 #include "cluster/postgres/catalog.h"
 #include "cluster/postgres/schema.h"
 #include "memory/database/store_directory.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cluster {
 namespace {
@@ -20,11 +21,14 @@ namespace {
 // from the copies that are complete.
 constexpr int kDownloadAttempts = 20;
 
-// A move changes `assigned`, so two equal results show that no swarm moved between them. Schema
-// version 1 has neither that column nor `state`.
-constexpr std::string_view kSavePlacements = R"(
-    SELECT coalesce(jsonb_agg(to_jsonb(p) - 'used' ORDER BY swarm), '[]')::text AS placements
-    FROM waggle.placement p WHERE to_jsonb(p) ->> 'state' IS DISTINCT FROM 'reserved')";
+// One statement reads the ends of all logs, and one transaction appends a move to both of its logs.
+// So every swarm is in exactly one of the copies. Schema version 1 has no column `state`.
+constexpr std::string_view kChooseMoment = R"(
+    SELECT *, CASE id WHEN 0 THEN (
+      SELECT coalesce(jsonb_agg(to_jsonb(p) - 'used' - 'assigned' ORDER BY swarm), '[]')::text
+      FROM waggle.placement p WHERE to_jsonb(p) ->> 'state' IS DISTINCT FROM 'reserved')
+      END AS placements
+    FROM waggle.shard ORDER BY id)";
 
 // A replaced primary still answers reads, but it has no replica that would confirm a write.
 Status confirm_primary(Connection& database) {
@@ -34,6 +38,17 @@ Status confirm_primary(Connection& database) {
                 fmt::format("cannot confirm that this server is the current primary ({}); add "
                             "--cluster-single-database to save what it holds anyway",
                             confirmed.error().text));
+}
+
+Status check_for_loss(const ShardRow& row, const SnapshotRequest& request) {
+  if (!row.loss.empty()) return request.on_loss(row.loss);
+  if (row.id >= std::ssize(request.earlier_shards)) return {};
+  const ClusterManifest::Shard& saved = request.earlier_shards[row.id];
+  if (std::pair(row.generation, row.seq) >= std::pair(saved.generation, saved.seq)) return {};
+  return request.on_loss(
+      fmt::format("the database lost writes of shard {} that the last snapshot has; recover it, or "
+                  "restart one node with --accept-rollback",
+                  row.id));
 }
 
 // Local copies of the shards at one moment, and the file that they are saved to.
@@ -50,11 +65,13 @@ class ClusterDownload {
   Result<ClusterSnapshot> save_all();
 
  private:
-  Status open_file();
+  Status reset_copies() const;
   void remove_copies() const;
   Result<std::unique_ptr<ShardCopy>> open_copy(std::int64_t shard) const;
-  // These two fail with kNotFound if another attempt may succeed.
-  Status choose_moment(Connection& database);
+  Status download_with_retries(Connection& database, Dialer& dialer,
+                               std::optional<std::int64_t> only);
+  Status choose_moment(Connection& database, std::int64_t needed_shard);
+  // Fails with kNotFound if another attempt may succeed.
   Status download(Connection& database, const ShardRow& row) const;
   Status write(std::string_view bytes);
   Result<SnapshotSummary> write_shard(std::int64_t shard);
@@ -72,7 +89,9 @@ Status ClusterDownload::run(std::optional<std::int64_t> only) {
   Result<ClusterIdentity> identity = find_cluster(options_);
   if (!identity) return std::unexpected(identity.error());
   if (Status same = identity->check_key(key_fingerprint(request_.key)); !same) return same;
-  if (Status opened = open_file(); !opened) return opened;
+  if (Status opened = file_.open(request_.file, request_.replace); !opened) return opened;
+  copies_ = file_.part() + ".shards";
+  if (Status empty = reset_copies(); !empty) return empty;  // a killed process leaves its copies
   // Unlike other commands, a snapshot relies on the checks for synchronous replication.
   identity->address.single_database = options_.single_database;
   if (!request_.cluster_id.empty()) identity->address.cluster_id = request_.cluster_id;
@@ -82,21 +101,30 @@ Status ClusterDownload::run(std::optional<std::int64_t> only) {
   if (!security) return std::unexpected(security.error());
   manifest_.cluster = identity->address.cluster_id;
   manifest_.security = *security;
-  for (int attempt = 1;; ++attempt) {
-    Status done = choose_moment(database);
-    if (done && static_cast<std::size_t>(only.value_or(0)) >= shards_.size())
-      return failed(Code::kNotFound, fmt::format("the cluster has no shard {}", only.value_or(0)));
-    if (done && !options_.single_database) done = confirm_primary(database);
-    for (const ShardRow& row : shards_)
-      if (done && only.value_or(row.id) == row.id) done = download(database, row);
-    if (done || done.error().code != Code::kNotFound || attempt == kDownloadAttempts) return done;
+  return download_with_retries(database, *identity->address.dialer, only);
+}
+
+Status ClusterDownload::download_with_retries(Connection& database, Dialer& dialer,
+                                              std::optional<std::int64_t> only) {
+  Instant outage_start = monotonic_now();
+  for (int attempts = 0;;) {
+    Status done = choose_moment(database, only.value_or(0));
+    if (done) {
+      for (const ShardRow& row : shards_)
+        if (done && only.value_or(row.id) == row.id) done = download(database, row);
+      if (done || ++attempts == kDownloadAttempts) return done;
+      outage_start = monotonic_now();
+      if (done.error().code == Code::kNotFound) continue;
+    }
+    if (!database.interrupted() || !dialer.await_retry(outage_start, done.error(), request_.stop))
+      return done;
+    // The next server may lack entries of these copies, which catch_up() would record as a loss.
+    if (Status empty = reset_copies(); !empty) return empty;
   }
 }
 
-Status ClusterDownload::open_file() {
-  if (Status opened = file_.open(request_.file, request_.replace); !opened) return opened;
-  copies_ = file_.part() + ".shards";
-  remove_copies();  // of a process that was killed
+Status ClusterDownload::reset_copies() const {
+  remove_copies();
   if (mkdir(copies_.c_str(), S_IRWXU) == 0) return {};
   return failed(Code::kUnavailable, system_text(copies_, "cannot create the directory", errno));
 }
@@ -111,23 +139,19 @@ Result<std::unique_ptr<ShardCopy>> ClusterDownload::open_copy(std::int64_t shard
                          {manifest_.cluster, shard, request_.key}, request_.key);
 }
 
-// One statement reads the ends of all logs, and one transaction appends a move to both of its logs.
-// So every swarm is in exactly one of the copies.
-Status ClusterDownload::choose_moment(Connection& database) {
-  const Result<SqlRows> before = database.follow_up(kSavePlacements, {});
-  if (!before) return std::unexpected(before.error());
-  Result<std::vector<ShardRow>> shards = read_shards(database);
-  if (!shards) return std::unexpected(shards.error());
-  const Result<SqlRows> after = database.follow_up(kSavePlacements, {});
-  if (!after) return std::unexpected(after.error());
-  shards_ = *std::move(shards);
-  manifest_.placements = after->text(0, "placements");
-  if (manifest_.placements == before->text(0, "placements")) return {};
-  return failed(Code::kNotFound, "swarms keep being created, moved or deleted; try again");
+Status ClusterDownload::choose_moment(Connection& database, std::int64_t needed_shard) {
+  const Result<SqlRows> rows = database.query(kChooseMoment);
+  if (!rows) return std::unexpected(rows.error());
+  shards_.clear();
+  for (int row = 0; row < rows->size(); ++row) shards_.push_back(shard_row(*rows, row));
+  if (static_cast<std::size_t>(needed_shard) >= shards_.size())
+    return failed(Code::kNotFound, fmt::format("the cluster has no shard {}", needed_shard));
+  manifest_.placements = rows->text(0, "placements");
+  return options_.single_database ? Status() : confirm_primary(database);
 }
 
 Status ClusterDownload::download(Connection& database, const ShardRow& row) const {
-  if (!request_.cluster_id.empty() && !row.loss.empty()) return failed(Code::kStale, row.loss);
+  if (Status complete = check_for_loss(row, request_); !complete) return complete;
   // The log grows to about this size before the next checkpoint.
   const std::int64_t log_bytes = std::max(row.checkpoint.size, options_.checkpoint_bytes);
   if (Status room = request_.before_write(row.checkpoint.size + log_bytes); !room) return room;
@@ -142,6 +166,7 @@ Status ClusterDownload::download(Connection& database, const ShardRow& row) cons
 }
 
 Status ClusterDownload::write(std::string_view bytes) {
+  if (request_.stop.stop_requested()) return failed(Code::kUnavailable, "the snapshot was stopped");
   if (Status room = request_.before_write(bytes.size()); !room) return room;
   written_ += bytes.size();
   return file_.write(bytes);
@@ -171,7 +196,8 @@ Result<ClusterSnapshot> ClusterDownload::save_all() {
     const std::uint64_t offset = written_;
     const Result<SnapshotSummary> summary = write_shard(row.id);
     if (!summary) return std::unexpected(summary.error());
-    manifest_.shards.push_back({{offset, written_ - offset}, summary->digest});
+    manifest_.shards.push_back(
+        {{offset, written_ - offset}, summary->digest, row.generation, row.seq});
   }
   const Status ended = write_manifest(manifest_, request_.stamp, request_.key,
                                       std::bind_front(&ClusterDownload::write, this));

@@ -12,6 +12,7 @@
 #include "cli/config/config.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"
+#include "cli/snapshots/deferred_signal.h"
 #include "cluster/admin.h"
 #include "cluster/backup.h"
 #include "cluster/security.h"
@@ -236,8 +237,14 @@ Result<Report> cluster_snapshot(const CommandLine& line, const Config& config) {
   if (!key) return std::unexpected(key.error());
   const std::string file = line.arguments.text("file");
   if (file == "-") return failed(Code::kRejected, "a cluster's snapshot must be saved to a file");
-  const cluster::SnapshotRequest request{
+  cluster::SnapshotRequest request{
       *key, file, line.arguments.flag("force"), {WAGGLE_VERSION, SystemClock().now().wall_millis}};
+  DeferredSignal interruption;
+  request.stop = interruption.token();
+  request.on_loss = [](const std::string& evidence) {
+    log_warning("this snapshot will be incomplete: " + evidence);
+    return Status();
+  };
   Json json = Json::object({{"file", file}});
   if (!line.arguments.has("shard")) {
     const Result<ClusterSnapshot> saved = cluster::save_cluster(config.cluster, request);

@@ -79,32 +79,27 @@ Report info_report(const std::string& name, const SnapshotSummary& summary) {
 }
 
 // A cluster with one shard is also a valid snapshot of a coordinator, and has its fields too.
-Result<Report> report_each_shard(const std::string& name, const StoreKeyPtr& key,
+Result<Report> report_each_shard(SnapshotInput& input,
                                  Report (*describe)(const std::string&, const CheckedSnapshot&)) {
-  const Result<ClusterSnapshot> snapshot = check_cluster_snapshot(name, key);
+  const std::string& name = input.name();
+  Result<ClusterSnapshot> snapshot = check_cluster_snapshot(input);
   if (!snapshot) return std::unexpected(snapshot.error());
+  const bool single = snapshot->shards.size() == 1;
   Report all;
   Json::Array shards;
-  for (const CheckedSnapshot& shard : snapshot->shards) {
-    Report one = describe(fmt::format("{}, shard {}", name, shards.size()), shard);
+  for (CheckedSnapshot& shard : snapshot->shards) {
+    // A swarm that has moved leaves a row on its former shard.
+    std::erase_if(shard.summary.head.swarms, [&](const SnapshotSwarm& swarm) {
+      return !single && shard.audit.swarms().at(swarm.swarm).row.deleted;
+    });
+    Report one = describe(single ? name : fmt::format("{}, shard {}", name, shards.size()), shard);
     all.text += one.text;
     shards.push_back(one.json.set("file", name));
   }
-  if (shards.size() == 1) all.json = shards.front();
+  if (single) all.json = shards.front();
   all.json.set("file", name).set("bytes", snapshot->bytes).set("ok", true);
   all.json.set("cluster", snapshot->manifest.cluster).set("shards", std::move(shards));
   return all;
-}
-
-// The part of the file that holds a single coordinator's snapshot.
-Result<FileRange> range_to_restore(const std::string& name, const StoreKeyPtr& key) {
-  if (!is_cluster_snapshot(name)) return FileRange();
-  const Result<ClusterSnapshot> snapshot = check_cluster_snapshot(name, key);
-  if (!snapshot) return std::unexpected(snapshot.error());
-  if (snapshot->shards.size() == 1) return snapshot->manifest.shards.front().range;
-  return failed(Code::kRejected,
-                fmt::format("{}: holds a cluster with {} shards; use `waggle cluster restore`",
-                            name, snapshot->shards.size()));
 }
 
 // ---- save --------------------------------------------------------------------------------------
@@ -220,9 +215,11 @@ int snapshot_verify(const CommandLine& line, const Config& config) {
   const std::string& name = line.store.file;
   const Result<StoreKeyPtr> key = key_of_snapshot(line, config);
   if (!key) return fail(key.error(), line.json);
-  if (is_cluster_snapshot(name))
-    return print_report(report_each_shard(name, *key, verify_report), line.json);
-  const Result<CheckedSnapshot> checked = check_snapshot(name, *key);
+  SnapshotInput input;
+  if (Status opened = input.open(name, *key); !opened) return fail(opened.error(), line.json);
+  if (is_cluster_snapshot(input))
+    return print_report(report_each_shard(input, verify_report), line.json);
+  const Result<CheckedSnapshot> checked = check_snapshot(name, input.source());
   if (!checked) return fail(checked.error(), line.json);
   return print_report(verify_report(name, *checked), line.json);
 }
@@ -234,10 +231,10 @@ int snapshot_info(const CommandLine& line, const Config& config) {
   const auto describe = [](const std::string& part, const CheckedSnapshot& shard) {
     return info_report(part, shard.summary);
   };
-  if (is_cluster_snapshot(name))
-    return print_report(report_each_shard(name, *key, describe), line.json);
   SnapshotInput input;
   if (Status opened = input.open(name, *key); !opened) return fail(opened.error(), line.json);
+  if (is_cluster_snapshot(input))
+    return print_report(report_each_shard(input, describe), line.json);
   SnapshotReader reader(name, input.source());
   if (const Status read = reader.read_all([](auto, auto, auto) { return Status(); }); !read)
     return fail(read.error(), line.json);
@@ -256,9 +253,6 @@ int snapshot_restore(const CommandLine& line, const Config& config) {
   if (!key) return fail(key.error(), line.json);
   const Result<StoreKeyPtr> file_key = key_of_snapshot(line, config);
   if (!file_key) return fail(file_key.error(), line.json);
-  const Result<FileRange> range = range_to_restore(request.file, *file_key);
-  if (!range) return fail(range.error(), line.json);
-  request.range = *range;
   request.key = *key;
   request.file_key = *file_key;
   request.bump_wall_millis = SystemClock().now().wall_millis;

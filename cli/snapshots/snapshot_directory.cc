@@ -20,6 +20,18 @@ namespace {
 constexpr const char* kSnapshotNameStart = "waggle-%Y%m%dT%H%M%SZ-";
 constexpr const char* kUnfinishedSnapshots = "waggle-????????T??????Z-????????.wsnap.part*";
 
+Status try_under_file_lock(const std::string& file, const std::function<Status()>& work) {
+  const int lock = open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
+  if (lock < 0) return failed(Code::kUnavailable, system_text(file, "cannot be written", errno));
+  Status done;
+  if (flock(lock, LOCK_EX | LOCK_NB) == 0)
+    done = work();
+  else if (errno != EWOULDBLOCK)
+    done = failed(Code::kUnavailable, system_text(file, "cannot be locked", errno));
+  close(lock);
+  return done;
+}
+
 }  // namespace
 
 std::string SnapshotDirectory::path_for(std::int64_t seconds) const {
@@ -58,21 +70,19 @@ Result<SnapshotDirectory::Files> SnapshotDirectory::list() const {
 }
 
 Status SnapshotDirectory::try_exclusively(const std::function<Status()>& work) const {
-  const std::string file = path_ + "/.waggle.lock";
-  const int lock = open(file.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0660);
-  if (lock < 0) return failed(Code::kUnavailable, system_text(file, "cannot be written", errno));
-  Status done;
-  if (flock(lock, LOCK_EX | LOCK_NB) == 0) {
-    done = for_each_name([this](const std::string& name) {
-      if (std::error_code ignored; fnmatch(kUnfinishedSnapshots, name.c_str(), 0) == 0)
-        std::filesystem::remove_all(path_ + '/' + name, ignored);
+  return try_under_file_lock(path_ + "/.waggle.lock", [&] {
+    const Status cleaned = try_as_substitute([this] {  // a running substitute keeps its files
+      return for_each_name([this](const std::string& name) {
+        if (std::error_code ignored; fnmatch(kUnfinishedSnapshots, name.c_str(), 0) == 0)
+          std::filesystem::remove_all(path_ + '/' + name, ignored);
+      });
     });
-    if (done) done = work();
-  } else if (errno != EWOULDBLOCK) {
-    done = failed(Code::kUnavailable, system_text(file, "cannot be locked", errno));
-  }
-  close(lock);
-  return done;
+    return cleaned ? work() : cleaned;
+  });
+}
+
+Status SnapshotDirectory::try_as_substitute(const std::function<Status()>& work) const {
+  return try_under_file_lock(path_ + "/.waggle.substitute.lock", work);
 }
 
 }  // namespace waggle::cli

@@ -28,6 +28,8 @@ class SnapshotDirectory {
   // Deletes what killed writers left behind, and runs `work` as the directory's only writer. Does
   // nothing while another process writes there.
   [[nodiscard]] Status try_exclusively(const std::function<Status()>& work) const;
+  // Runs `work` beside a writer that does not finish. Does nothing while another process does so.
+  [[nodiscard]] Status try_as_substitute(const std::function<Status()>& work) const;
 
  private:
   [[nodiscard]] Status for_each_name(const std::function<void(const std::string&)>& visit) const;

@@ -17,6 +17,7 @@ constexpr std::size_t kSnapshotSeriesDigits = 8;
 constexpr Millis kSnapshotPollMin{250};
 constexpr Millis kSnapshotPollMax{10'000};
 constexpr Millis kSnapshotRetry{60'000};
+constexpr Millis kSnapshotLockWaitMin{3'000};
 // A snapshot from further in the future was dated by a wrong clock, and must not delay the next.
 constexpr std::int64_t kSnapshotSkewSeconds = 60;
 
@@ -52,9 +53,24 @@ Status SnapshotSchedule::step(const SnapshotDirectory& directory, const std::sto
     found = find_newest(directory, stop);
     return found && time_until_due().count <= 0;
   };
+  const Instant due_since = std::exchange(due_since_, Instant::never());
   if (!is_due()) return found;
-  // Another node may have finished one meanwhile.
-  return directory.try_exclusively([&] { return is_due() ? save(directory, stop) : found; });
+  bool had_turn = false;
+  const auto take_turn = [&] {
+    had_turn = true;
+    return is_due() ? save(directory, stop)
+                    : found;  // another node may have finished one meanwhile
+  };
+  Status done = directory.try_exclusively(take_turn);
+  if (had_turn || !done) return done;
+  due_since_ = std::min(due_since, monotonic_now());
+  const Millis patience = std::max(Millis{settings_.interval_millis / 2}, kSnapshotLockWaitMin);
+  if (monotonic_now() - due_since_ < patience) return {};
+  return directory.try_as_substitute([&] {
+    log_warning("a slow or frozen server holds the lock of " + settings_.directory +
+                "; saving a snapshot in its place");
+    return take_turn();
+  });
 }
 
 Status SnapshotSchedule::find_newest(const SnapshotDirectory& directory,
@@ -80,7 +96,8 @@ Status SnapshotSchedule::save(const SnapshotDirectory& directory, const std::sto
   const std::int64_t seconds = unix_seconds_now();
   if (damaged_.contains(seconds)) return {};  // the name is taken until the next second
   const std::string path = directory.path_for(seconds);
-  if (Status saved = taker_.save(path, origin_, stop); !saved) return saved;
+  const std::string previous = newest_ == 0 ? "" : directory.path_for(newest_);
+  if (Status saved = taker_.save(path, previous, origin_, stop); !saved) return saved;
   set_newest(seconds);
   Status deleted = delete_oldest(directory);
   say("saved the snapshot " + path);

@@ -43,6 +43,7 @@ class SnapshotSchedule {
   const Config::Snapshots settings_;
   const SnapshotTaker taker_;
   std::string origin_;
+  Instant due_since_ = Instant::never();  // while another process holds the directory's lock
   // Snapshots are identified by their Unix time in seconds.
   std::set<std::int64_t> damaged_;
 

@@ -31,14 +31,18 @@ bool share_file_system(const std::string& one, const std::string& other) {
 
 }  // namespace
 
+Status check_snapshot_directory(const std::string& directory, const std::string& data) {
+  if (directory.empty() || data.empty() || !is_within_directory(directory, data)) return {};
+  return failed(Code::kRejected, fmt::format("the snapshots in '{}' would be lost with the data "
+                                             "directory; choose a directory outside '{}'",
+                                             directory, data));
+}
+
 Result<SnapshotTaker> SnapshotTaker::open(const Config& config, const std::string& data) {
   if (data.empty())
     return failed(Code::kRejected, "scheduled snapshots need a data directory; omit --memory");
-  if (is_within_directory(config.snapshots.directory, data))
-    return failed(Code::kRejected,
-                  fmt::format("the snapshots in '{}' would be lost with the data directory; choose "
-                              "a directory outside '{}'",
-                              config.snapshots.directory, data));
+  if (const Status apart = check_snapshot_directory(config.snapshots.directory, data); !apart)
+    return std::unexpected(apart.error());
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   return SnapshotTaker(config, data, *key);
@@ -54,16 +58,18 @@ Status SnapshotTaker::check_reserve(std::uint64_t bytes) const {
                 "space, or keep the snapshots on another disk");
 }
 
-Status SnapshotTaker::save(const std::string& file, const std::string& origin,
-                           const std::stop_token& stop) const {
+Status SnapshotTaker::save(const std::string& file, const std::string& previous,
+                           const std::string& origin, const std::stop_token& stop) const {
   const auto before_write = [&](std::uint64_t bytes) -> Status {
     if (stop.stop_requested()) return failed(Code::kUnavailable, "the server is stopping");
     return check_reserve(bytes);
   };
   if (!config_.cluster.database.empty()) {
     const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
-    return to_status(cluster::save_cluster(config_.cluster,
-                                           {key_, file, false, stamp, origin, stop, before_write}));
+    cluster::SnapshotRequest request{key_, file, false, stamp, origin, stop, before_write};
+    if (const auto earlier = read_cluster_manifest(previous, key_))
+      request.earlier_shards = earlier->shards;
+    return to_status(cluster::save_cluster(config_.cluster, request));
   }
   SnapshotFile output;
   const auto write = [&](std::string_view bytes) {
@@ -77,8 +83,8 @@ Status SnapshotTaker::save(const std::string& file, const std::string& origin,
 }
 
 Status SnapshotTaker::verify(const std::string& file, const std::stop_token& stop) const {
-  return is_cluster_snapshot(file) ? to_status(check_cluster_snapshot(file, key_, stop))
-                                   : to_status(check_snapshot(file, key_, stop));
+  if (config_.cluster.database.empty()) return to_status(check_snapshot(file, key_, stop));
+  return to_status(check_cluster_snapshot(file, key_, stop));
 }
 
 }  // namespace waggle::cli

@@ -12,14 +12,19 @@
 
 namespace waggle::cli {
 
+// Fails if the directory is within the data directory. Either may be empty.
+[[nodiscard]] Status check_snapshot_directory(const std::string& directory,
+                                              const std::string& data);
+
 class SnapshotTaker {
  public:
   // Borrows the configuration. `data` is the server's data directory, or empty if it has none.
   [[nodiscard]] static Result<SnapshotTaker> open(const Config& config, const std::string& data);
 
   // The file gets its name once it is verified and synced. `origin` is the id of a node's cluster.
-  [[nodiscard]] Status save(const std::string& file, const std::string& origin,
-                            const std::stop_token& stop) const;
+  // `previous` is the path of the last good snapshot, or empty.
+  [[nodiscard]] Status save(const std::string& file, const std::string& previous,
+                            const std::string& origin, const std::stop_token& stop) const;
   [[nodiscard]] Status verify(const std::string& file, const std::stop_token& stop) const;
 
  private:

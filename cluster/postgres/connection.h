@@ -88,6 +88,10 @@ class Connection {
   // Waits until a replica has everything that the previous statement read. Never reconnects, since
   // another server could not confirm that.
   [[nodiscard]] Status confirm_reads();
+  // True if an outage has closed the connection, and no statement has reconnected since.
+  [[nodiscard]] bool interrupted() const {
+    return connection_ == nullptr && last_failure_ == Cause::kOutage;
+  }
   // Sleeps until the time is over or a shard changes hands.
   void await_notification(Millis time);
   // The next statement reconnects.

@@ -141,10 +141,7 @@ Result<ClusterIdentity> migrate_if_unused(Connection& database, ClusterIdentity 
 
 Status ClusterIdentity::check_key(std::string_view fingerprint) const {
   if (fingerprint == key_fingerprint) return {};
-  if (key_fingerprint == kRestoringFingerprint)
-    return failed(Code::kDenied,
-                  "a restore into this database has not finished; wait for it, or run `waggle "
-                  "cluster restore` again");
+  if (key_fingerprint == kRestoringFingerprint) return failed(Code::kDenied, kUnfinishedRestore);
   if (key_fingerprint.empty())
     return failed(Code::kDenied, "the cluster was created without encryption; omit --store-key");
   return failed(Code::kDenied,

@@ -13,6 +13,9 @@ namespace waggle::cluster {
 
 // The key fingerprint of a cluster whose restore has not finished. It is stored.
 inline constexpr std::string_view kRestoringFingerprint = "restoring";
+inline constexpr const char* kUnfinishedRestore =
+    "a restore into this database has not finished; wait for it, or run `waggle cluster restore` "
+    "again";
 
 struct ClusterIdentity {
   DatabaseAddress address;      // with the cluster's id

@@ -11,6 +11,8 @@ namespace {
 constexpr std::string_view kReadPart =
     "SELECT body FROM waggle.checkpoint WHERE shard = $1 AND id = $2 AND part = $3";
 
+}  // namespace
+
 ShardRow shard_row(const SqlRows& rows, int row) {
   const auto number = [&](const char* column) { return rows.number(row, column); };
   const auto text = [&](const char* column) { return std::string(rows.text(row, column)); };
@@ -31,8 +33,6 @@ ShardRow shard_row(const SqlRows& rows, int row) {
           .checkpoint = {number("checkpoint"), number("checkpoint_seq"),
                          number("checkpoint_offset"), number("checkpoint_size")}};
 }
-
-}  // namespace
 
 Result<std::vector<ShardRow>> read_shards(Connection& database) {
   const Result<SqlRows> rows = database.query(R"(

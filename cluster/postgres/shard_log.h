@@ -22,6 +22,8 @@ struct Fence {
   std::int64_t owner = 0;
 };
 
+// Decodes one row of the table waggle.shard.
+[[nodiscard]] ShardRow shard_row(const SqlRows& rows, int row);
 [[nodiscard]] Result<std::vector<ShardRow>> read_shards(Connection& database);
 
 class ShardLog {

@@ -1,8 +1,6 @@
 #include "memory/snapshot/cluster_snapshot.h"
 
 #include <algorithm>
-#include <filesystem>
-#include <fstream>
 #include <utility>
 
 #include <fmt/format.h>
@@ -17,35 +15,28 @@ constexpr std::uint64_t kManifestFormat = 1;
 // The manifest's offset, and the magic again.
 constexpr std::size_t kClusterTrailerBytes = 8 + kClusterSnapshotMagic.size();
 
-// Empty unless the whole range can be read.
-std::string read_file_range(const std::string& file, FileRange range) {
-  std::string bytes(range.size, '\0');
-  std::ifstream in(file, std::ios::binary);
-  in.seekg(static_cast<std::streamoff>(range.offset)).read(bytes.data(), std::ssize(bytes));
-  return in ? bytes : std::string();
-}
-
 std::unexpected<Error> damaged_cluster_snapshot(const std::string& file, std::string_view text) {
   return failed(Code::kCorrupt, fmt::format("{}: {}; {}", file, text, kSnapshotRemedy));
 }
 
-Result<FileRange> find_manifest(const std::string& file) {
-  std::error_code error;
-  const std::uint64_t size = std::filesystem::file_size(file, error);
-  if (error || size < kClusterTrailerBytes) return damaged_cluster_snapshot(file, "is truncated");
-  const std::uint64_t end = size - kClusterTrailerBytes;
-  const std::string trailer = read_file_range(file, {end, kClusterTrailerBytes});
+Result<FileRange> find_manifest(SnapshotInput& input) {
+  const std::string& file = input.name();
+  const Result<std::uint64_t> size = input.make_seekable();
+  if (!size) return std::unexpected(size.error());
+  if (*size < kClusterTrailerBytes) return damaged_cluster_snapshot(file, "is truncated");
+  const std::uint64_t end = *size - kClusterTrailerBytes;
+  if (const Status found = input.select({end, kClusterTrailerBytes}); !found)
+    return std::unexpected(found.error());
+  const std::string trailer = input.peek(kClusterTrailerBytes);
   const std::uint64_t offset = ByteReader("trailer", trailer).fixed64();
   if (!trailer.ends_with(kClusterSnapshotMagic) || offset > end)
     return damaged_cluster_snapshot(file, "is truncated, or damaged at its end");
   return FileRange{offset, end - offset};
 }
 
-Result<ClusterManifest> read_manifest(const std::string& file, const StoreKeyPtr& key,
-                                      FileRange range) {
-  SnapshotInput input;
-  if (const Status opened = input.open(file, key, range); !opened)
-    return std::unexpected(opened.error());
+Result<ClusterManifest> read_manifest(SnapshotInput& input, FileRange range) {
+  const std::string& file = input.name();
+  if (const Status found = input.select(range); !found) return std::unexpected(found.error());
   Result<ClusterManifest> manifest = damaged_cluster_snapshot(file, "has no manifest");
   const Status read =
       SnapshotReader(file + ", manifest", input.source()).read_all([&](auto, auto, auto value) {
@@ -74,6 +65,8 @@ std::string encode_manifest(const ClusterManifest& manifest) {
   for (const ClusterManifest::Shard& shard : manifest.shards) {
     out.number(shard.range.size);
     for (const std::uint8_t byte : shard.digest) out.u8(byte);
+    out.signed_number(shard.generation);
+    out.signed_number(shard.seq);
   }
   return out.take();
 }
@@ -92,6 +85,8 @@ Result<ClusterManifest> decode_manifest(std::string_view bytes) {
     shard.range = {offset, in.number(INT64_MAX - offset)};
     offset = shard.range.end();
     std::ranges::copy(in.take(sizeof(ChainHash)), shard.digest.begin());
+    shard.generation = in.signed_number();
+    shard.seq = in.signed_number();
   }
   if (manifest.shards.empty()) in.fail("no shards");
   return in.finish(std::move(manifest), Code::kCorrupt);
@@ -113,24 +108,35 @@ Status write_manifest(const ClusterManifest& manifest, const SnapshotStamp& stam
   return sink(trailer.view());
 }
 
-bool is_cluster_snapshot(const std::string& file) {
-  std::error_code ignored;
-  return std::filesystem::is_regular_file(file, ignored) &&
-         read_file_range(file, {0, kClusterSnapshotMagic.size()}) == kClusterSnapshotMagic;
+bool is_cluster_snapshot(SnapshotInput& input) {
+  return input.peek(kClusterSnapshotMagic.size()) == kClusterSnapshotMagic;
+}
+
+Result<ClusterManifest> read_cluster_manifest(const std::string& file, const StoreKeyPtr& key) {
+  SnapshotInput input;
+  if (const Status opened = input.open(file, key); !opened) return std::unexpected(opened.error());
+  const Result<FileRange> range = find_manifest(input);
+  if (!range) return std::unexpected(range.error());
+  return read_manifest(input, *range);
 }
 
 Result<ClusterSnapshot> check_cluster_snapshot(const std::string& file, const StoreKeyPtr& key,
                                                const std::stop_token& stop) {
-  if (const Status opened = SnapshotInput().open(file, key); !opened)
-    return std::unexpected(opened.error());
-  if (!is_cluster_snapshot(file))
+  SnapshotInput input;
+  if (const Status opened = input.open(file, key); !opened) return std::unexpected(opened.error());
+  return check_cluster_snapshot(input, stop);
+}
+
+Result<ClusterSnapshot> check_cluster_snapshot(SnapshotInput& input, const std::stop_token& stop) {
+  const std::string& file = input.name();
+  if (!is_cluster_snapshot(input))
     return failed(Code::kRejected,
                   file +
                       ": is not a snapshot file of a whole cluster; for one of a coordinator or a "
                       "shard, use `waggle snapshot restore` and `waggle cluster import`");
-  const Result<FileRange> range = find_manifest(file);
+  const Result<FileRange> range = find_manifest(input);
   if (!range) return std::unexpected(range.error());
-  Result<ClusterManifest> manifest = read_manifest(file, key, *range);
+  Result<ClusterManifest> manifest = read_manifest(input, *range);
   if (!manifest) return cluster_part_error(file, manifest.error());
   if (manifest->shards.back().range.end() != range->offset)
     return damaged_cluster_snapshot(file, "the shards do not have the sizes in the manifest");
@@ -138,9 +144,8 @@ Result<ClusterSnapshot> check_cluster_snapshot(const std::string& file, const St
   ClusterSnapshot snapshot{*std::move(manifest), range->end() + kClusterTrailerBytes};
   for (const ClusterManifest::Shard& shard : snapshot.manifest.shards) {
     const std::string name = fmt::format("{}, shard {}", file, snapshot.shards.size());
-    SnapshotInput input;
-    if (const Status opened = input.open(file, key, shard.range); !opened)
-      return std::unexpected(opened.error());
+    if (const Status found = input.select(shard.range); !found)
+      return std::unexpected(found.error());
     Result<CheckedSnapshot> checked = check_snapshot(name, input.source(stop));
     if (!checked) return cluster_part_error(file, checked.error());
     if (checked->summary.digest != shard.digest)

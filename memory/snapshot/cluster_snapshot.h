@@ -18,6 +18,8 @@ struct ClusterManifest {
   struct Shard {
     FileRange range;
     ChainHash digest{};
+    std::int64_t generation = 0;  // with `seq`, the end of the shard's log
+    std::int64_t seq = 0;
   };
 
   std::string cluster;        // the id of the saved cluster
@@ -33,8 +35,11 @@ struct ClusterManifest {
 [[nodiscard]] Status write_manifest(const ClusterManifest& manifest, const SnapshotStamp& stamp,
                                     const StoreKeyPtr& key, const SnapshotSink& sink);
 
-// False also if the file cannot be read. Consumes nothing from a pipe.
-[[nodiscard]] bool is_cluster_snapshot(const std::string& file);
+// Consumes nothing. False also if the file cannot be read.
+[[nodiscard]] bool is_cluster_snapshot(SnapshotInput& input);
+// Does not verify the shards.
+[[nodiscard]] Result<ClusterManifest> read_cluster_manifest(const std::string& file,
+                                                            const StoreKeyPtr& key);
 
 struct ClusterSnapshot {
   ClusterManifest manifest;
@@ -42,6 +47,8 @@ struct ClusterSnapshot {
   std::vector<CheckedSnapshot> shards{};
 };
 // Verifies every byte. Fails like check_snapshot(), and with kRejected for any other kind of file.
+[[nodiscard]] Result<ClusterSnapshot> check_cluster_snapshot(SnapshotInput& input,
+                                                             const std::stop_token& stop = {});
 [[nodiscard]] Result<ClusterSnapshot> check_cluster_snapshot(const std::string& file,
                                                              const StoreKeyPtr& key,
                                                              const std::stop_token& stop = {});

@@ -16,6 +16,7 @@
 #include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
+#include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/encrypted_snapshot.h"
 #include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
@@ -168,6 +169,27 @@ Status read_back(const std::string& path, const StoreKeyPtr& own_key, const RowA
   return {};
 }
 
+// Selects the coordinator's snapshot: the whole file, or the only shard of a cluster.
+Result<CheckedSnapshot> check_and_rewind(SnapshotInput& input) {
+  Result<CheckedSnapshot> checked;
+  FileRange range;
+  if (is_cluster_snapshot(input)) {
+    Result<ClusterSnapshot> whole = check_cluster_snapshot(input);
+    if (!whole) return std::unexpected(whole.error());
+    if (whole->shards.size() > 1)
+      return failed(
+          Code::kRejected,
+          input.name() + ": holds a cluster with several shards; use `waggle cluster restore`");
+    checked = std::move(whole->shards.front());
+    range = whole->manifest.shards.front().range;
+  } else {
+    checked = check_snapshot(input.name(), input.source());
+    if (!checked) return checked;
+  }
+  if (const Status again = input.select(range); !again) return std::unexpected(again.error());
+  return checked;
+}
+
 }  // namespace
 
 Result<SnapshotSummary> write_snapshot(RocksdbDatabase& database, const SnapshotStamp& stamp,
@@ -220,11 +242,10 @@ Result<SnapshotSummary> save_store(const std::string& path, const SnapshotStamp&
 
 Result<CheckedSnapshot> restore_snapshot(const RestoreRequest& request) {
   SnapshotInput input;
-  if (Status opened = input.open(request.file, request.file_key, request.range); !opened)
+  if (Status opened = input.open(request.file, request.file_key); !opened)
     return std::unexpected(opened.error());
-  Result<CheckedSnapshot> checked = check_snapshot(request.file, input.source());
+  Result<CheckedSnapshot> checked = check_and_rewind(input);
   if (!checked) return checked;
-  if (Status again = input.rewind(); !again) return std::unexpected(again.error());
 
   StoreDirectory directory;
   if (Status opened = directory.open_to_restore(request.directory); !opened)

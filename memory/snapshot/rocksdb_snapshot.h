@@ -51,7 +51,6 @@ struct RestoreRequest {
   StoreKeyPtr key = {};       // that the store gets; null: none
   // The wall clock for protocol/revision_bump.h. Without it, revisions continue from the snapshot.
   std::optional<std::int64_t> bump_wall_millis = {};
-  FileRange range = {};  // of the snapshot within the file
 };
 // The summary and the audit are of the snapshot: with the epoch that it ended. Errors: those of
 // check_snapshot(), and then nothing was touched; those of StoreDirectory::open_to_restore();

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <filesystem>
+#include <utility>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -18,6 +20,8 @@
 
 namespace waggle {
 namespace {
+
+constexpr std::size_t kPipeCopyBytes = std::size_t{64} << 10;
 
 // An errno as what the caller should do.
 Code code_of(int error) {
@@ -38,6 +42,16 @@ bool same_file(int fd, const std::string& file) {
   struct stat named{};
   return fstat(fd, &open) == 0 && stat(file.c_str(), &named) == 0 && open.st_dev == named.st_dev &&
          open.st_ino == named.st_ino;
+}
+
+Status write_snapshot_bytes(int fd, const std::string& file, std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t count = ::write(fd, bytes.data(), bytes.size());
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return file_error(file, "cannot be written", errno);
+    bytes.remove_prefix(static_cast<std::size_t>(count));
+  }
+  return {};
 }
 
 }  // namespace
@@ -86,13 +100,7 @@ Status SnapshotFile::take_part() {
 }
 
 Status SnapshotFile::write(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const ssize_t count = ::write(fd_, bytes.data(), bytes.size());
-    if (count < 0 && errno == EINTR) continue;
-    if (count < 0) return file_error(part_, "cannot be written", errno);
-    bytes.remove_prefix(static_cast<std::size_t>(count));
-  }
-  return {};
+  return write_snapshot_bytes(fd_, part_, bytes);
 }
 
 Status SnapshotFile::finish() {
@@ -120,19 +128,17 @@ SnapshotInput::~SnapshotInput() {
   if (fd_ >= 0) ::close(fd_);
 }
 
-Status SnapshotInput::open(const std::string& file, const StoreKeyPtr& key, FileRange range) {
+Status SnapshotInput::open(const std::string& file, const StoreKeyPtr& key) {
   WAGGLE_CHECK(fd_ < 0, file);
   file_ = file;
   key_ = key;
-  range_ = range;
-  unread_ = range.size;
   fd_ = ::open(file.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd_ < 0 && errno == ENOENT) return failed(Code::kNotFound, file + ": no such file");
   if (fd_ < 0) return file_error(file, "cannot be read", errno);
   struct stat info{};
   if (fstat(fd_, &info) == 0 && S_ISDIR(info.st_mode))
     return failed(Code::kRejected, file + ": is a directory, expected a snapshot file");
-  return range.offset == 0 ? Status() : rewind();
+  return {};
 }
 
 SnapshotSource SnapshotInput::source(std::stop_token stop) {
@@ -146,6 +152,10 @@ SnapshotSource SnapshotInput::source(std::stop_token stop) {
 }
 
 Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) {
+  if (const std::size_t count = peeked_.copy(bytes, size); count > 0) {
+    peeked_.erase(0, count);
+    return count;
+  }
   while (true) {
     const ssize_t count = ::read(fd_, bytes, std::min<std::uint64_t>(size, unread_));
     if (count >= 0) {
@@ -158,10 +168,39 @@ Result<std::size_t> SnapshotInput::read_file(char* bytes, std::size_t size) {
   }
 }
 
-Status SnapshotInput::rewind() {
+std::string SnapshotInput::peek(std::size_t size) {
+  std::string bytes(size, '\0');
+  std::size_t have = 0;
+  for (std::size_t count = 1; count > 0 && have < size; have += count)
+    count = read_file(bytes.data() + have, size - have).value_or(0);
+  bytes.resize(have);
+  peeked_.insert(0, bytes);
+  return bytes;
+}
+
+Result<std::uint64_t> SnapshotInput::make_seekable() {
+  if (struct stat info{}; fstat(fd_, &info) == 0 && S_ISREG(info.st_mode)) return info.st_size;
+  std::error_code ignored;
+  std::string path = std::filesystem::temp_directory_path(ignored) / "waggle-snapshot-XXXXXX";
+  const int copy = mkostemp(path.data(), O_CLOEXEC);
+  if (copy < 0) return std::unexpected(file_error(path, "cannot be written", errno).error());
+  (void)unlink(path.c_str());
+  std::uint64_t size = 0;
+  Status written;
+  while (written && !peek(kPipeCopyBytes).empty()) {
+    size += peeked_.size();
+    written = write_snapshot_bytes(copy, path, std::exchange(peeked_, {}));
+  }
+  ::close(std::exchange(fd_, copy));
+  if (!written) return std::unexpected(written.error());
+  return size;
+}
+
+Status SnapshotInput::select(FileRange range) {
   bytes_.reset();
-  unread_ = range_.size;
-  if (lseek(fd_, static_cast<off_t>(range_.offset), SEEK_SET) >= 0) return {};
+  peeked_.clear();
+  unread_ = range.size;
+  if (lseek(fd_, static_cast<off_t>(range.offset), SEEK_SET) >= 0) return {};
   return file_error(file_, "is not seekable; copy it into a file", errno);
 }
 

@@ -64,19 +64,24 @@ class SnapshotInput {
   SnapshotInput& operator=(const SnapshotInput&) = delete;
 
   // `key`: of an encrypted one. Errors: kNotFound, kRejected. REQUIRES: once.
-  [[nodiscard]] Status open(const std::string& file, const StoreKeyPtr& key, FileRange range = {});
+  [[nodiscard]] Status open(const std::string& file, const StoreKeyPtr& key);
+  [[nodiscard]] const std::string& name() const { return file_; }
   // Borrows this. Fails with kUnavailable once a stop is requested.
   [[nodiscard]] SnapshotSource source(std::stop_token stop = {});
-  // From the first byte again.
-  [[nodiscard]] Status rewind();
+  // The next bytes as they are stored, without consuming them. Fewer at the end or after an error.
+  [[nodiscard]] std::string peek(std::size_t size);
+  // Returns the file's size. The unread bytes of a pipe are copied to a temporary file first.
+  [[nodiscard]] Result<std::uint64_t> make_seekable();
+  // Reads this part of the file from now on.
+  [[nodiscard]] Status select(FileRange range);
 
  private:
   [[nodiscard]] Result<std::size_t> read_file(char* bytes, std::size_t size);
 
   std::string file_;
   StoreKeyPtr key_;
-  FileRange range_;
-  std::uint64_t unread_ = 0;  // of the range
+  std::string peeked_;
+  std::uint64_t unread_ = UINT64_MAX;  // of the selected range, after `peeked_`
   int fd_ = -1;
   std::unique_ptr<SnapshotDecryption> bytes_;  // of the present reading
 };

@@ -20,6 +20,11 @@ CREATE FUNCTION attach() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN
 END $$;
 CREATE EVENT TRIGGER attach ON ddl_command_end WHEN TAG IN ('CREATE SEQUENCE')
   EXECUTE FUNCTION attach()"""
+# cut() ends the session that calls it first.
+CUT_ONCE = """
+CREATE SEQUENCE cuts;
+CREATE FUNCTION cut() RETURNS boolean LANGUAGE sql AS $$
+  SELECT nextval('cuts') > 1 OR pg_terminate_backend(pg_backend_pid()) AND pg_sleep(9) IS NULL $$"""
 
 
 class Backup(MoveCase):
@@ -39,6 +44,19 @@ class Backup(MoveCase):
     def restore(self, file="saved", *options, code=0):
         return self.expect(code, "cluster", "restore", file, *options, *self.join).stderr
 
+    def prepare_unfinished_restore(self) -> None:
+        self.stop(self.start_with_swarms())
+        self.save()
+        self.use_new_database()
+        self.restore()
+        self.sql("UPDATE waggle.cluster SET key_fingerprint = 'restoring'",
+                 "TRUNCATE waggle.shard, waggle.placement")
+
+    def trigger(self, name: str, event: str, body: str) -> None:
+        self.sql(f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS "
+                 f"$$ BEGIN {body}; RETURN NULL; END $$",
+                 f"CREATE TRIGGER {name} AFTER {event} EXECUTE FUNCTION {name}()")
+
     def test_shards_placements_and_required_security_are_restored(self):
         old = self.start_with_swarms()
         self.put("key", "value", "--swarm", "removed")
@@ -50,7 +68,8 @@ class Backup(MoveCase):
         saved = self.save()
         self.assertEqual((saved["shards"], saved["swarms"], saved["bytes"]),
                          (3, 2, (self.directory / "saved").stat().st_size))
-        self.assertEqual(len(self.json("snapshot", "info", "saved")["shards"]), 3)
+        shards = self.json("snapshot", "info", "saved")["shards"]
+        self.assertEqual([len(shard["swarms"]) for shard in shards], [0, 2, 0])
         self.assertIn("already holds a cluster", self.restore(code=4))
 
         self.use_new_database()
@@ -107,6 +126,67 @@ class Backup(MoveCase):
         self.node("new")
         self.check_swarms()
 
+    def test_a_snapshot_survives_a_lost_connection_and_changing_placements(self) -> None:
+        self.stop(self.start_with_swarms())
+        self.sql(CUT_ONCE, "ALTER TABLE waggle.log RENAME TO entries",
+                 "CREATE VIEW waggle.log AS SELECT * FROM waggle.entries "
+                 "WHERE CASE shard WHEN 1 THEN cut() ELSE true END",
+                 "ALTER TABLE waggle.placement RENAME TO places",
+                 "CREATE VIEW waggle.placement AS SELECT swarm, shard, state FROM waggle.places "
+                 "UNION SELECT gen_random_uuid()::text, 0, 'deleted'")
+        self.assertIn("retrying", self.expect(0, "cluster", "snapshot", "saved", *self.join).stderr)
+        self.use_new_database()
+        self.restore()
+        self.node("new")
+        self.check_swarms()
+
+    def test_a_restore_survives_lost_connections_and_confirmations(self) -> None:
+        self.prepare_unfinished_restore()
+        self.sql(CUT_ONCE)
+        self.trigger("cleaning", "DELETE ON waggle.checkpoint", "PERFORM cut()")
+        # A warning makes a commit doubtful. A node may raise the security before it is repeated.
+        self.trigger("uploading", "INSERT ON waggle.checkpoint FOR EACH ROW", "RAISE WARNING 'x'")
+        self.trigger("finishing", "INSERT ON waggle.shard FOR EACH ROW",
+                     "UPDATE waggle.cluster SET security = 1; RAISE WARNING 'x'")
+        self.assertIn("retrying", self.restore())
+        self.assertIn("add --key", self.refusal(*self.join))
+        self.node("new", "--cluster-lower-security")
+        self.check_swarms()
+
+    def test_a_restore_that_gives_up_is_in_doubt_only_at_its_last_statement(self) -> None:
+        self.prepare_unfinished_restore()
+        self.trigger("uploading", "INSERT ON waggle.checkpoint", "RAISE WARNING 'unconfirmed'")
+        self.assertIn("unconfirmed; the cluster was not restored",
+                      self.restore("saved", "--timeout", "100ms", code=5))
+        self.assertIn("restore` again", self.admin("status")["problem"])
+        self.sql("DROP FUNCTION uploading CASCADE")
+        self.trigger("finishing", "INSERT ON waggle.shard", "RAISE WARNING 'unconfirmed'")
+        self.assertIn("may still take effect", self.restore("saved", "--timeout", "100ms", code=6))
+        self.assertEqual(self.shards("shard"), [0, 1])
+
+    def test_the_file_of_a_cluster_with_one_shard_works_like_that_of_the_shard(self) -> None:
+        node = self.node("old")
+        self.put("key", "value")
+        self.out("state", "put", "large", "-", input=os.urandom(200_000))
+        self.stop(node)
+
+        def use(file: str, *options: str) -> list[dict[str, object]]:
+            reports = [self.save(file, *options),
+                       self.json("snapshot", "restore", file, "--store", f"{file}.store")]
+            content = (self.directory / file).read_bytes()
+            return reports + [self.json("snapshot", verb, source, input=content)
+                              for verb in ("verify", "info") for source in (file, "/dev/stdin")]
+
+        for shard, whole in zip(use("shard", "--shard", "0"), use("whole")):
+            self.assertLessEqual(shard.keys(), whole.keys())
+            for field in shard.keys() - {"file", "bytes", "digest", "made", "store", "new_epoch"}:
+                self.assertEqual(shard[field], whole[field], field)
+        for command in ("import", "--store", "whole.store"), ("restore", "/dev/stdin"):
+            self.use_new_database()
+            self.out("cluster", *command, *self.join, input=(self.directory / "whole").read_bytes())
+            self.node(command[0])
+            self.assertEqual(self.get("key"), "value")
+
     def test_an_encrypted_snapshot_needs_its_key_and_can_get_another(self):
         for name in ("old.key", "new.key"):
             self.out("keys", "new", name)
@@ -146,9 +226,41 @@ class Backup(MoveCase):
         self.sql("UPDATE waggle.shard SET loss = 'writes are missing'")
         node.wait_for_message("snapshot failed: writes are missing")
         (kept,) = self.directory.glob("backups/*.wsnap")
+        self.assertIn("incomplete: writes are missing",
+                      self.expect(0, "cluster", "snapshot", "manual", *self.join).stderr)
         self.sql("UPDATE waggle.cluster SET id = 'another'; UPDATE waggle.shard SET loss = ''")
         node.wait_for_message("snapshot failed: cannot use the database: it holds a different")
         self.out("snapshot", "verify", kept)
+
+    def test_a_rollback_that_no_node_notices_does_not_rotate_snapshots(self) -> None:
+        self.stop(self.node("a"))
+        self.postgres.sql(f"CREATE DATABASE earlier TEMPLATE {self.database}")
+        schedule = ("--snapshot-dir", "backups", "--snapshot-interval", "1s", "--snapshot-keep", 1)
+        node = self.node("a")
+        for value in range(10):
+            self.put("key", value)
+        self.stop(node)
+        node = self.node("a", *schedule)
+        node.wait_for_message("saved the snapshot")
+        self.stop(node)
+        kept = list(self.directory.glob("backups/*.wsnap"))
+        self.use_new_database("earlier")
+        node = self.node("b", *schedule)
+        node.wait_for_message("that the last snapshot has")
+        self.stop(node)
+        self.assertEqual(list(self.directory.glob("backups/*.wsnap")), kept)
+        self.node("b", *schedule, "--accept-rollback").wait_for_message("saved the snapshot")
+
+    def test_a_terminated_snapshot_leaves_no_files(self) -> None:
+        self.stop(self.start_with_swarms())
+        self.sql("ALTER TABLE waggle.log RENAME TO entries",
+                 "CREATE VIEW waggle.log AS SELECT e.* FROM waggle.entries e, pg_sleep(60)")
+        saving = self.start("cluster", "snapshot", "saved", *self.join)
+        wait_until((self.directory / "saved.part.shards/0").exists, "the download")
+        saving.signal(signal.SIGTERM)
+        self.assertEqual(saving.wait(), -signal.SIGTERM)
+        self.assertEqual(list(self.directory.glob("saved*")), [])
+        self.postgres.sql(f"DROP DATABASE {self.database} WITH (FORCE)")
 
     def test_saving_the_directory_of_a_node_names_the_cluster_command(self):
         self.node("owner")

@@ -113,8 +113,8 @@ class ReplacedPrimary(DatabaseCase):
 
         self.connect_through(old.port)
         self.assertIn("waits for a synchronous replica", self.admin("status")["problem"])
-        self.assertIn("current primary",
-                      self.expect(5, "cluster", "snapshot", "stale", *self.cluster).stderr)
+        stale = self.expect(5, "cluster", "snapshot", "stale", "--timeout", "1s", *self.cluster)
+        self.assertIn("current primary", stale.stderr)
         self.assertEqual(list(self.directory.glob("stale*")), [])
         self.admin("snapshot", "stale", "--cluster-single-database")
 

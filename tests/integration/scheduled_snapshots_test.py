@@ -1,5 +1,6 @@
 """Scheduled snapshots across restarts, kills, damage and full disks."""
 
+import fcntl
 import os
 import time
 
@@ -88,6 +89,18 @@ class ScheduledSnapshots(program.Case):
         self.stop(server)
         self.assertEqual([file.suffix for file in self.files()], [".wsnap"])
 
+    def test_a_frozen_writer_does_not_stop_the_snapshots_of_others(self) -> None:
+        unfinished = self.directory / "backups/waggle-20260101T000000Z-01234567.wsnap.part"
+        unfinished.parent.mkdir()
+        unfinished.touch()
+        with open(unfinished.with_name(".waggle.lock"), "w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            server = self.serve_saving(*OFTEN)
+            server.wait_for_message("frozen server holds the lock")
+            server.wait_for_message("saved the snapshot")
+            self.assertTrue(unfinished.exists())
+        self.until(lambda: not unfinished.exists(), "the clean-up")
+
     def test_a_full_disk_keeps_the_older_snapshot_and_is_reported(self):
         disk = small_disk.SmallDisk(self, self.directory / "backups", "512k")
         server = self.serve_saving(*OFTEN, "--snapshot-keep", 1)
@@ -121,6 +134,9 @@ class ScheduledSnapshots(program.Case):
                                ("--snapshot-dir ./d/b --data d", "outside")):
             refused = self.expect(2, "serve", "--listen", "127.0.0.1:0", *options.split())
             self.assertIn(cause, refused.stderr)
+        (self.directory / "c.toml").write_text(
+            'coordinator.data = "d"\nsnapshots.directory = "d/b"')
+        self.assertIn("outside", self.expect(2, "config", "check", "c.toml").stderr)
 
 
 if __name__ == "__main__":
