@@ -10,7 +10,6 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
-#include "features/presence/codec.h"
 #include "protocol/actor.h"
 #include "protocol/interval.h"
 #include "protocol/round_time.h"
@@ -292,7 +291,6 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   Welcome welcome;
   welcome.session = session.id;
   welcome.nonce = session.nonce;
-  welcome.features |= presence::kFeatureLocalTime;
   welcome.start = step_.start_id();
   welcome.epoch = step_.epoch(hello.swarm);
   welcome.wall_millis = step_.wall_millis();

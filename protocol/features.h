@@ -46,12 +46,15 @@ inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
 inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
 inline constexpr std::uint64_t kFeaturePathLists = std::uint64_t{1} << 59;  // ClaimRequest::paths
+// Presence payloads with time zones; see features/presence/codec.h.
+inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
 inline constexpr std::uint64_t kFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
     kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen |
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
-    kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists;
+    kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
+    kFeatureLocalTime;
 
 }  // namespace waggle

@@ -42,7 +42,7 @@ class PresenceService final : public Service {
       client_->fail_all(presence::unsupported_error(), step_.now(), step_.actions());
     } else {
       presence::Form form = presence::Form::kAny;
-      if (link_.lacks(presence::kFeatureLocalTime)) form = presence::Form::kExtended;
+      if (link_.lacks(kFeatureLocalTime)) form = presence::Form::kExtended;
       if (link_.lacks(kFeatureExtendedPresence)) form = presence::Form::kOriginal;
       client_->flush(link_.session(), form, step_.now(), step_.actions());
     }

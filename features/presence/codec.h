@@ -20,9 +20,6 @@ namespace waggle::presence {
 inline constexpr std::size_t kPayloadBytes = std::size_t{256} << 10;
 inline constexpr std::size_t kItemBytes = std::size_t{3} << 20;
 
-// Only in a Welcome: the coordinator reads every form.
-inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
-
 // Oldest first. Encoding for an older form leaves out what its readers do not know.
 enum class Form : std::uint8_t {
   kOriginal,
