@@ -264,6 +264,9 @@ void AgentExecutor::on(const WritesLost& lost) {
   for (const OwnThrough& one : lost.writes)
     writes.push_back(
         Json::object({{"incarnation", to_hex(one.incarnation.value())}, {"seq", one.seq.value()}}));
+  for (const Revision revision : lost.direct)
+    writes.push_back(Json::object(
+        {{"incarnation", to_hex(std::uint64_t{0})}, {"seq", 0}, {"revision", revision.value()}}));
   emit(event_json("writes_lost", {}).set("text", lost.text).set("writes", std::move(writes)));
 }
 

@@ -404,7 +404,8 @@ void AgentExecutor::finish_call(RequestId request, Result<Reply> result) {
   if (!result->ok()) event.set("code", to_text(result->code)).set("text", result->message);
   // At once, because the calls that are held were made after this one.
   const auto note = [this](ReceivedCommand command) {
-    if (runtime_ && !command.items.empty()) (void)runtime_->post(std::move(command));
+    if (runtime_ && (!command.items.empty() || command.committed.revision))
+      (void)runtime_->post(std::move(command));
   };
   if (result->observed) {
     note(received_writes(*result->observed));

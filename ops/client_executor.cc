@@ -9,6 +9,7 @@
 #include "ops/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/messages/ephemeral.h"
+#include "protocol/messages/session.h"
 #include "runtime/following_port.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"
@@ -84,6 +85,7 @@ Result<Reply> ClientExecutor::execute(const Request& request, FenceSource fences
   Result<Reply> reply = request.operation->call != nullptr ? request.operation->call(*this, request)
                                                            : run_command(request);
   Observed observed = std::exchange(observed_, {});
+  observed.written_in = client_.welcome().epoch;
   if (reply && !request.agent.empty())
     reply->observed = std::make_shared<const Observed>(std::move(observed));
   return reply;

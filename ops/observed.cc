@@ -86,6 +86,8 @@ ReceivedCommand received_writes(const Observed& observed) {
   for (const Observed::Write& write : observed.written)
     if (write.whole || write.key.empty())
       command.items.push_back({write.key, {{}, write.revision}, write.deleted});
+  if (!observed.written.empty())
+    command.committed = {observed.written_in, observed.written.back().revision};
   return command;
 }
 

@@ -28,6 +28,7 @@ struct Observed {
   // The agent core counts its own reads at once, so that they keep their order with the writes.
   bool counted = false;
   std::vector<Write> written{};  // only the writes that took effect
+  Epoch written_in{};            // set for a direct call
 
   // `at` matters only if the key has no record. Ephemeral keys have no versions, and are skipped.
   void add_read(const Change& change, const Cursor& at);

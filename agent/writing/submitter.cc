@@ -355,8 +355,7 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
     const auto made_in = std::ranges::find_if(
         lineage, [&](const EpochEnd& end) { return outcome.revision <= end.last; });
     const Epoch epoch = made_in == lineage.end() ? link_.epoch() : made_in->epoch;
-    acknowledged_.push_back({settled.incarnation, settled.seq, {epoch, outcome.revision}});
-    if (acknowledged_.size() > kAcknowledgedKept) acknowledged_.pop_front();
+    remember({settled.incarnation, settled.seq, {epoch, outcome.revision}});
     if (pending.mutation.fence && is_task_key(pending.mutation.entries.front().key.value()))
       step_.notify(&Component::on_own_commit, outcome.revision);
   }
@@ -519,17 +518,26 @@ void Submitter::on_epoch_changed(const std::vector<OwnThrough>& applied) {
       [&](const Acknowledged& one) { return one.at.revision > link_.end_of(one.at.epoch); });
 }
 
+void Submitter::remember(const Acknowledged& write) {
+  acknowledged_.push_back(write);
+  if (acknowledged_.size() > kAcknowledgedKept) acknowledged_.pop_front();
+}
+
 void Submitter::report_lost(const std::function<bool(const Acknowledged&)>& is_lost) {
   WritesLost lost;
   std::erase_if(acknowledged_, [&](const Acknowledged& one) {
     if (!is_lost(one)) return false;
-    lost.writes.push_back({one.incarnation, one.seq});
+    if (one.seq) {
+      lost.writes.push_back({one.incarnation, one.seq});
+    } else {
+      lost.direct.push_back(one.at.revision);
+    }
     return true;
   });
-  if (lost.writes.empty()) return;
+  if (lost.count() == 0) return;
   lost.text = fmt::format(
       "the coordinator's store was rolled back and lost {}{} acknowledged writes of this agent",
-      lost.writes.size() == kAcknowledgedKept ? "at least " : "", lost.writes.size());
+      lost.count() == kAcknowledgedKept ? "at least " : "", lost.count());
   step_.deliver(std::move(lost));
 }
 

@@ -40,6 +40,7 @@ class Submitter final : public Component {
   // commit needs none, because the view already shows its effect.
   [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;
   void handle(const SubmitResult& result);
+  void note_direct_commit(const Cursor& at) { remember({{}, {}, at}); }
   // Stops correcting the clock once it agrees with the coordinator's again.
   void check_clock(std::int64_t coordinator_wall_millis);
   [[nodiscard]] Rebuilder& rebuilder() { return rebuilder_; }
@@ -64,7 +65,7 @@ class Submitter final : public Component {
   };
   struct Acknowledged {
     Incarnation incarnation;
-    Seq seq;
+    Seq seq;  // 0 for a direct call
     Cursor at;
   };
 
@@ -82,6 +83,7 @@ class Submitter final : public Component {
   void on_progress();
   void abandon_incarnation(Incarnation incarnation, const Outcome& outcome);
   void renumber(const std::function<bool(const Pending&)>& chosen);
+  void remember(const Acknowledged& write);
   void report_lost(const std::function<bool(const Acknowledged&)>& is_lost);
   void drop_reflected_writes();
   [[nodiscard]] bool clock_is_ahead(std::int64_t coordinator_wall_millis) const;

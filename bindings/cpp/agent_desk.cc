@@ -341,7 +341,7 @@ void AgentDesk::call_back(const Delivery& delivery) {
     const auto* change = std::get_if<realtime::Change>(&streamed->response->what);
     if (change != nullptr && events_.on_realtime) events_.on_realtime(*change);
   } else if (const auto* lost = get_if<WritesLost>(&delivery)) {
-    if (events_.on_writes_lost) events_.on_writes_lost({lost->writes.size(), lost->text});
+    if (events_.on_writes_lost) events_.on_writes_lost({lost->count(), lost->text});
   } else if (const auto* mismatch = get_if<DigestMismatch>(&delivery)) {
     if (events_.on_diverged) events_.on_diverged({mismatch->revision.value()});
   } else if (const auto* step = get_if<RecoveryStep>(&delivery)) {

@@ -35,6 +35,7 @@ struct ReceivedCommand {
     std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
   };
   std::vector<Item> items;
+  Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it
 };
 [[nodiscard]] inline ReceivedCommand::Item item_of_note(ReceivedNote note) {
   return {{}, {}, false, {}, std::make_shared<const ReceivedNote>(std::move(note))};

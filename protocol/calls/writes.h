@@ -76,6 +76,9 @@ struct WritesLost {
   static constexpr DeliveryKind kKind{11};
   std::vector<OwnThrough> writes;
   std::string text;
+  std::vector<Revision> direct{};  // see ReceivedCommand::committed
+
+  [[nodiscard]] std::size_t count() const { return writes.size() + direct.size(); }
 };
 
 }  // namespace waggle

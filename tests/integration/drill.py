@@ -98,10 +98,16 @@ class Drill:
         writers = [Writer(self, "ada"), Writer(self, "bob")]
         member = HttpMember(servers[0])
         kept = member.write("kept")
+        eraser = self.attached_agent("eraser")
+        for key in "old/a", "new/a", "secret":
+            eraser.ask(op="put", key=key, value=1)
+        eraser.ask(op="delete_prefix", prefix="old/")
         self.await_writes(writers)
         saved = {writer: set(writer.replies) for writer in writers}
         snapshot = self.await_snapshot()
         lost = member.write("lost")
+        eraser.ask(op="delete_prefix", prefix="new/")
+        eraser.ask(op="purge", key="secret")
         writers.append(Writer(self, "late"))
         tokens = self.take_claims(writers)
         self.await_writes(writers)
@@ -117,6 +123,8 @@ class Drill:
             writer.stop()
             self.check_writer(writer, saved.get(writer, set()))
         self.assertEqual(HttpMember(servers[0], [kept, lost]).lost_revisions(), [lost["revision"]])
+        self.assertEqual([write["revision"] for write in eraser.wait_for("writes_lost")["writes"]],
+                         [lost["revision"] + 1, lost["revision"] + 2])
         for before, after in zip(tokens, self.take_claims(writers)):
             self.assertGreater(after, before)
         self.assertNotIn(b"key/", self.await_snapshot().read_bytes())

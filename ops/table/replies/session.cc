@@ -192,8 +192,8 @@ OverruledEvent: A committed write of this agent was replaced or merged
 
 LostWrites: Writes of one incarnation
   incarnation string: The incarnation
-  seq integer: Sequence number of the last lost write
-  revision? integer: Its revision, if an HTTP member named the write in `acknowledged`
+  seq integer: Sequence number of the last lost write; 0 for a call without one, such as `purge`
+  revision? integer: Its revision, if `seq` is 0 or an HTTP member named the write in `acknowledged`
 
 WritesLostEvent: A restore of the coordinator undid committed writes
   @event agent writes_lost

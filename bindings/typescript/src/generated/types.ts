@@ -3643,7 +3643,7 @@ export type CoordinatorStatusReply = {
   endpoint: string;
   /** Its program version */
   version: string;
-  /** Epoch of its store */
+  /** Epoch of its store, or of the caller's swarm if that was moved here */
   epoch: string;
   /** Whether it accepts writes */
   writable: boolean;
@@ -5243,7 +5243,7 @@ export type ShardStatus = {
   shard: number;
   /** Its program version */
   version?: string;
-  /** Epoch of its store */
+  /** Epoch of its store, or of the caller's swarm if that was moved here */
   epoch?: string;
   /** Whether it accepts writes */
   writable?: boolean;
@@ -5327,9 +5327,9 @@ export type EntityPrediction = {
 export type LostWrites = {
   /** The incarnation */
   incarnation: string;
-  /** Sequence number of the last lost write */
+  /** Sequence number of the last lost write; 0 for a call without one, such as `purge` */
   seq: number;
-  /** Its revision, if an HTTP member named the write in `acknowledged` */
+  /** Its revision, if `seq` is 0 or an HTTP member named the write in `acknowledged` */
   revision?: number;
 };
 
