@@ -146,7 +146,7 @@ Status write_scripts(const Worktree& worktree) {
   const std::string program = std::filesystem::read_symlink("/proc/self/exe", unknown).string();
   for (const Hook* hook : {&kTransactionHook, &kPreCommitHook, &kCheckoutHook}) {
     const std::string text = fmt::format("# Written by `waggle guard install`.\nprogram={}{}{}",
-                                         shell_word(program), kScriptFunctions, hook->script);
+                                         single_quoted(program), kScriptFunctions, hook->script);
     if (Status written = replace_file(hook->script_file(worktree), text); !written) return written;
   }
   return {};

@@ -12,14 +12,14 @@ constexpr std::string_view kEscapedQuote = R"('\'')";
 
 }  // namespace
 
-std::string shell_word(std::string_view text) {
+std::string single_quoted(std::string_view text) {
   std::string word = "'";
   for (const char c : text) word += c == '\'' ? std::string(kEscapedQuote) : std::string(1, c);
   return word + "'";
 }
 
 std::string default_variable(std::string_view name, std::string_view value) {
-  return fmt::format("[ -n \"${0}\" ] || export {0}={1}\n", name, shell_word(value));
+  return fmt::format("[ -n \"${0}\" ] || export {0}={1}\n", name, single_quoted(value));
 }
 
 std::string stored_variable(std::string_view script, std::string_view name) {

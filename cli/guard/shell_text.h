@@ -6,7 +6,8 @@
 
 namespace waggle::cli::guard {
 
-[[nodiscard]] std::string shell_word(std::string_view text);
+// Unlike shell_word(), any POSIX shell can read it.
+[[nodiscard]] std::string single_quoted(std::string_view text);
 // A line that exports the variable unless it is set.
 [[nodiscard]] std::string default_variable(std::string_view name, std::string_view value);
 // The value that default_variable() wrote into the script, or an empty string.
