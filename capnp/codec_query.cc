@@ -25,6 +25,9 @@ struct WriteAsk {
     list.setLimit(ask.limit);
     list.setAtLeast(ask.at_least.value());
     list.setWithShares(ask.with_shares);
+    list.setReverse(ask.reverse);
+    list.setEscaped(ask.escaped);
+    list.setKeysOnly(ask.keys_only);
   }
   void operator()(const StatusQuery&) { to.setStatus(); }
   void operator()(const AgentsQuery&) { to.setAgents(); }
@@ -77,7 +80,10 @@ ListQuery read_list_query(wire::ListQuery::Reader from) {
           .after = read_optional_key(from.getAfter()),
           .limit = from.getLimit(),
           .at_least = read_revision(from.getAtLeast()),
-          .with_shares = from.getWithShares()};
+          .with_shares = from.getWithShares(),
+          .reverse = from.getReverse(),
+          .escaped = from.getEscaped(),
+          .keys_only = from.getKeysOnly()};
 }
 
 InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {

@@ -726,6 +726,9 @@ struct ListQuery {
   limit @2 :UInt32;
   atLeast @3 :UInt64;
   withShares @4 :Bool;
+  reverse @5 :Bool;
+  escaped @6 :Bool;
+  keysOnly @7 :Bool;
 }
 
 struct InspectQuery {

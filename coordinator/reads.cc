@@ -174,7 +174,7 @@ void Reads::on_ephemeral_request(const Session& session, const EphemeralRequest&
   std::vector<Change> all;
   if (const Swarm* swarm = swarms_.find(session.swarm)) {
     state.at = swarm->ephemeral.keys().at();
-    all = swarm->ephemeral.keys().list({}, {}, std::nullopt, SIZE_MAX);
+    all = swarm->ephemeral.keys().list({}, std::nullopt, SIZE_MAX);
   }
   step_.choose_packing(all);
   step_.count("ephemeral_states_sent");
@@ -263,13 +263,13 @@ void Reads::on_query(const Session& session, const Query& query) {
   } else if (const auto* list = std::get_if<ListQuery>(&query.ask)) {
     if (enough(list->at_least)) {
       SwarmState::Listing listing = swarm->ledger.state().list(
-          list->glob, list->after, list->limit == 0 ? SIZE_MAX : list->limit, limits::kChunkBytes,
-          swarm->filter.visible_to(*session.rights));
+          list->scan(), list->limit == 0 ? SIZE_MAX : list->limit, limits::kChunkBytes,
+          swarm->filter.visible_to(*session.rights), list->keys_only);
       result.changes = std::move(listing.changes);
       result.more = listing.more;
       extra_bytes = listing.looked_at * kBytesPerItemScanned;
       swarm->ephemeral.merge_into_listing(*list, result);
-      if (list->with_shares) add_shares(result);
+      if (list->with_shares && !list->keys_only) add_shares(result);
     }
   } else if (const auto* conflicts = std::get_if<ConflictsQuery>(&query.ask)) {
     swarm->conflicts.answer(*conflicts, swarm->filter.visible_to(*session.rights), result);

@@ -6,6 +6,7 @@
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/delivery_parameters.h"
+#include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
@@ -21,11 +22,12 @@ Json changes_json(const std::vector<Change>& changes) {
 }
 
 ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
+  if (arguments.flag("keys_only")) return nullptr;
   auto observed = std::make_shared<Observed>();
   observed->counted = true;
   for (const Change& change : done.changes) observed->add_read(change, done.at);
   if (!arguments.has("key") && !arguments.has("keys"))
-    observed->listing = {arguments.text("glob"), Key(arguments.text("after")),
+    observed->listing = {requested_scan(arguments),
                          done.more ? std::optional(done.changes.back().key) : std::nullopt,
                          done.at};
   return observed;
@@ -62,7 +64,9 @@ Json read_json(const Json& id, const Arguments& arguments, const ReadDone& done)
   if (single && !done.changes.empty())
     return out.add_all(record_json(done.changes.front(), arguments.texts("field")));
   Json records{Json::Array{}};
-  for (const Change& change : done.changes) records.push(record_json(change));
+  const bool keys_only = arguments.flag("keys_only");
+  for (const Change& change : done.changes)
+    records.push(keys_only ? key_json(change.key) : record_json(change));
   if (!arguments.has("keys")) out.set("more", done.more);
   return out.set("records", std::move(records));
 }

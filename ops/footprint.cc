@@ -135,7 +135,7 @@ void describe_command(Footprint& touched, const SubscriptionCommand& subscriptio
 void describe_command(Footprint& touched, const ReceivedCommand& received) {
   for (const ReceivedCommand::Item& item : received.items) {
     if (const auto* listed = std::get_if<Listed>(item.note.get())) {
-      touched.add_glob(listed->glob.empty() ? "*" : listed->glob);
+      touched.add_glob(listed->scan.glob.empty() ? "*" : listed->scan.bounding_glob());
     } else if (!item.key.empty()) {
       touched.add_key(item.key);
     }

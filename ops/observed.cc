@@ -25,10 +25,11 @@ std::optional<Listed> shown_range(const Observed& observed, const ShownKeys& sho
                                                  : shown(item.key) == Shown::kWhole);
   const auto is_shown = [](const auto& key) { return key.second; };
   if (std::ranges::all_of(keys, is_shown)) return range;
-  std::ranges::sort(keys);
+  std::ranges::sort(
+      keys, [&](const auto& a, const auto& b) { return range.scan.precedes(a.first, b.first); });
   const auto first = std::ranges::find_if(keys, is_shown);
   if (first == keys.end()) return std::nullopt;
-  if (first != keys.begin()) range.after = std::prev(first)->first;
+  if (first != keys.begin()) range.scan.after = std::prev(first)->first;
   if (const auto end = std::find_if_not(first, keys.end(), is_shown); end != keys.end())
     range.last = std::prev(end)->first;
   return range;
@@ -64,10 +65,10 @@ ReceivedCommand received_reads(const Observed& observed, const ShownKeys& shown)
   ReceivedCommand command;
   const std::optional<Listed> range = shown_range(observed, shown);
   if (const auto& listing = observed.listing; listing && observed.counted) {
-    const bool from_start = range && range->after == listing->after;
+    const bool from_start = range && range->scan == listing->scan;
     if (!from_start || range->last != listing->last)
-      command.items.push_back(item_of_note(UnreceivedListing{
-          listing->glob, listing->after, from_start ? range->last : std::nullopt}));
+      command.items.push_back(
+          item_of_note(UnreceivedListing{listing->scan, from_start ? range->last : std::nullopt}));
   } else if (range) {
     command.items.push_back(item_of_note(*range));
   }

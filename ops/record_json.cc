@@ -43,6 +43,10 @@ Json::Array fields_json(const Record& record, const std::vector<std::string>& pa
 
 }  // namespace
 
+Json key_json(const Key& key) {
+  return Json::object({{"key", key.value()}, {"exists", true}});
+}
+
 Json record_json(const Change& read) {
   Json out;
   const bool exists = read.record && read.record->live();

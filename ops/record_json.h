@@ -20,6 +20,8 @@ namespace waggle::cli {
 // Version of the field names in all of the program's JSON. Fields may be added under one number.
 inline constexpr int kContract = 1;
 
+// A key of a listing without values.
+[[nodiscard]] Json key_json(const Key& key);
 // As read: with "exists".
 [[nodiscard]] Json record_json(const Change& read);
 // Only the map fields at `path`; the whole record if the path is empty.

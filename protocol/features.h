@@ -48,6 +48,8 @@ inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
 inline constexpr std::uint64_t kFeaturePathLists = std::uint64_t{1} << 59;  // ClaimRequest::paths
 // Presence payloads with time zones; see features/presence/codec.h.
 inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
+// ListQuery::reverse, escaped and keys_only.
+inline constexpr std::uint64_t kFeatureListOptions = std::uint64_t{1} << 62;
 inline constexpr std::uint64_t kFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
@@ -55,6 +57,6 @@ inline constexpr std::uint64_t kFeatures =
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
-    kFeatureLocalTime;
+    kFeatureLocalTime | kFeatureListOptions;
 
 }  // namespace waggle

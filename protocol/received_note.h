@@ -3,18 +3,17 @@
 // What a ReceivedCommand can say apart from "the application has received this key".
 
 #include <optional>
-#include <string>
 #include <variant>
 
 #include "base/ids.h"
+#include "base/key_scan.h"
 
 namespace waggle {
 
 // The application has been given all keys in this range, so it knows that the others are absent.
 // The keys themselves follow in later items.
 struct Listed {
-  std::string glob;  // empty: every key
-  Key after{};
+  KeyScan scan;
   std::optional<Key> last{};
   Cursor at{};
 
@@ -29,8 +28,7 @@ struct UnreceivedKey {
 
 // The last read of this range reached the application only up to `last`; without it, not at all.
 struct UnreceivedListing {
-  std::string glob;
-  Key after{};
+  KeyScan scan;
   std::optional<Key> last{};
 };
 

@@ -60,6 +60,10 @@ Result<Answer> successful(Result<Answer> answer) {
 Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
   if (welcome().features == 0 && std::holds_alternative<SchedulesQuery>(ask))
     return needs_upgrade("schedules");
+  if (const auto* list = std::get_if<ListQuery>(&ask);
+      list != nullptr && (list->reverse || list->escaped || list->keys_only) &&
+      (welcome().features & kFeatureListOptions) == 0)
+    return needs_upgrade("listings in reverse, without values or with escapes");
   if (Status shape = check_question(ask); !shape) return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
   const bool waits = waits_for_revision(ask);

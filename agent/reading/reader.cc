@@ -14,7 +14,8 @@ namespace {
 constexpr std::size_t kWaitingReadBytesMax = std::size_t{64} << 20;
 
 std::size_t read_command_bytes(const ReadCommand& command) {
-  std::size_t bytes = command.glob.size() + command.after.value().size();
+  std::size_t bytes =
+      command.glob.size() + command.escaped_glob.size() + command.after.value().size();
   for (const Key& key : command.keys) bytes += sizeof key + key.value().size();
   return bytes;
 }
@@ -64,14 +65,20 @@ void Reader::answer(const ReadCommand& command, Revision at) {
   done.at = {view_.replica().cursor().epoch, at};
   for (const Key& key : command.keys) done.changes.push_back({key, view_.find(key)});
   if (command.keys.empty()) {
+    const KeyScan scan = command.scan();
     done.changes = view_.list(command.glob);
-    std::erase_if(done.changes, [&](const Change& change) { return change.key <= command.after; });
+    std::erase_if(done.changes, [&](const Change& change) { return !scan.contains(change.key); });
+    if (scan.reverse) std::ranges::reverse(done.changes);
     done.more = command.limit != 0 && done.changes.size() > command.limit;
     if (done.more) done.changes.resize(command.limit);
   }
   done.pending = std::ranges::any_of(
       done.changes, [this](const Change& change) { return view_.has_pending_write(change.key); });
-  if (!command.internal) received_.note_read(command, done);
+  if (command.keys_only) {
+    for (Change& change : done.changes) change.record = nullptr;
+  } else if (!command.internal) {
+    received_.note_read(command, done);
+  }
   step_.deliver(std::move(done));
 }
 

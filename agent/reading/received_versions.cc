@@ -179,9 +179,8 @@ void ReceivedVersions::note_listing(const Listed& range) {
   std::size_t kept = 0;
   std::size_t bytes = 0;
   for (auto one = listings_.begin(); one != listings_.end();) {
-    const bool outdated =
-        one->range.glob == range.glob && one->range.after == range.after && ++of_range > 2;
-    if (!outdated) bytes += one->range.glob.size() + one->range.after.value().size();
+    const bool outdated = one->range.scan == range.scan && ++of_range > 2;
+    if (!outdated) bytes += one->range.scan.glob.size() + one->range.scan.after.value().size();
     const bool keep = !outdated && ++kept <= kListingsKept && bytes <= kListingBytesKept;
     one = keep ? std::next(one) : listings_.erase(one);
   }
@@ -220,12 +219,11 @@ void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
 }
 
 void ReceivedVersions::take_back(const UnreceivedListing& note) {
-  const auto listing = std::ranges::find_if(listings_, [&](const Listing& one) {
-    return one.range.glob == note.glob && one.range.after == note.after;
-  });
+  const auto listing = std::ranges::find_if(
+      listings_, [&](const Listing& one) { return one.range.scan == note.scan; });
   if (listing == listings_.end()) return;
   for (auto& [key, known] : std::exchange(listing->replaced, {}))
-    if (!note.last || key > *note.last) keys_.try_emplace(key, std::move(known));
+    if (!note.last || note.scan.precedes(*note.last, key)) keys_.try_emplace(key, std::move(known));
   if (note.last) {
     listing->range.last = note.last;
   } else {
@@ -235,8 +233,8 @@ void ReceivedVersions::take_back(const UnreceivedListing& note) {
 
 void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& done) {
   if (command.keys.empty() && done.at.epoch)
-    note_listing({command.glob, command.after,
-                  done.more ? std::optional(done.changes.back().key) : std::nullopt, done.at});
+    note_listing({command.scan(), done.more ? std::optional(done.changes.back().key) : std::nullopt,
+                  done.at});
   for (const Change& change : done.changes) {
     listener_(change.key, Reception::kView, {});
     remember_view(change.key, change.record ? change.record->version : done.at.revision);

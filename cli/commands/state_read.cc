@@ -78,6 +78,8 @@ int print_key(const Invocation& call) {
 int print_keys(const Invocation& call) {
   const std::string glob = call.arguments.text("glob");
   const bool long_list = call.line.arguments.flag("long");
+  if (long_list && call.arguments.flag("keys_only"))
+    return fail({Code::kRejected, "--long shows values, so it excludes --keys-only"}, false);
   TableRows rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;

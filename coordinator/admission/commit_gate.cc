@@ -293,7 +293,7 @@ std::optional<WriteRefusal> CommitGate::check_clear(Origin origin) const {
   const auto needs_vote = [this](const Key& key) {
     return !is_own_key(key.value()) && step_.policy(key.value()).vote_permille != 0;
   };
-  const SwarmState::Listing voted = ledger_.state().list({}, {}, 1, 0, needs_vote);
+  const SwarmState::Listing voted = ledger_.state().list({}, 1, 0, needs_vote);
   if (voted.changes.empty()) return std::nullopt;
   return WriteRefusal{
       Code::kDenied, Reason::kNeedsProposal,

@@ -31,7 +31,7 @@ Document record_page(Context& context, std::string_view keyspace, MakeItem make_
   const std::string prefix(keyspace);
   const bool filtered = !query.match.empty() || !query.state.empty();
   const SwarmState::Listing listing = context.swarm.ledger.state().list(
-      prefix + "*", Key(prefix + query.after), filtered ? kRecordsPerScan : context.limit() + 1,
+      {prefix + "*", Key(prefix + query.after)}, filtered ? kRecordsPerScan : context.limit() + 1,
       limits::kChunkBytes, context.swarm.filter.visible_to(*context.reader.rights));
   context.scanned += listing.looked_at;
   Json::Array items;
@@ -194,7 +194,7 @@ Document claims_of_agent(Context& context, const AgentId& agent) {
   Json::Array items;
   std::uint64_t total = 0;
   const SwarmState::Listing listing =
-      context.swarm.ledger.state().list(std::string(kClaimKeys) + "*", {}, SIZE_MAX, SIZE_MAX,
+      context.swarm.ledger.state().list({std::string(kClaimKeys) + "*"}, SIZE_MAX, SIZE_MAX,
                                         context.swarm.filter.visible_to(*context.reader.rights));
   context.scanned += listing.looked_at;
   for (const Change& change : listing.changes) {

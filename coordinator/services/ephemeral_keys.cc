@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/check.h"
-#include "base/glob.h"
 
 namespace waggle {
 
@@ -95,16 +94,15 @@ std::optional<EphemeralKeys::News> EphemeralKeys::take_news() {
   return news;
 }
 
-std::vector<Change> EphemeralKeys::list(std::string_view glob, const Key& after,
-                                        const std::optional<Key>& last, std::size_t most) const {
+std::vector<Change> EphemeralKeys::list(const KeyScan& scan, const std::optional<Key>& last,
+                                        std::size_t most) const {
   std::vector<Change> changes;
-  const Key prefix(glob_prefix(glob));
-  for (auto slot = after < prefix ? slots_.lower_bound(prefix) : slots_.upper_bound(after);
-       slot != slots_.end() && changes.size() < most; ++slot) {
-    const auto& [key, held] = *slot;
-    if ((last && *last < key) || !key.value().starts_with(prefix.value())) break;
-    if (glob.empty() || glob_match(glob, key.value())) changes.push_back({key, held.record});
-  }
+  scan.for_each_candidate(slots_, [&](const auto& slot) {
+    const auto& [key, held] = slot;
+    if (changes.size() >= most || (last && scan.precedes(*last, key))) return false;
+    if (scan.contains(key)) changes.push_back({key, held.record});
+    return true;
+  });
   return changes;
 }
 

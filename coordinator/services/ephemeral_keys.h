@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/key_scan.h"
 #include "base/time.h"
 #include "protocol/record.h"
 
@@ -53,10 +54,9 @@ class EphemeralKeys {
   };
   [[nodiscard]] std::optional<News> take_news();
 
-  // By key, above `after` and, where that is given, up to `last`, that match the glob; at most
-  // `most`.
-  [[nodiscard]] std::vector<Change> list(std::string_view glob, const Key& after,
-                                         const std::optional<Key>& last, std::size_t most) const;
+  // At most `most` keys of the scan, up to `last` if that is given.
+  [[nodiscard]] std::vector<Change> list(const KeyScan& scan, const std::optional<Key>& last,
+                                         std::size_t most) const;
 
   // Recomputes what is derived. Costly: for tests and the simulator.
   void check_invariants() const;

@@ -101,18 +101,22 @@ void EphemeralService::merge_into_listing(const ListQuery& list, QueryResult& re
   std::optional<Key> last;
   if (result.more && !result.changes.empty()) last = result.changes.back().key;
   // One extra key shows whether another page follows.
-  std::vector<Change> more = keys_.list(list.glob, list.after, last, std::max(limit, limit + 1));
+  const KeyScan scan = list.scan();
+  std::vector<Change> more = keys_.list(scan, last, std::max(limit, limit + 1));
+  if (list.keys_only)
+    for (Change& change : more) change.record = nullptr;
   std::size_t bytes = 0;
-  for (const Change& change : result.changes) bytes += wire_size(change.key, *change.record);
+  for (const Change& change : result.changes) bytes += listed_bytes(change);
   std::vector<Change> both;
   both.reserve(result.changes.size() + more.size());
-  std::ranges::merge(result.changes, more, std::back_inserter(both), {}, &Change::key,
-                     &Change::key);
+  std::ranges::merge(
+      result.changes, more, std::back_inserter(both),
+      [&](const Key& a, const Key& b) { return scan.precedes(a, b); }, &Change::key, &Change::key);
   std::size_t taken = std::min(limit, both.size());
   // Return at least one key, and at most one chunk more than the durable page.
   std::size_t page = 0;
   for (std::size_t i = 0; i < taken; ++i) {
-    page += wire_size(both[i].key, *both[i].record);
+    page += listed_bytes(both[i]);
     if (i > 0 && page > bytes + limits::kChunkBytes) taken = i;
   }
   if (both.size() > taken) {
@@ -128,7 +132,7 @@ void EphemeralService::sweep() {
 
 // Ephemeral keys are broadcast, so those that have become private must go.
 void EphemeralService::on_access_changed() {
-  for (const Change& change : keys_.list({}, {}, std::nullopt, SIZE_MAX))
+  for (const Change& change : keys_.list({}, std::nullopt, SIZE_MAX))
     if (!filter_.is_public(change.key))
       keys_.erase(change.key, change.record->writer, step_.wall_millis());
 }

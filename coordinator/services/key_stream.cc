@@ -108,7 +108,7 @@ void KeyStream::load() {
     }
   });
   for (const std::string& prefix : prefixes()) {
-    for (Change& change : source_.ephemeral.list(prefix + '*', {}, std::nullopt, SIZE_MAX)) {
+    for (Change& change : source_.ephemeral.list({prefix + '*'}, std::nullopt, SIZE_MAX)) {
       ++scanned_;
       if (selects(change)) batch_.push_back(std::move(change));
     }

@@ -221,28 +221,27 @@ SwarmState::Scan SwarmState::changed_since(Revision since, std::string_view pref
   return scan;
 }
 
-SwarmState::Listing SwarmState::list(std::string_view glob, const Key& after, std::size_t limit,
-                                     std::size_t bytes_max, const Shown& shown) const {
-  const std::string literal(glob.substr(0, glob.find_first_of("*?")));
+SwarmState::Listing SwarmState::list(const KeyScan& scan, std::size_t limit, std::size_t bytes_max,
+                                     const Shown& shown, bool keys_only) const {
   Listing listing;
   std::size_t bytes = 0;
-  const auto& slots = records_.by_key();
-  auto slot = slots.lower_bound(Key(literal));
-  if (!after.empty() && after.value() >= literal) slot = slots.upper_bound(after);
-  for (; slot != slots.end(); ++slot) {
-    const auto& [key, held] = *slot;
-    if (!key.value().starts_with(literal)) break;
+  scan.for_each_candidate(records_.by_key(), [&](const auto& slot) {
+    const auto& [key, held] = slot;
     ++listing.looked_at;
-    if (!held.live() || (!glob.empty() && !glob_match(glob, key.value()))) continue;
-    if (shown && !shown(key)) continue;
-    bytes += wire_size(key, *records_.record(held));
-    if (listing.changes.size() >= limit || (!listing.changes.empty() && bytes > bytes_max)) {
-      listing.more = true;
-      break;
-    }
-    listing.changes.push_back(Change{key, records_.record(held)});
-  }
+    if (!held.live() || !scan.contains(key) || (shown && !shown(key))) return true;
+    Change change{key, keys_only ? nullptr : records_.record(held)};
+    bytes += listed_bytes(change);
+    listing.more =
+        listing.changes.size() >= limit || (!listing.changes.empty() && bytes > bytes_max);
+    if (!listing.more) listing.changes.push_back(std::move(change));
+    return !listing.more;
+  });
   return listing;
+}
+
+std::size_t listed_bytes(const Change& change) {
+  static const Record kNoValue;
+  return wire_size(change.key, change.record ? *change.record : kNoValue);
 }
 
 std::vector<Key> SwarmState::keys_after(std::string_view prefix, const Key& after,

@@ -20,6 +20,7 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
+#include "base/key_scan.h"
 #include "coordinator/state/earlier_versions.h"
 #include "coordinator/state/record_table.h"
 #include "protocol/record.h"
@@ -128,8 +129,8 @@ class SwarmState {
     bool more = false;
     std::size_t looked_at = 0;
   };
-  [[nodiscard]] Listing list(std::string_view glob, const Key& after, std::size_t limit,
-                             std::size_t bytes_max, const Shown& shown = {}) const;
+  [[nodiscard]] Listing list(const KeyScan& scan, std::size_t limit, std::size_t bytes_max,
+                             const Shown& shown = {}, bool keys_only = false) const;
 
   // Keys that begin so, tombstones included, above `after`, at most `most`.
   [[nodiscard]] std::vector<Key> keys_after(std::string_view prefix, const Key& after,
@@ -159,5 +160,8 @@ class SwarmState {
   Hash128 digest_;
   std::uint64_t bytes_ = 0;
 };
+
+// What a key adds to a page of a listing, with its record or without one.
+[[nodiscard]] std::size_t listed_bytes(const Change& change);
 
 }  // namespace waggle

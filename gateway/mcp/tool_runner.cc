@@ -11,12 +11,6 @@ namespace {
 constexpr std::size_t kPendingMax = 256;
 constexpr auto kFirstSearch = std::chrono::milliseconds(1'000);
 
-// The coordinator has no code for these two cases.
-bool reports_taken_id(const LinkChanged& link) {
-  return (link.link == Link::kLost && link.text.starts_with("id_in_use")) ||
-         (link.link == Link::kEnded && link.text.ends_with("took over"));
-}
-
 }  // namespace
 
 ToolRunner::ToolRunner(AgentRuntimeOptions options, std::int64_t timeout_millis, Log log)

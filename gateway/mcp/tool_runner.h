@@ -9,10 +9,10 @@
 #include <string>
 
 #include "gateway/mcp/call_steps.h"
-#include "gateway/mcp/instance_finder.h"
 #include "gateway/mcp/reception.h"
 #include "gateway/mcp/results.h"
 #include "ops/call_queue.h"
+#include "ops/instance_finder.h"
 
 namespace waggle::gateway::mcp {
 

@@ -46,6 +46,12 @@ Result<QueryResult> get_records(RequestClient& client, const GetQuery& query,
   return result;
 }
 
+KeyScan requested_scan(const Arguments& arguments) {
+  std::string glob = arguments.text("glob");
+  const bool escaped = arguments.flag("escape") && glob.contains('\\');
+  return {std::move(glob), Key(arguments.text("after")), arguments.flag("reverse"), escaped};
+}
+
 Status each_page(RequestClient& client, ListQuery query, std::int64_t timeout_millis,
                  const std::function<bool(const QueryResult&)>& take) {
   while (true) {

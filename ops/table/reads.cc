@@ -22,9 +22,15 @@ Status build_read(Request& request) {
   const Arguments& arguments = request.arguments;
   ReadCommand read;
   read.keys = requested_keys(arguments);
-  read.glob = arguments.text("glob");
+  const KeyScan scan = requested_scan(arguments);
+  if (scan.escaped && !has_complete_escapes(scan.glob))
+    return wrong(R"(the pattern ends with a lone backslash; write \\ for a literal one)");
+  read.glob = scan.bounding_glob();
+  if (scan.escaped) read.escaped_glob = scan.glob;
+  read.reverse = scan.reverse;
+  read.keys_only = arguments.flag("keys_only");
   read.at_least = Revision(arguments.natural("at_least"));
-  read.after = Key(arguments.text("after"));
+  read.after = scan.after;
   read.limit = arguments.natural("limit");
   if (arguments.has("timeout")) read.timeout_millis = arguments.millis("timeout");
   request.command = std::move(read);
@@ -84,6 +90,8 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
 Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   std::uint64_t left = arguments.has("limit") ? arguments.natural("limit") : UINT64_MAX;
+  const KeyScan scan = requested_scan(arguments);
+  const bool keys_only = arguments.flag("keys_only");
   Json::Array records;
   Cursor at;
   bool more = false;
@@ -95,22 +103,28 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
       left -= count;
       return request.take_records({page.changes.data(), count}) && left > 0;
     }
-    if (!observed.listing)
-      observed.listing = {arguments.text("glob"), Key(arguments.text("after")), {}, at};
+    if (!observed.listing && !keys_only) observed.listing = {scan, {}, at};
     for (const Change& change : page.changes) {
       more = left == 0;
       if (more) {
-        observed.listing->last = Key(Arguments(records.back()).text("key"));
+        if (!keys_only) observed.listing->last = Key(Arguments(records.back()).text("key"));
         return false;
       }
-      records.push_back(record_json(change));
-      observed.add_read(change, at);
+      records.push_back(keys_only ? key_json(change.key) : record_json(change));
+      if (!keys_only) observed.add_read(change, at);
       --left;
     }
     return true;
   };
-  const ListQuery query{arguments.text("glob"), Key(arguments.text("after")), 0,
-                        Revision(arguments.natural("at_least"))};
+  // One key beyond the limit shows whether there are more.
+  const auto page_size = static_cast<std::uint32_t>(left < UINT32_MAX ? left + 1 : 0);
+  const ListQuery query{.glob = scan.glob,
+                        .after = scan.after,
+                        .limit = page_size,
+                        .at_least = Revision(arguments.natural("at_least")),
+                        .reverse = scan.reverse,
+                        .escaped = scan.escaped,
+                        .keys_only = keys_only};
   if (const auto valid =
           each_page(executor.client(), query, read_timeout(executor, arguments), add_page);
       !valid)
@@ -126,7 +140,7 @@ void observe_changes(Observed& observed, const RequestClient::Delta& delta,
   for (const Change& change : delta.changes) observed.add_read(change, delta.to);
   // The whole state also shows which keys are absent.
   if ((delta.snapshot || !delta.from.revision) && is_plain_key(prefix))
-    observed.listing = {prefix + '*', {}, {}, delta.to};
+    observed.listing = {{prefix + '*'}, {}, delta.to};
 }
 
 Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
@@ -183,6 +197,10 @@ std::vector<Operation> read_rows() {
                           .cli_only(),
                       {"after", kString, "", "Start after this key"},
                       {"limit", kPositive, "--limit N", "Maximum number of keys"},
+                      {"reverse", kFlag, "--reverse", "List in descending order"},
+                      {"keys_only", kFlag, "--keys-only", "Leave out the values"},
+                      {"escape", kFlag, "--escape",
+                       "A backslash in the pattern escapes *, ? or itself"},
                       at_least,
                       timeout},
        .example = R"({"glob":"job/*"})",

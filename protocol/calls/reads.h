@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/key_scan.h"
 #include "protocol/call.h"
 #include "protocol/received_note.h"
 #include "protocol/record.h"
@@ -20,9 +21,16 @@ struct ReadCommand {
   std::string glob;
   Revision at_least;  // waits until the agent holds this revision
   std::int64_t timeout_millis = 10'000;
-  Key after{};              // with `glob`: only later keys
-  std::uint64_t limit = 0;  // with `glob`: at most this many keys; 0: all
-  bool internal = false;    // the application does not see the values
+  Key after{};                 // with `glob`: only later keys
+  std::uint64_t limit = 0;     // with `glob`: at most this many keys; 0: all
+  bool internal = false;       // the application does not see the values
+  bool reverse = false;        // with `glob`: in descending order, so `after` leaves smaller keys
+  bool keys_only = false;      // with `glob`: every record is null, and no key counts as received
+  std::string escaped_glob{};  // if set, it selects the keys, and `glob` is its bounding_glob()
+
+  [[nodiscard]] KeyScan scan() const {
+    return {escaped_glob.empty() ? glob : escaped_glob, after, reverse, !escaped_glob.empty()};
+  }
 };
 // The application has been given these keys other than by a ReadDone, for example as changes.
 struct ReceivedCommand {

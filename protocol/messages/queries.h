@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/key_scan.h"
 #include "protocol/await.h"
 #include "protocol/conflict.h"
 #include "protocol/history.h"
@@ -29,6 +30,12 @@ struct ListQuery {
   std::uint32_t limit = 0;  // 0: as many as fit a chunk
   Revision at_least;
   bool with_shares = false;  // protocol/counter_shares.h
+  // These need kFeatureListOptions. See KeyScan for the first two.
+  bool reverse = false;
+  bool escaped = false;
+  bool keys_only = false;  // every record of the result is null
+
+  [[nodiscard]] KeyScan scan() const { return {glob, after, reverse, escaped}; }
 };
 struct StatusQuery {};
 struct AgentsQuery {};

@@ -373,14 +373,14 @@ BOOST_FIXTURE_TEST_CASE(a_listing_that_is_taken_back_shows_no_absence, Receiver)
   get("x");
   other_deletes("x");
   list();
-  note(UnreceivedListing{"*"});
+  note(UnreceivedListing{{"*"}});
   other_writes("y");
   BOOST_TEST(put("x") == 1U);
   BOOST_TEST(put("y") == 3U);
 }
 
 BOOST_FIXTURE_TEST_CASE(a_listing_from_outside_the_core_shows_absent_keys, Receiver) {
-  note(Listed{"y*", {}, {}, {kEpoch, Revision(1)}});
+  note(Listed{{"y*"}, {}, {kEpoch, Revision(1)}});
   other_writes("y");
   other_writes("z");
   BOOST_TEST(put("y") == 1U);

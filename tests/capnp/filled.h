@@ -89,7 +89,7 @@ inline constexpr int kFields<SyncReport> = 13;
 template <>
 inline constexpr int kFields<GetQuery> = 2;
 template <>
-inline constexpr int kFields<ListQuery> = 5;
+inline constexpr int kFields<ListQuery> = 8;
 template <>
 inline constexpr int kFields<WriteOrigin> = 3;
 template <>

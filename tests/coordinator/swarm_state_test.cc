@@ -173,11 +173,11 @@ BOOST_AUTO_TEST_CASE(a_listing_follows_the_glob_and_goes_on_after_a_key) {
   SwarmState state = fresh();
   std::vector<Row> rows;
   commit(state, {{"a/1", "x"}, {"a/2", "x"}, {"a/3", nullptr}, {"b/1", "x"}}, rows);
-  BOOST_TEST(state.list("a/*", Key(), 10, 1 << 20).changes.size() == 2u);
-  BOOST_TEST(state.list("*/1", Key(), 10, 1 << 20).changes.size() == 2u);
-  const auto first = state.list("", Key(), 1, 1 << 20);
+  BOOST_TEST(state.list({"a/*"}, 10, 1 << 20).changes.size() == 2u);
+  BOOST_TEST(state.list({"*/1"}, 10, 1 << 20).changes.size() == 2u);
+  const auto first = state.list({}, 1, 1 << 20);
   BOOST_TEST(first.more);
-  const auto rest = state.list("", first.changes[0].key, 10, 1 << 20);
+  const auto rest = state.list({"", first.changes[0].key}, 10, 1 << 20);
   BOOST_TEST(!rest.more);
   BOOST_TEST(rest.changes.size() == 2u);
 }

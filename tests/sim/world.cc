@@ -606,8 +606,7 @@ std::string World::restless() const {
 void World::check_ephemeral() {
   if (coordinator_ == nullptr || swarm() == nullptr) return;
   std::map<Key, RecordPtr> keys;
-  for (Change& change :
-       coordinator_->ephemeral(swarm()->id())->list({}, {}, std::nullopt, SIZE_MAX))
+  for (Change& change : coordinator_->ephemeral(swarm()->id())->list({}, std::nullopt, SIZE_MAX))
     keys.emplace(change.key, std::move(change.record));
   std::set<Key> said;
   for (const auto& node : agents_) {

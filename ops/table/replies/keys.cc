@@ -75,9 +75,9 @@ GetReply: A record, the map fields at a path, or the records of several keys
   records? KeyRecord[]: One record for each of `keys`
   ...ReadPosition
 
-ListReply: Records in key order
+ListReply: Records in key order, or in its reverse
   @reply values list
-  records KeyRecord[]: The matching records
+  records KeyRecord[]: The matching records; with `keys_only`, they have only `key` and `exists`
   more? boolean: True if `limit` cut the list short
   ...ReadPosition
 

@@ -27,6 +27,12 @@ export type Arguments = {
     after?: string;
     /** Maximum number of keys */
     limit?: number | bigint;
+    /** List in descending order */
+    reverse?: boolean;
+    /** Leave out the values */
+    keys_only?: boolean;
+    /** A backslash in the pattern escapes *, ? or itself */
+    escape?: boolean;
     /** Wait for this revision */
     at_least?: number | bigint;
     /** How long to wait for that revision */
@@ -2449,9 +2455,9 @@ export type GetReply = {
   pending?: boolean;
 };
 
-/** Records in key order */
+/** Records in key order, or in its reverse */
 export type ListReply = {
-  /** The matching records */
+  /** The matching records; with `keys_only`, they have only `key` and `exists` */
   records: KeyRecord[];
   /** True if `limit` cut the list short */
   more?: boolean;

@@ -1,4 +1,4 @@
-#include "gateway/mcp/instance_finder.h"
+#include "ops/instance_finder.h"
 
 #include <algorithm>
 #include <cerrno>
@@ -13,7 +13,7 @@
 #include "protocol/instance.h"
 #include "protocol/messages/session.h"
 
-namespace waggle::gateway::mcp {
+namespace waggle::cli {
 namespace {
 
 constexpr unsigned kInstancesMax = 1'000;
@@ -26,6 +26,12 @@ bool is_transient(Code code) {
 
 }  // namespace
 
+// The coordinator has no code for these two cases.
+bool reports_taken_id(const LinkChanged& link) {
+  return (link.link == Link::kLost && link.text.starts_with("id_in_use")) ||
+         (link.link == Link::kEnded && link.text.ends_with("took over"));
+}
+
 InstanceFinder::InstanceFinder(ClientOptions options, AgentId agent)
     : options_(std::move(options)), agent_(std::move(agent)) {}
 
@@ -37,7 +43,7 @@ Result<AgentId> InstanceFinder::find(std::chrono::milliseconds wait) {
   const Result<Roster> roster = options_.key.empty() ? Roster() : await_roster(wait);
   if (!roster) return std::unexpected(roster.error());
   AgentId first = agent_.empty() ? roster->key_owner : agent_;
-  if (first.empty()) first = AgentId(std::string(kDefaultAgent));
+  if (first.empty()) first = AgentId(std::string(kDefaultMcpAgent));
   for (unsigned number = 1; number <= kInstancesMax; ++number) {
     Result<AgentId> id = instance_of(number == 1 ? first : owner_of_instance(first), number);
     if (!id || (!avoided_.contains(*id) && !roster->present.contains(*id) && try_lock(*id)))
@@ -97,13 +103,15 @@ bool InstanceFinder::try_lock(const AgentId& id) {
   address.sun_family = AF_UNIX;
   std::ranges::copy(name, &address.sun_path[1]);
   lock_ = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (lock_ >= 0) lock_in_parent_only_ = ParentOnly::descriptor(lock_);
   // Where a sandbox forbids the lock, only the coordinator keeps instances apart.
   return bind(lock_, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 ||
          errno != EADDRINUSE;
 }
 
 void InstanceFinder::unlock() {
+  lock_in_parent_only_ = {};
   if (lock_ >= 0) close(std::exchange(lock_, -1));
 }
 
-}  // namespace waggle::gateway::mcp
+}  // namespace waggle::cli

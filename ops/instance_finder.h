@@ -1,7 +1,7 @@
 #pragma once
 
-// Every editor window starts the same command, so each needs its own instance of the agent: NAME,
-// NAME~2 and so on (protocol/instance.h).
+// Processes that start from one command, such as editor windows or the workers of a web server,
+// each need their own instance of the agent: NAME, NAME~2 and so on (protocol/instance.h).
 //
 // A lock keeps the processes of one machine apart, even while the coordinator is down. Without a
 // key, the coordinator refuses an id that is in use elsewhere. With a key it would replace the
@@ -11,17 +11,21 @@
 #include <future>
 #include <set>
 
-#include "gateway/namespace.h"
+#include "memory/parent_only.h"
 #include "ops/client_executor.h"
 #include "protocol/actor.h"
+#include "protocol/calls/link.h"
 
-namespace waggle::gateway::mcp {
+namespace waggle::cli {
 
-inline constexpr std::string_view kDefaultAgent = "mcp";
+inline constexpr std::string_view kDefaultMcpAgent = "mcp";
+
+// True if the link failed because another process has the agent's id.
+[[nodiscard]] bool reports_taken_id(const LinkChanged& link);
 
 class InstanceFinder {
  public:
-  // An empty `agent` stands for the agent of the key, or else kDefaultAgent.
+  // An empty `agent` stands for the agent of the key, or else kDefaultMcpAgent.
   InstanceFinder(ClientOptions options, AgentId agent);
   ~InstanceFinder();
   InstanceFinder(const InstanceFinder&) = delete;
@@ -53,6 +57,7 @@ class InstanceFinder {
   std::chrono::steady_clock::time_point retry_at_;
   Error last_error_{Code::kUnavailable, "no coordinator answers"};
   int lock_ = -1;
+  ParentOnly lock_in_parent_only_;
 };
 
-}  // namespace waggle::gateway::mcp
+}  // namespace waggle::cli
