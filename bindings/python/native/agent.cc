@@ -2,9 +2,12 @@
 
 #include "agent/agent.h"
 
+#include <chrono>
 #include <map>
 #include <optional>
 #include <vector>
+
+#include <poll.h>
 
 #include "base/glob.h"
 #include "base/limits.h"
@@ -16,6 +19,7 @@
 #include "bindings/python/native/support.h"
 #include "features/realtime/calls.h"
 #include "ops/call_queue.h"
+#include "ops/instance_finder.h"
 #include "ops/interval_mode.h"
 #include "ops/value_json.h"
 
@@ -25,6 +29,7 @@ namespace {
 constexpr std::size_t kOpenCallsMax = 100'000;
 constexpr std::size_t kOpenCallBytesMax = 2 * limits::kOutboxBytes;
 constexpr std::size_t kReceivedBatch = 4'096;
+constexpr std::chrono::milliseconds kFirstAnswerMax{2'000};
 
 // A write applies even if its caller stops waiting. A claim, which names its "caller", a wait and
 // a round that waits for offers are given up.
@@ -74,9 +79,11 @@ class NativeAgent : public ProcessBound {
     if (!options.partial) cache_.emplace();
     prepare_store(options.data);
     const WithoutGil released;
-    executor_ =
-        value_or_throw(cli::AgentExecutor::open(options, given.integer("timeout_ms"), callbacks()));
-    calls_.emplace(*executor_, options.agent);
+    if (given.flag("any_instance")) {
+      open_free_instance(std::move(options), client_options(given));
+    } else {
+      open(options, given.integer("timeout_ms"));
+    }
     state_requests_->on_request([executor = executor_.get()] { executor->wake(); });
   }
 
@@ -166,7 +173,7 @@ class NativeAgent : public ProcessBound {
     const CallGate::Pass pass(gate_);
     if (!is_open() || !is_plain_key(prefix)) return;
     report_received();
-    const Listed range{prefix + '*', {}, {}, {{}, Revision(revision)}};
+    const Listed range{{prefix + '*'}, {}, {{}, Revision(revision)}};
     calls_->note_received({{item_of_note(range)}});
   }
 
@@ -214,12 +221,14 @@ class NativeAgent : public ProcessBound {
       const WithoutGil released;
       calls_->close();
       cache_.reset();
+      instances_.reset();
     }
     const CallGate::Pass pass(gate_);
     state_ = State::kClosed;
     executor_->wake();
   }
 
+  [[nodiscard]] const std::string& id() const { return id_.value(); }
   [[nodiscard]] int fd() const { return executor_->fd(); }
   [[nodiscard]] bool ready() {
     const CallGate::Pass pass(gate_);
@@ -242,6 +251,37 @@ class NativeAgent : public ProcessBound {
   };
 
   [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
+
+  void open(const AgentRuntimeOptions& options, std::int64_t timeout_millis) {
+    id_ = options.agent;
+    executor_ = value_or_throw(cli::AgentExecutor::open(options, timeout_millis, callbacks()));
+    calls_.emplace(*executor_, id_);
+  }
+
+  // Waits for the coordinator's first answer, because the id may be in use on another machine.
+  void open_free_instance(AgentRuntimeOptions options, const cli::ClientOptions& client) {
+    using Clock = std::chrono::steady_clock;
+    const std::chrono::milliseconds timeout(client.timeout_millis);
+    instances_.emplace(client, options.agent);
+    options.assigned_name = true;
+    while (true) {
+      options.agent = value_or_throw(instances_->find(timeout));
+      open(options, client.timeout_millis);
+      const auto deadline = Clock::now() + std::min(timeout, kFirstAnswerMax);
+      while (link_.link == Link::kJoining && Clock::now() < deadline) {
+        pollfd readable{executor_->fd(), POLLIN, 0};
+        ::poll(&readable, 1, 10);
+        executor_->poll();
+      }
+      if (!cli::reports_taken_id(link_)) return executor_->wake();
+      calls_->close();
+      calls_.reset();
+      executor_.reset();
+      output_.clear();
+      link_ = {};
+      instances_->avoid(id_);
+    }
+  }
 
   void start_batch(std::uint64_t ticket, Json::Array calls,
                    const cli::CallQueue::Amendment& amend = {}) {
@@ -282,6 +322,7 @@ class NativeAgent : public ProcessBound {
     };
     all.on_delivery = [this](const Delivery& delivery) {
       if (cache_) cache_->apply(delivery);
+      if (holds_alternative<LinkChanged>(delivery)) link_ = get_as<LinkChanged>(delivery);
       // Otherwise the collected records would keep replaced and deleted values alive.
       if (holds_alternative<StateChanged>(delivery)) report_received();
       if (holds_alternative<SubscriptionsListed>(delivery))
@@ -324,6 +365,9 @@ class NativeAgent : public ProcessBound {
   CallGate gate_;
   // Shared with the responder's threads.
   std::shared_ptr<StateRequests> state_requests_ = std::make_shared<StateRequests>();
+  AgentId id_;
+  LinkChanged link_;
+  std::optional<cli::InstanceFinder> instances_;  // reserves id_ on this machine
   std::unique_ptr<cli::AgentExecutor> executor_;
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
@@ -354,6 +398,7 @@ void bind_agent(py::module_& module) {
       .def("answer", &NativeAgent::answer)
       .def("watch", &NativeAgent::watch)
       .def("close", &NativeAgent::close)
+      .def("id", &NativeAgent::id)
       .def("fileno", &NativeAgent::fd)
       .def("ready", &NativeAgent::ready)
       .def("writing", &NativeAgent::writing);

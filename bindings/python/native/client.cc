@@ -12,8 +12,8 @@ namespace {
 
 class NativeClient : public ProcessBound {
  public:
-  NativeClient(const std::string& endpoint, const std::string& swarm) {
-    const cli::ClientOptions options{endpoint, swarm};
+  explicit NativeClient(const std::string& text) {
+    const cli::ClientOptions options = client_options(parse_options(text));
     const WithoutGil released;
     client_ = value_or_throw(cli::connect_client(options));
     executor_.emplace(*client_, options);
@@ -44,9 +44,18 @@ class NativeClient : public ProcessBound {
 
 }  // namespace
 
+cli::ClientOptions client_options(const Arguments& given) {
+  cli::ClientOptions options{given.text("coordinator"), given.text("swarm")};
+  if (given.has("timeout_ms")) options.timeout_millis = given.integer("timeout_ms");
+  options.key = given.text("key");
+  options.coordinator_key = given.text("coordinator_key");
+  options.group_keys = given.texts("group_keys");
+  return options;
+}
+
 void bind_client(py::module_& module) {
   BoundClass<NativeClient>(module, "Client")
-      .def(py::init<const std::string&, const std::string&>())
+      .def(py::init<const std::string&>())
       .def("run", &NativeClient::run)
       .def("stop", &NativeClient::stop);
 }

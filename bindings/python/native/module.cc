@@ -25,6 +25,7 @@ PYBIND11_MODULE(_native, module) {
   });
   bind_simulation(module);
   bind_agent(module);
+  bind_chunking(module);
   bind_client(module);
   bind_coordinator(module);
   bind_memory(module);

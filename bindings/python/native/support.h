@@ -14,6 +14,10 @@
 
 #include "ops/arguments.h"
 
+namespace waggle::cli {
+struct ClientOptions;
+}  // namespace waggle::cli
+
 namespace waggle::python {
 
 namespace py = pybind11;
@@ -33,6 +37,8 @@ T value_or_throw(std::expected<T, E> result) {
 }
 
 [[nodiscard]] Arguments parse_options(const std::string& text);
+// Reads the address, swarm, timeout and keys from an agent's or a client's options.
+[[nodiscard]] cli::ClientOptions client_options(const Arguments& given);
 
 // Like py::gil_scoped_release, but safe in a daemon thread while the interpreter exits.
 class WithoutGil {
@@ -80,6 +86,7 @@ void install_fork_handler();
 void prepare_store(const std::string& directory);
 
 void bind_agent(py::module_& module);
+void bind_chunking(py::module_& module);
 void bind_client(py::module_& module);
 void bind_coordinator(py::module_& module);
 void bind_memory(py::module_& module);

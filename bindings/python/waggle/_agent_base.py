@@ -7,11 +7,9 @@ import time
 import uuid
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from concurrent.futures import Future
 from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, StateRequestFeed
-from ._nowait import NoWait
 from ._pool import Pool, StopEvent
 from ._session import Session, in_handler, log
 from .changes import ChangeFeed, matches_key
@@ -38,6 +36,22 @@ def _designed_wait(call: Call) -> Any:
     return call.get("wait") or call.get("timeout") or default
 
 
+def connection_options(coordinator: str | SwarmCoordinator | None, swarm: str | None,
+                       timeout: Duration, key: Path, coordinator_key: Path,
+                       group_keys: Sequence[Path]) -> dict[str, Any]:
+    """The options that native agents and clients share, with their defaults."""
+    if isinstance(coordinator, SwarmCoordinator):
+        coordinator = coordinator.endpoint
+    if not 0 < seconds(timeout) <= 86_400:
+        raise ValueError("timeout must be above 0 and at most one day")
+    return {
+        "coordinator": coordinator or os.getenv("WAGGLE_COORDINATOR") or "tcp://127.0.0.1:4600",
+        "swarm": swarm or os.getenv("WAGGLE_SWARM") or "default",
+        "timeout_ms": round(seconds(timeout) * 1000), "key": os.path.expanduser(key),
+        "coordinator_key": os.path.expanduser(coordinator_key),
+        "group_keys": [os.path.expanduser(path) for path in group_keys]}
+
+
 class _CallBuilder(Operations[Call]):
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Call:
         return make_call(op, arguments, durations)
@@ -50,30 +64,27 @@ class AgentBase(Operations[R]):
         subscribe: Sequence[str] | None = None, offline: bool = False, timeout: Duration = 10,
         key: Path = "", coordinator_key: Path = "", store_key: Path = "",
         group_keys: Sequence[Path] = (), accept_new_store: bool = False,
-        interval: Interval | bool | None = None,
+        interval: Interval | bool | None = None, any_instance: bool = False,
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
     ) -> None:
         """Joins a swarm. docs/clients/python.md describes the options."""
-        if isinstance(coordinator, SwarmCoordinator):
-            coordinator = coordinator.endpoint
-        self.id = id
-        self.endpoint = coordinator or os.getenv("WAGGLE_COORDINATOR") or "tcp://127.0.0.1:4600"
-        self.swarm = swarm or os.getenv("WAGGLE_SWARM") or "default"
+        self._connection = connection_options(coordinator, swarm, timeout, key, coordinator_key,
+                                              group_keys)
+        self.endpoint: str = self._connection["coordinator"]
+        self.swarm: str = self._connection["swarm"]
         self.timeout = seconds(timeout)
-        if not 0 < self.timeout <= 86_400:
-            raise ValueError("timeout must be above 0 and at most one day")
+        if any_instance and data:
+            raise Rejected("any_instance excludes data, because a data directory belongs to one id")
         self._offline = offline
         self._partial = subscribe is not None
         self._on_state_request: Callable[[StateRequest], Any] | None = on_state_request
         self._on_proposal: Callable[[Reply], Any] | None = on_proposal
-        paths = dict(data=data, key=key, coordinator_key=coordinator_key, store_key=store_key)
         options = {
-            "id": id, "coordinator": self.endpoint, "swarm": self.swarm, "observer": bool(observer),
-            "timeout_ms": round(self.timeout * 1000), "answers_rounds": bool(on_state_request),
-            "accept_new_store": bool(accept_new_store),
-            "group_keys": [os.path.expanduser(path) for path in group_keys],
-            **{name: os.path.expanduser(path) for name, path in paths.items()}}
+            **self._connection, "id": id, "any_instance": bool(any_instance),
+            "observer": bool(observer), "answers_rounds": bool(on_state_request),
+            "accept_new_store": bool(accept_new_store), "data": os.path.expanduser(data),
+            "store_key": os.path.expanduser(store_key)}
         if subscribe is not None:
             options["subscribe"] = subscribe if isinstance(subscribe, str) else [
                 str(pattern) for pattern in subscribe]
@@ -82,9 +93,9 @@ class AgentBase(Operations[R]):
         if interval:
             options.update((interval if isinstance(interval, Interval) else Interval())._options())
         self._session = Session(options)
+        self.id = self._session.id
         self._blocks: set[int] = set()  # the tokens of open hold() and next_task() blocks
         self._state_requests = StateRequestFeed(self._session)
-        self.nowait: Operations[Future[Reply]] = NoWait(self._session)
         self._start()
 
     @property
@@ -120,7 +131,8 @@ class AgentBase(Operations[R]):
         if elapsed < self.timeout or self._offline or self._session.link["state"] == "attached":
             return True
         cause = self._session.link.get("text", "no coordinator answers")
-        advice = ("" if cause.startswith("id_in_use")
+        advice = ("; pass any_instance=True to join as the next free instance"
+                  if cause.startswith("id_in_use")
                   else "; start `waggle serve`, or pass offline=True")
         raise Unavailable(f"cannot join {self.endpoint}: {cause}{advice}")
 

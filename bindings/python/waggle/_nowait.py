@@ -1,26 +1,52 @@
 """Calls that return a future instead of waiting."""
 
+import asyncio
+import contextlib
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from concurrent.futures import Future
-from typing import Any
+from typing import Any, TypeVar
 
 from ._session import Results, Session, log
 from .errors import error_from
 from .operations import Operations
 from .values import Reply, make_call
 
+T = TypeVar("T")
 
-class _LoggingFuture(Future[Reply]):
-    """Reports a failure that nobody has retrieved when it is collected or the program exits."""
+
+class ReplyFuture(Future[T]):
+    """The result of a `nowait` call. It can also be awaited.
+
+    Reports a failure that nobody has retrieved when it is collected or the program exits.
+    """
 
     _cancel_report: Callable[[], object] | None = None
+
+    def __init__(self, before_await: Callable[[], object] | None) -> None:
+        super().__init__()
+        self._before_await = before_await
+
+    def __await__(self) -> Generator[Any, None, T]:
+        # asyncio.wrap_future() would retrieve the failure even after a cancellation.
+        if not self.done():
+            if self._before_await:
+                self._before_await()
+            loop, finished = asyncio.get_running_loop(), asyncio.Event()
+
+            def wake(_: object) -> None:
+                with contextlib.suppress(RuntimeError):  # the loop is closed
+                    loop.call_soon_threadsafe(finished.set)
+
+            self.add_done_callback(wake)
+            yield from finished.wait().__await__()
+        return self.result()
 
     def fail(self, error: Exception, report: Callable[[], None]) -> None:
         self._cancel_report = weakref.finalize(self, report).detach
         self.set_exception(error)
 
-    def result(self, timeout: float | None = None) -> Reply:
+    def result(self, timeout: float | None = None) -> T:
         self.exception(timeout)
         return super().result()
 
@@ -31,12 +57,13 @@ class _LoggingFuture(Future[Reply]):
         return error
 
 
-class NoWait(Operations[Future[Reply]]):
-    def __init__(self, session: Session) -> None:
+class NoWait(Operations[ReplyFuture[Reply]]):
+    def __init__(self, session: Session, before_await: Callable[[], object] | None = None) -> None:
         self._session = session
+        self._before_await = before_await
 
-    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Future[Reply]:
-        future = _LoggingFuture()
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> ReplyFuture[Reply]:
+        future: ReplyFuture[Reply] = ReplyFuture(self._before_await)
         future.set_running_or_notify_cancel()
         key = arguments.get("key")
 

@@ -1,12 +1,12 @@
 """Gives each method of Operations its own reply type, in whatever form the caller receives it."""
 
 from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, Protocol, TypeVar, overload
 
 from .values import Reply
 
 if TYPE_CHECKING:
+    from ._nowait import ReplyFuture
     from .operations import Operations
 
 P = ParamSpec("P")
@@ -28,8 +28,8 @@ class Method(Protocol[P, T]):
                 owner: type) -> Callable[P, Coroutine[Any, Any, T]]: ...
 
     @overload
-    def __get__(self, instance: "Operations[Future[Reply]]",
-                owner: type) -> Callable[P, Future[T]]: ...
+    def __get__(self, instance: "Operations[ReplyFuture[Reply]]",
+                owner: type) -> Callable[P, "ReplyFuture[T]"]: ...
 
     @overload
     def __get__(self, instance: "Operations[R]", owner: type) -> Callable[P, R]: ...

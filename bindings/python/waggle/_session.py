@@ -50,7 +50,7 @@ class Session:
         self.recent_losses: collections.deque[Reply] = collections.deque(maxlen=64)
         # By claim pattern. Each is told the outcome if the application reports that task itself.
         self.open_tasks: dict[str, Callable[[str], None]] = {}
-        self._id = options["id"]
+        self.id = self.native.id()
         self._why_not_kept = ("its data directory is gone" if options["data"]
                               else "pass data= to keep them")
         self._batches_writes = "sync_every" in options
@@ -119,7 +119,7 @@ class Session:
         if self.forked:
             return
         key = result.get("returned_key") or key or result.get("key")
-        log.warning("%s: %s%s failed: %s: %s", self._id, what, f" of '{key}'" if key else "",
+        log.warning("%s: %s%s failed: %s: %s", self.id, what, f" of '{key}'" if key else "",
                     result["code"], error_from(result), extra={"reply": Reply(result)})
 
     def listen(self, listener: Listener, on: bool = True) -> None:
@@ -193,9 +193,9 @@ class Session:
         if name == "claim_lost":
             self.recent_losses.append(event)
         if name == "notice":
-            log.info("%s: %s", self._id, event["text"])
+            log.info("%s: %s", self.id, event["text"])
         elif name in ("claim_lost", "writes_lost"):
-            log.warning("%s: %s: %s", self._id, name, event["text"])
+            log.warning("%s: %s: %s", self.id, name, event["text"])
         elif name == "settled" and not event["ok"]:
             self.log_failure("an earlier write", event)
         elif name == "ready":
@@ -210,7 +210,7 @@ class Session:
             self.closed = True
             _lifetime.unregister(self)
             if not event["kept"]:
-                log.warning("%s closed with %d unacknowledged writes; %s", self._id,
+                log.warning("%s closed with %d unacknowledged writes; %s", self.id,
                             event["outbox"], self._why_not_kept)
         for listener in self._listeners.copy():
             listener.on_event(event)

@@ -18,6 +18,7 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
 from ._interrupts import on_interrupt
+from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
 from ._simulation import SimulationThread
@@ -27,6 +28,7 @@ from .changes import Change
 from .claims import Claim, Task
 from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
+from .operations import Operations
 from .streams import Stream
 from .values import Call, Duration, Reply, checked, make_call, value_of
 
@@ -255,6 +257,7 @@ class Agent(AgentBase[Reply]):
             raise
 
     def _start(self) -> None:
+        self.nowait: Operations[ReplyFuture[Reply]] = NoWait(self._session)
         self._pump_thread = self._spawn(self._pump)
         since = time.monotonic()
         try:

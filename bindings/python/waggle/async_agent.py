@@ -18,6 +18,7 @@ from ._ending import Ending
 from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerTasks
 from ._interrupts import on_interrupt
+from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
 from ._update import Replacement, read_call
@@ -26,6 +27,7 @@ from .changes import Change
 from .claims import Claim, Task
 from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
+from .operations import Operations
 from .streams import AsyncStream
 from .values import Call, Duration, Reply, checked, make_call, value_of
 
@@ -342,6 +344,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         return not isinstance(error, Exception)
 
     def _start(self) -> None:
+        self.nowait: Operations[ReplyFuture[Reply]] = NoWait(self._session, self._attach)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._handlers: set[asyncio.Task[None]] = set()
         self._reads = 0

@@ -158,7 +158,8 @@ class SwarmCoordinator:
         with self._lock:
             endpoint = self.endpoint
             idle = self._idle.setdefault(swarm_id, [])
-            client = idle.pop() if idle else _native.Client(endpoint, swarm_id)
+            client = idle.pop() if idle else _native.Client(
+                to_json({"coordinator": endpoint, "swarm": swarm_id}))
             self._clients.add(client)
         try:
             return checked(json.loads(client.run(text)))

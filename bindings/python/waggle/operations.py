@@ -35,6 +35,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.ListReply)
     def list_records(
         self, glob: str | None = None, *, after: str | None = None, limit: int | None = None,
+        reverse: bool | None = None, keys_only: bool | None = None, escape: bool | None = None,
         at_least: int | None = None, timeout: Duration | None = None,
     ) -> R:
         """List keys."""

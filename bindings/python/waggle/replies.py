@@ -151,7 +151,7 @@ class GetReply(Reply):
 
 
 class ListReply(Reply):
-    """Records in key order."""
+    """Records in key order, or in its reverse."""
 
     records: list[KeyRecord]
     more: bool
