@@ -87,4 +87,16 @@ std::string task_retry_report() {
   return R"({"state":"open"})";
 }
 
+Result<ReadCommand> list_command(const KeyScan& scan) {
+  if (scan.escaped && !has_complete_escapes(scan.glob))
+    return failed(Code::kRejected,
+                  R"(the pattern ends with a lone backslash; write \\ for a literal one)");
+  ReadCommand read;
+  read.glob = scan.bounding_glob();
+  read.after = scan.after;
+  read.reverse = scan.reverse;
+  if (scan.escaped) read.escaped_glob = scan.glob;
+  return read;
+}
+
 }  // namespace waggle::cli

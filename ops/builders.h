@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "crdt/op.h"
+#include "protocol/calls/reads.h"
 
 namespace waggle::cli {
 
@@ -29,5 +30,8 @@ namespace waggle::cli {
     std::string_view why, bool retry, std::optional<std::int64_t> retry_after_millis = {},
     std::string_view output = {});
 [[nodiscard]] std::string task_retry_report();
+
+// A read of the keys of a scan. Fails if its glob ends with half an escape.
+[[nodiscard]] Result<ReadCommand> list_command(const KeyScan& scan);
 
 }  // namespace waggle::cli

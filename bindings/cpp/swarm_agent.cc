@@ -21,6 +21,7 @@
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
 #include "features/tree/calls.h"
+#include "ops/builders.h"
 #include "protocol/actor.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
@@ -504,13 +505,22 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
 
 Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_least,
                                     milliseconds timeout) {
-  ReadCommand read;
-  read.glob = pattern;
-  read.at_least = Revision(at_least);
-  read.timeout_millis = bounded(timeout).count();
-  const auto done = parts_->ask_for<ReadDone>(std::move(read), "list()");
+  return list(pattern, ListOptions{.at_least = at_least, .timeout = timeout});
+}
+
+Expected<ItemList> SwarmAgent::list(std::string_view pattern, const ListOptions& options) {
+  Result<ReadCommand> read = cli::list_command(
+      {std::string(pattern), Key(options.after), options.reverse, options.escape});
+  if (!read) return failure_of(read);
+  read->limit = options.limit;
+  read->keys_only = options.keys_only;
+  read->at_least = Revision(options.at_least);
+  read->timeout_millis = bounded(options.timeout).count();
+  const auto done = parts_->ask_for<ReadDone>(*std::move(read), "list()");
   if (!done) return std::unexpected(done.error());
-  return ItemList{to_version(done->at), done->pending, to_items(done->changes)};
+  ItemList listed{to_version(done->at), done->pending, to_items(done->changes)};
+  for (StateItem& item : listed.items) item.exists = true;  // also without its record
+  return listed;
 }
 
 // ---- handles -----------------------------------------------------------------------------------

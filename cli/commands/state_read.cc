@@ -79,7 +79,7 @@ int print_keys(const Invocation& call) {
   const std::string glob = call.arguments.text("glob");
   const bool long_list = call.line.arguments.flag("long");
   if (long_list && call.arguments.flag("keys_only"))
-    return fail({Code::kRejected, "--long shows values, so it excludes --keys-only"}, false);
+    return fail_usage("--long shows values, so it excludes --keys-only", false);
   TableRows rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;

@@ -273,6 +273,16 @@ struct AgentStatus {
   std::map<std::string, std::uint64_t> counters;
 };
 
+struct ListOptions {
+  std::string after = {};   // the last key of the previous page
+  std::uint64_t limit = 0;  // 0: all keys
+  bool reverse = false;
+  bool keys_only = false;  // items have only `key` and `exists`, and do not count as received
+  bool escape = false;     // a backslash in the pattern makes the next character literal
+  std::uint64_t at_least = 0;
+  std::chrono::milliseconds timeout = std::chrono::seconds(10);
+};
+
 class SwarmAgent {
  public:
   // Does not wait for a coordinator. Failures: kRejected for an id, endpoint or directory that
@@ -333,6 +343,8 @@ class SwarmAgent {
   [[nodiscard]] Expected<ItemList> list(
       std::string_view pattern = "*", std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
+  // One page of such a listing. A page with fewer than `limit` items is the last.
+  [[nodiscard]] Expected<ItemList> list(std::string_view pattern, const ListOptions& options);
 
   // ---- one key in the words of its type; see waggle/handles.h
   [[nodiscard]] AgentCounter counter(std::string key);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/glob.h"
+#include "ops/builders.h"
 #include "ops/op_fields.h"
 #include "ops/queries/history.h"
 #include "ops/queries/records.h"
@@ -20,17 +21,12 @@ std::vector<Key> requested_keys(const Arguments& arguments) {
 
 Status build_read(Request& request) {
   const Arguments& arguments = request.arguments;
-  ReadCommand read;
+  Result<ReadCommand> listing = list_command(requested_scan(arguments));
+  if (!listing) return std::unexpected(std::move(listing.error()));
+  ReadCommand& read = *listing;
   read.keys = requested_keys(arguments);
-  const KeyScan scan = requested_scan(arguments);
-  if (scan.escaped && !has_complete_escapes(scan.glob))
-    return wrong(R"(the pattern ends with a lone backslash; write \\ for a literal one)");
-  read.glob = scan.bounding_glob();
-  if (scan.escaped) read.escaped_glob = scan.glob;
-  read.reverse = scan.reverse;
   read.keys_only = arguments.flag("keys_only");
   read.at_least = Revision(arguments.natural("at_least"));
-  read.after = scan.after;
   read.limit = arguments.natural("limit");
   if (arguments.has("timeout")) read.timeout_millis = arguments.millis("timeout");
   request.command = std::move(read);
@@ -195,7 +191,7 @@ std::vector<Operation> read_rows() {
                       Parameter{"long", kFlag, "-l,--long",
                                 "Also show version, type, writer and value"}
                           .cli_only(),
-                      {"after", kString, "", "Start after this key"},
+                      {"after", kString, "--after KEY", "Start after this key"},
                       {"limit", kPositive, "--limit N", "Maximum number of keys"},
                       {"reverse", kFlag, "--reverse", "List in descending order"},
                       {"keys_only", kFlag, "--keys-only", "Leave out the values"},

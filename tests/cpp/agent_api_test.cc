@@ -46,6 +46,12 @@ BOOST_AUTO_TEST_CASE(an_agent_reads_its_own_write_before_any_coordinator_has_it)
   const ItemList list = take(agent->list("?"));
   BOOST_TEST(list.items.size() == 3u);
   BOOST_TEST(list.pending);
+  const ItemList page =
+      take(agent->list("?", {.after = "s", .limit = 1, .reverse = true, .keys_only = true}));
+  BOOST_REQUIRE(page.items.size() == 1u);
+  BOOST_TEST((page.items[0].key == "n" && page.items[0].exists && page.items[0].number == 0));
+  BOOST_TEST(take(agent->list(R"(\?)", {.escape = true})).items.empty());
+  BOOST_TEST(!agent->list("\\", {.escape = true}).has_value());
 
   const auto late = agent->commit(WriteGroup().put("k", "w"), std::chrono::milliseconds(20));
   BOOST_REQUIRE(!late.has_value());

@@ -318,12 +318,16 @@ void Crowd::ask(Peer& peer) {
       query.ask = ReceiptsQuery{in_.flag() ? some_key() : Key(), peer.receipt,
                                 static_cast<std::uint32_t>(in_.below(3))};
       break;
-    default:
-      query.ask = ListQuery{in_.one_of(kGlobs),
-                            in_.flag() ? some_key() : Key(),
-                            static_cast<std::uint32_t>(in_.below(4)),
-                            {}};
+    default: {
+      ListQuery list{in_.one_of(kGlobs), in_.flag() ? some_key() : Key(), 0, {}};
+      const auto choices = static_cast<std::uint32_t>(in_.below(32));
+      list.limit = choices % 4;
+      list.reverse = (choices & 4) != 0;
+      list.escaped = (choices & 8) != 0;
+      list.keys_only = (choices & 16) != 0;
+      query.ask = std::move(list);
       break;
+    }
   }
   say(peer, std::move(query));
 }

@@ -201,7 +201,7 @@ class Planner:
                 return {"key": key, **({"at": RevisionAfter(self._earlier())}
                                        if self._chance(0.1) else {})}
             case "list":
-                return {"glob": "app/*"}
+                return {"glob": "app/*", **({"reverse": True} if self._chance(0.5) else {})}
             case "offer" if kind.type in OFFERED_TYPES:
                 return self._draw_offer(member, key)
             case "report":
