@@ -23,7 +23,9 @@ export async function retry<T>(
   policy: RetryPolicy,
   signal: AbortSignal,
 ): Promise<T> {
-  const expired = () => new Timeout(`no answer within ${policy.timeout} ms`);
+  // The server may hold a write until its own timeout, so the last attempt is often cut short.
+  let refusal = "";
+  const expired = () => new Timeout(`no answer within ${policy.timeout} ms${refusal}`);
   const limit = new Scope(signal).abortAfter(policy.timeout, expired);
   let inDoubt = false;
   try {
@@ -37,6 +39,7 @@ export async function retry<T>(
         if (inDoubt && error instanceof Denied && !("ok" in error.reply))
           throw unknownOutcome(error.message);
         if (!isTemporary(error) || policy.isResult(error)) throw error;
+        if (error.code === "overloaded") refusal = ` (last answer: ${error.message})`;
         inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
         if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
         await backOff(failures, limit.signal);
