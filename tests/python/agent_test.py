@@ -33,6 +33,17 @@ class AgentTest(Case):
         self.ada.group([{"op": "put", "key": "k", "value": b"x"}])
         self.assertEqual(self.ada.get("k"), b"x")
 
+    def test_any_instance_joins_beside_the_agents_that_have_the_id(self):
+        with self.assertRaisesRegex(waggle.Unavailable, "id_in_use.*any_instance=True"):
+            self.join("ada", timeout=3)
+        second, third = (self.join("ada", any_instance=True) for _ in range(2))
+        self.assertEqual((second.id, third.id), ("ada~2", "ada~3"))
+        second.close()
+        self.assertEqual(self.join("ada", any_instance=True).id, "ada~2")
+        self.assertEqual(self.join("bob", any_instance=True).id, "bob")
+        with self.assertRaisesRegex(waggle.Rejected, "excludes data"):
+            self.join("ada", any_instance=True, data=self.directory / "ada")
+
     def test_refusals_are_typed_and_change_nothing(self):
         self.ada.put("k", 1, ttl=timedelta(hours=1))
         with self.assertRaises(waggle.Conflict) as caught:

@@ -1,6 +1,7 @@
 """The asyncio agent against a real coordinator."""
 
 import asyncio
+import signal
 import unittest
 
 import waggle
@@ -26,6 +27,23 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
             pass
         with self.assertRaises(waggle.Rejected):
             await bob.put("n", "text")
+
+    async def test_nowait_results_can_be_awaited(self):
+        replies = await asyncio.gather(*(self.ada.nowait.incr("n") for _ in range(3)))
+        self.assertEqual([reply.code for reply in replies], ["committed"] * 3)
+        with self.assertRaises(waggle.Rejected):
+            await self.ada.nowait.put("n", "text")
+        self.server.signal(signal.SIGSTOP)
+        write = self.ada.nowait.put("late", 1)
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(write, 0.05)
+        self.server.signal(signal.SIGCONT)
+        self.assertEqual((await write).code, "committed")
+
+    async def test_any_instance_takes_the_next_free_name(self):
+        second = await self.join("ada", any_instance=True)
+        await second.put("k", 1)
+        self.assertEqual((await second.get_record("k")).writer, "ada~2")
 
     async def test_changes_survive_a_reconnect(self):
         changes = self.ada.changes("plan/*", timeout=PATIENCE)

@@ -1,6 +1,7 @@
 """Shared state, sync rounds, claims, tasks and votes for swarms of agents."""
 
 from ._extension import _native
+from ._nowait import ReplyFuture
 from .agent import Agent
 from .async_agent import AsyncAgent
 from .batch import Batch
@@ -26,7 +27,8 @@ __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
     "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Input", "Interval",
     "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected", "Reply",
-    "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest", "StateSynchronizer",
-    "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped", "TaskTimeout", "Timeout",
-    "Unavailable", "UnknownId", "Unsupported", "WaggleError", "register_encoder", "value_of",
+    "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
+    "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
+    "TaskTimeout", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
+    "register_encoder", "value_of",
 ]

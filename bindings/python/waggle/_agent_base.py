@@ -76,6 +76,9 @@ class AgentBase(Operations[R]):
         self.timeout = seconds(timeout)
         if any_instance and data:
             raise Rejected("any_instance excludes data, because a data directory belongs to one id")
+        if any_instance and not id:
+            raise Rejected("any_instance needs an id to number")
+        self._any_instance = any_instance
         self._offline = offline
         self._partial = subscribe is not None
         self._on_state_request: Callable[[StateRequest], Any] | None = on_state_request
@@ -131,9 +134,9 @@ class AgentBase(Operations[R]):
         if elapsed < self.timeout or self._offline or self._session.link["state"] == "attached":
             return True
         cause = self._session.link.get("text", "no coordinator answers")
-        advice = ("; pass any_instance=True to join as the next free instance"
-                  if cause.startswith("id_in_use")
-                  else "; start `waggle serve`, or pass offline=True")
+        advice = "; start `waggle serve`, or pass offline=True"
+        if cause.startswith("id_in_use"):
+            advice = "" if self._any_instance else "; or pass any_instance=True"
         raise Unavailable(f"cannot join {self.endpoint}: {cause}{advice}")
 
     def _patience(self, calls: list[Call]) -> float:
