@@ -32,9 +32,8 @@ add_custom_command(TARGET waggle_python POST_BUILD
     $<TARGET_FILE:waggle> "${package}/$<TARGET_SONAME_FILE_NAME:waggle>"
   VERBATIM)
 
-file(MAKE_DIRECTORY "${package}")
-file(GLOB modules CONFIGURE_DEPENDS waggle/*.py)
+file(MAKE_DIRECTORY "${package}/langgraph")
+file(GLOB_RECURSE modules CONFIGURE_DEPENDS RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}/waggle" waggle/*.py)
 foreach(module IN LISTS modules)
-  get_filename_component(name "${module}" NAME)
-  file(CREATE_LINK "${module}" "${package}/${name}" SYMBOLIC)
+  file(CREATE_LINK "${CMAKE_CURRENT_SOURCE_DIR}/waggle/${module}" "${package}/${module}" SYMBOLIC)
 endforeach()

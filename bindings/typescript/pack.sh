@@ -12,7 +12,7 @@ rm -rf -- src dist waggle-swarm-*.tgz
 cp -r "$source"/{src,package.json,package-lock.json,tsconfig*.json} .
 cp "$source/../../docs/clients/typescript.md" README.md
 npm ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund >&2
-node_modules/.bin/tsc >&2
+node_modules/.bin/tsc --project tsconfig.langgraph.json >&2
 
 # Node 18 cannot require() an ES module, so Node gets a CommonJS build. An import leads to the same
 # files, because instanceof would fail between two copies. Browsers and bundlers get dist/index.js.

@@ -1,0 +1,120 @@
+"""Reads and writes at the coordinator, without a replica or an outbox."""
+
+import json
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any, TypedDict
+
+from .._agent_base import AgentBase, Path, connection_options
+from .._extension import _native
+from ..coordinator import SwarmCoordinator
+from ..errors import Denied, NotFound, Rejected, Unavailable
+from ..operations import Operations
+from ..values import Duration, Reply, checked, make_call, to_json, value_of
+
+_IDLE_CLIENTS_MAX = 8
+_KEYS_PER_READ = 256
+_PREFIX_BYTES_MAX = 128
+
+Coordinator = str | SwarmCoordinator | AgentBase[Any] | None
+
+
+class ConnectionOptions(TypedDict, total=False):
+    """As for an Agent, and the prefix of all keys."""
+
+    swarm: str | None
+    timeout: Duration
+    key: Path
+    coordinator_key: Path
+    group_keys: Sequence[Path]
+    prefix: str
+
+
+class Connection(Operations[Reply]):
+    """Thread-safe. It connects at the first call, and again in a forked child."""
+
+    def __init__(self, coordinator: Coordinator, *, swarm: str | None = None,
+                 timeout: Duration = 10, key: Path = "", coordinator_key: Path = "",
+                 group_keys: Sequence[Path] = (), prefix: str = "langgraph/") -> None:
+        if (not prefix.strip("/") or prefix.startswith("~") or "*" in prefix or "?" in prefix
+                or len(prefix.encode()) > _PREFIX_BYTES_MAX):
+            raise Rejected(f"the prefix must have 1 to {_PREFIX_BYTES_MAX} bytes, no * or ?, and "
+                           f"no leading ~; got {prefix[:200]!r}")
+        self.prefix = prefix.removesuffix("/") + "/"
+        if not isinstance(coordinator, AgentBase):
+            self.options = connection_options(coordinator, swarm, timeout, key, coordinator_key,
+                                              group_keys)
+        elif swarm or key or coordinator_key or group_keys or timeout != 10:
+            raise Rejected("an agent brings its own swarm, timeout and keys; pass an address to "
+                           "choose others")
+        else:
+            self.options = coordinator._connection
+        self._idle: list[_native.Client] = []
+        self._process = os.getpid()
+        self._closed = False
+
+    def close(self) -> None:
+        self._closed, self._idle = True, []
+
+    def read(self, keys: Sequence[str]) -> Iterator[Reply]:
+        """A record for each key. A swarm that does not exist yet counts as empty."""
+        for start in range(0, len(keys), _KEYS_PER_READ):
+            some = keys[start:start + _KEYS_PER_READ]
+            try:
+                records = self._call("get", {"keys": some})["records"]
+            except NotFound:
+                records = [{"key": key, "exists": False} for key in some]
+            yield from map(Reply, records)
+
+    def versions(self, *keys: str) -> list[int]:
+        """The version of each key, or 0 if it is absent."""
+        return list(map(version_of, self.read(keys)))
+
+    def scan(self, glob: str, *, page: int = 64, **options: Any) -> Iterator[Reply]:
+        """Lists records page by page. The options are those of list_records()."""
+        while True:
+            try:
+                listing = self._call("list", {"glob": glob, "limit": page, **options})
+            except NotFound:
+                return
+            yield from map(Reply, listing["records"])
+            if not listing["more"]:
+                return
+            options["after"] = listing["records"][-1]["key"]
+
+    def keys(self, glob: str, *, page: int = 1024, **options: Any) -> Iterable[str]:
+        return (record["key"] for record in self.scan(glob, page=page, keys_only=True, **options))
+
+    def new_client(self) -> _native.Client:
+        if self._closed:
+            raise Unavailable("the saver or store is closed")
+        return _native.Client(to_json(self.options))
+
+    def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
+        call = to_json(make_call(op, arguments, durations))
+        if self._process != os.getpid():
+            self._process, self._idle = os.getpid(), []
+        try:
+            client = self._idle.pop()
+        except IndexError:
+            client = self.new_client()
+        result = json.loads(client.run(call))
+        # After a timeout, a client may still have the request in its socket.
+        if result.get("code") not in ("timeout", "unavailable") and not self._closed:
+            self._idle.append(client)
+            del self._idle[_IDLE_CLIENTS_MAX:]
+        return checked(result)
+
+
+def version_of(record: Reply) -> int:
+    return int(record["version"]) if record["exists"] else 0
+
+
+def stored_value(record: Reply) -> Any:
+    """Like value_of(), but an error names the key."""
+    if record.get("type") != "sealed":
+        return value_of(record)
+    cause = ("it was written without the group key that now covers it"
+             if record["why"] == "not_sealed" else f"it is sealed ({record['why']}); pass its key "
+             "in group_keys")
+    raise Denied(f"cannot read '{record['key']}': {cause}", record)

@@ -1,0 +1,233 @@
+"""The keys of one thread. docs/internals/storage.md explains the layout and why it is safe."""
+
+import contextlib
+import json
+import os
+import re
+import threading
+import uuid
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import Any, TypeAlias
+
+from ..errors import Conflict, Denied, NotFound
+from ..values import Reply
+from . import _keys
+from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used_chunks
+from ._connection import Connection, stored_value
+
+_FORMAT = 1
+_CHECKSUM_LENGTH = 35  # with the format and the colons
+_ATTEMPTS = 100
+_GROUP_BYTES = 384 * 1024  # a group holds 512 KiB, with its keys
+_GROUP_KEYS = 250
+_RECORD_BYTES_MAX = 32 * 1024  # a larger record is itself split into chunks
+_CACHED_THREADS_MAX = 1024
+_CACHED_CHUNKS_MAX = 200_000
+_OWN_KEY = re.compile("generation|chunk/[0-9a-f]{32}|(checkpoint|writes)/[0-9a-f]{32}/.*")
+
+Record: TypeAlias = dict[str, Any]
+Chunks: TypeAlias = dict[bytes, memoryview]
+
+
+@dataclass
+class Known:
+    """What exists for as long as the thread's key and its generation key have these versions."""
+
+    version: int = 0  # 0 if nothing is known
+    generation: int = 0
+    chunks: set[bytes] = field(default_factory=set)
+    last_checkpoint: tuple[str, Record] | None = None  # with its key
+    writing: threading.Lock = field(default_factory=threading.Lock)
+
+
+class KnownThreads:
+    """A bounded cache, so that a writer sends only the chunks that are new."""
+
+    def __init__(self) -> None:
+        self._threads: dict[str, Known] = {}  # the least recently used first
+        self._lock = threading.Lock()
+        self.process = os.getpid()  # a forked child must not use the locks
+
+    def use(self, name: str) -> Known:
+        with self._lock:
+            known = self._threads.pop(name, None) or Known()
+            total = sum(len(one.chunks) for one in self._threads.values())
+            while total > _CACHED_CHUNKS_MAX or len(self._threads) >= _CACHED_THREADS_MAX:
+                total -= len(self._threads.pop(next(iter(self._threads))).chunks)
+            self._threads[name] = known
+            return known
+
+
+@dataclass
+class Draft:
+    """A record to write, and the chunks that its references need."""
+
+    key: str
+    record: Record
+    chunks: Chunks
+    if_version: int | None = None
+
+
+class Thread:
+    def __init__(self, connection: Connection, cache: KnownThreads, name: str,
+                 token_of: Callable[[str], int | None]) -> None:
+        self.connection = connection
+        self.name = name
+        self.key = f"{connection.prefix}thread/{name}"  # exists while the thread does
+        self.folder = f"{connection.prefix}data/{name}/"
+        self.generation_key = self.folder + "generation"
+        self._cache = cache
+        self._token_of = token_of
+
+    def checkpoints_folder(self, namespace: str) -> str:
+        return f"{self.folder}checkpoint/{_keys.digest(namespace)}/"
+
+    def checkpoint_key(self, namespace: str, id: str) -> str:
+        return self.checkpoints_folder(namespace) + _keys.ordered(id)
+
+    def writes_folder(self, namespace: str, id: str) -> str:
+        return f"{self.folder}writes/{_keys.digest(namespace, id)}/"
+
+    def chunk_key(self, hashed: bytes) -> str:
+        return f"{self.folder}chunk/{hashed.hex()}"
+
+    def fetch_chunks(self, hashes: Iterable[bytes]) -> dict[bytes, bytes]:
+        wanted = list(hashes)
+        chunks = {}
+        for hashed, stored in zip(wanted, self.connection.read(list(map(self.chunk_key, wanted)))):
+            chunks[hashed] = chunk = stored_value(stored)
+            if not isinstance(chunk, bytes) or chunk_hash(chunk) != hashed:
+                problem = "has changed" if stored["exists"] else "is missing"
+                raise self._damaged(stored["key"], problem)
+        return chunks
+
+    def parse(self, stored: Reply, used: set[bytes] | None = None) -> Record:
+        """Adds the chunks of the record itself, if it has any, to `used`."""
+        checked = stored_value(stored)
+        text = checked[_CHECKSUM_LENGTH:] if isinstance(checked, str) else ""
+        if checked != _with_checksum(stored["key"], text):
+            raise self._damaged(stored["key"], "has changed")
+        record: Record = json.loads(text)
+        if "packed" in record:
+            if used is not None:
+                used |= used_chunks(record["packed"], self.fetch_chunks)
+            record = json.loads(join([record["packed"]], self.fetch_chunks)[0][1])
+        return record
+
+    def write(self, prepare: Callable[[Known], Draft]) -> None:
+        """Commits the new chunks first and the record last. Starts over after a change."""
+        known = self._cache.use(self.name)
+        with known.writing:
+            for attempts_left in reversed(range(_ATTEMPTS)):
+                try:
+                    if not known.version:
+                        self._survey(known)
+                    return self._send(prepare(known), known)
+                except Conflict as error:
+                    known.version = 0
+                    if not attempts_left:
+                        raise Conflict(f"thread '{self.name}' changes all the time; write it "
+                                       "under hold()", error.reply) from None
+
+    def delete(self) -> None:
+        """The first commit ends the thread. The rest only frees its keys."""
+        self.delete_keys([[self.key, self.generation_key]], {})
+        self.clear()
+
+    def clear(self) -> None:
+        """Frees the keys of a deleted thread. A writer that creates it again does this first."""
+        with contextlib.suppress(Conflict):
+            self.delete_keys(([key] for key in self.own_keys("*")), {self.key: 0})
+
+    def own_keys(self, glob: str) -> Iterable[str]:
+        """The keys in the folder that a saver has written, and no others."""
+        return (key for key in self.connection.keys(self.folder + glob)
+                if _OWN_KEY.fullmatch(key, len(self.folder)))
+
+    def delete_keys(self, units: Iterable[list[str]], depends_on: dict[str, int]) -> None:
+        """In order, and each unit in one commit if it fits. A full swarm still takes these."""
+        def flush() -> None:
+            for start in range(0, len(keys), _GROUP_KEYS):
+                entries = [{"op": "delete", "key": key} for key in keys[start:][:_GROUP_KEYS]]
+                with contextlib.suppress(NotFound):  # they were all absent
+                    self._commit(entries, depends_on)
+            keys.clear()
+
+        keys: list[str] = []
+        for unit in units:
+            if len(keys) + len(unit) > _GROUP_KEYS:
+                flush()
+            keys += unit
+        flush()
+
+    def _damaged(self, key: str, problem: str) -> DamagedCheckpoint:
+        return DamagedCheckpoint(f"thread '{self.name}' is damaged: '{key}' {problem}; restore the "
+                                 "key from its history, or delete the thread")
+
+    def _survey(self, known: Known) -> None:
+        """Another writer, a prune, a revert or a restore may have changed any of it."""
+        version, generation = self.connection.versions(self.key, self.generation_key)
+        if not version:
+            self.clear()
+        if not version or not generation:
+            entry = {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}
+            version = generation = self._commit([self._touch(version), entry], {})["revision"]
+        known.chunks = {bytes.fromhex(key.rpartition("/")[2]) for key in self.own_keys("chunk/*")}
+        known.version, known.generation, known.last_checkpoint = version, generation, None
+
+    def _send(self, draft: Draft, known: Known) -> None:
+        chunks = dict(draft.chunks)
+        text = json.dumps(draft.record, separators=(",", ":"))
+        if is_large := len(text) > _RECORD_BYTES_MAX:
+            text = json.dumps({"packed": split(("json", text.encode()), chunks)})
+        entries: list[dict[str, Any]] = []
+        size = 0
+        for hashed, chunk in chunks.items():
+            if hashed in known.chunks:
+                continue
+            if size >= _GROUP_BYTES or len(entries) >= _GROUP_KEYS:
+                self._advance(known, entries)
+                entries, size = [], 0
+            entries.append({"op": "put", "key": self.chunk_key(hashed), "value": bytes(chunk)})
+            size += len(chunk) + len(entries[-1]["key"])
+        entries.append({"op": "put", "key": draft.key, "value": _with_checksum(draft.key, text),
+                        "if_version": draft.if_version})
+        self._advance(known, entries)
+        known.chunks.update(chunks)
+        if "channels" in draft.record:
+            known.last_checkpoint = None if is_large else (draft.key, draft.record)
+
+    def _advance(self, known: Known, entries: list[dict[str, Any]]) -> None:
+        known.version = self._commit([self._touch(known.version), *entries],
+                                     {self.generation_key: known.generation})["revision"]
+
+    def _touch(self, version: int) -> dict[str, Any]:
+        """Each commit changes the thread's key, so a claim on that key fences them all."""
+        return {"op": "put", "key": self.key, "value": uuid.uuid4().hex, "if_version": version}
+
+    def _commit(self, entries: list[dict[str, Any]], depends_on: dict[str, int]) -> Reply:
+        try:
+            return self.connection._call("group", {
+                "entries": entries, "depends_on": depends_on or None,
+                "token": self._token_of(self.key)})
+        except Denied as error:
+            cause = {"claimed": "another run holds it; use hold() to wait for it",
+                     "stale_token": "this run no longer holds it"}.get(error.reason or "")
+            if cause is None:
+                raise
+            raise Denied(f"cannot write thread '{self.name}': {cause} ({error})",
+                         error.reply) from None
+
+
+def _with_checksum(key: str, text: str) -> str:
+    """It covers the end of the key, so a record cannot stand in for another."""
+    return f"{_FORMAT}:{_keys.digest(key.rpartition('/')[2], text)}:{text}"
+
+
+def references(record: Record) -> list[Reference]:
+    """All references of a checkpoint's record, or of a task's pending writes."""
+    if "writes" in record:
+        return [write["value"] for write in record["writes"]]
+    values = [channel["value"] for channel in record["channels"].values()]
+    return [record["checkpoint"], record["metadata"], *filter(None, values)]

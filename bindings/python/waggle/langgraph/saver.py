@@ -1,0 +1,303 @@
+"""LangGraph's checkpointer interface."""
+
+import asyncio
+import contextlib
+import os
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from itertools import groupby, islice
+from typing import Any, Self, Unpack
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, ChannelVersions,
+                                       Checkpoint, CheckpointMetadata, CheckpointTuple,
+                                       get_checkpoint_id, get_checkpoint_metadata)
+from langgraph.checkpoint.serde.base import SerializerProtocol
+
+from ..errors import Conflict, Denied, Rejected
+from ..values import Duration
+from . import _checkpoints, _keys, _pruning
+from ._checkpoints import Found, Loaded, Write
+from ._chunks import DamagedCheckpoint, Typed
+from ._connection import Connection, ConnectionOptions, Coordinator
+from ._holds import HeldThread, Holds
+from ._thread import KnownThreads, Thread
+
+_DEFAULT_TTL = 30
+
+
+class WaggleSaver(BaseCheckpointSaver[int]):
+    """Keeps checkpoints in a swarm. Thread-safe, and serves blocking and asyncio graphs alike."""
+
+    def __init__(self, coordinator: Coordinator = None, *, serde: SerializerProtocol | None = None,
+                 **options: Unpack[ConnectionOptions]) -> None:
+        """`coordinator` is an address, a SwarmCoordinator, or an agent whose settings to use."""
+        super().__init__(serde=serde)
+        self._connection = Connection(coordinator, **options)
+        self._holds = Holds(self._connection)
+        self._cache = KnownThreads()
+
+    def close(self) -> None:
+        """Releases the threads that are held."""
+        self._holds.close()
+        self._connection.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await asyncio.to_thread(self.close)
+
+    def hold(self, thread: str | RunnableConfig, *, wait: Duration = 0,
+             ttl: Duration = _DEFAULT_TTL) -> contextlib.AbstractContextManager[HeldThread]:
+        """Makes the block the only writer of a thread, given by its id or a run's config.
+
+        Raises Conflict if another run still holds it after `wait`. If this process dies or is
+        paused, the thread is free after `ttl`, and the block's later writes raise Denied.
+        """
+        return self._holds.hold(self._thread(thread).key, _run_config(thread), ttl, wait)
+
+    def ahold(self, thread: str | RunnableConfig, *, wait: Duration = 0,
+              ttl: Duration = _DEFAULT_TTL) -> contextlib.AbstractAsyncContextManager[HeldThread]:
+        """Like hold(), for `async with`."""
+        return self._holds.ahold(self._thread(thread).key, _run_config(thread), ttl, wait)
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        thread, namespace, id = self._thread(config), _namespace(config), get_checkpoint_id(config)
+        self._holds.bind_run(thread.key, config)
+        while True:  # until no deletion or replacement comes between the reads
+            if id:
+                found = _checkpoints.find(thread, thread.checkpoint_key(namespace, str(id)))
+                if found is None:
+                    return None
+            else:
+                # Unlike a listing, this read fails without the permission.
+                if not self._connection.versions(thread.key)[0]:
+                    return None
+                keys = _checkpoints.newest_keys(thread, namespace, None, page=2)
+                newest = [*islice(_checkpoints.in_order(self._connection, keys, self._named), 1)]
+                if not newest:
+                    return None
+                found = newest[0]
+            if found and (loaded := found.load()):
+                return self._tuple(found, loaded)
+
+    def list(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None,
+             before: RunnableConfig | None = None, limit: int | None = None
+             ) -> Iterator[CheckpointTuple]:
+        tuples = (self._tuple(found, loaded) for found in self._select(config, before)
+                  if self._matches(found, filter) and (loaded := found.load()))
+        return islice(tuples, None if limit is None else max(limit, 0))
+
+    def put(self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata,
+            new_versions: ChannelVersions) -> RunnableConfig:
+        def serialize(channel: str) -> Typed | None:
+            return self.serde.dumps_typed(values[channel]) if channel in values else None
+
+        rest: dict[str, Any] = dict(checkpoint)
+        values = rest.pop("channel_values")
+        merged: Mapping[str, Any] = get_checkpoint_metadata(config, metadata)
+        parent, run = config["configurable"].get("checkpoint_id"), merged.get("run_id")
+        head = {"thread": _thread_id(config), "namespace": _namespace(config),
+                "id": checkpoint["id"], "parent": str(parent) if parent else None,
+                "run": run and str(run),
+                "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
+        _checkpoints.put_checkpoint(
+            self._thread(config), head, checkpoint["channel_versions"], new_versions, serialize,
+            self.serde.dumps_typed(rest), self.serde.dumps_typed(merged))
+        return _config(head, head["id"])
+
+    def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,
+                   task_path: str = "") -> None:
+        thread, id = self._thread(config), get_checkpoint_id(config)
+        if not id:
+            raise Rejected('put_writes() needs a "checkpoint_id" in config["configurable"]')
+        serialized = [Write(task_id, task_path, WRITES_IDX_MAP.get(channel, index), channel,
+                            self.serde.dumps_typed(value))
+                      for index, (channel, value) in enumerate(writes)]
+        if serialized:
+            _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
+
+    def delete_thread(self, thread_id: str) -> None:
+        """Raises Denied while another run holds the thread."""
+        self._thread(thread_id).delete()
+
+    def prune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
+        """Keeps the latest checkpoint of each namespace, or with "delete" none.
+
+        Raises Conflict at a thread that another run holds.
+        """
+        if strategy not in ("keep_latest", "delete"):
+            raise Rejected(f"unknown strategy {strategy!r}; use 'keep_latest' or 'delete'")
+        for thread in map(self._thread, _as_list(thread_ids)):
+            if strategy == "delete":
+                thread.delete()
+            else:
+                self._prune(thread, _pruning.keep_latest)
+
+    def delete_for_runs(self, run_ids: Sequence[str]) -> None:
+        """Reads the record of every checkpoint in the swarm to find those of the runs."""
+        runs = set(map(str, _as_list(run_ids)))
+        names = {found.thread.name for found in (self._select(None, None) if runs else ())
+                 if found.record["run"] in runs}
+        for name in names:
+            self._prune(self._named(name), lambda records: [
+                id for id, record in records.items() if record["run"] not in runs])
+
+    def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
+        """Copies the oldest checkpoint first. Repeat an interrupted copy to complete it."""
+        target, source = self._thread(target_thread_id), self._thread(source_thread_id)
+        keys = _checkpoints.sorted_keys(self._connection, source.folder)
+        copies = {target.folder + key.removeprefix(source.folder) for key in keys}
+        if (self._connection.versions(target.key)[0]
+                and not copies.issuperset(target.own_keys("checkpoint/*"))):
+            raise Conflict(f"thread '{target.name}' has checkpoints of its own; delete it first")
+        for key in reversed(keys):
+            if (found := _checkpoints.find(source, key)) and (loaded := found.load()):
+                self._copy(found, loaded, target, str(target_thread_id))
+
+    def sweep(self) -> None:
+        """Frees what interrupted writes, deletions and prunes have left.
+
+        It disturbs no run, and skips a thread that is being written. If it cannot read a thread,
+        it raises that error after it has swept the others.
+        """
+        folder = self._connection.prefix + "data/"
+        after, failure = None, None
+        while key := next(iter(self._connection.keys(folder + "*", after=after, page=1)), None):
+            thread = self._named(key[len(folder):].split("/")[0])
+            try:
+                with contextlib.suppress(Conflict):
+                    _pruning.prune(thread, _pruning.keep_all)
+            except (DamagedCheckpoint, Denied) as error:
+                failure = failure or error
+            after = max(key, thread.folder + "~")
+        if failure:
+            raise failure
+
+    async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        return await asyncio.to_thread(self.get_tuple, config)
+
+    async def alist(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None,
+                    before: RunnableConfig | None = None, limit: int | None = None
+                    ) -> AsyncIterator[CheckpointTuple]:
+        tuples = self.list(config, filter=filter, before=before, limit=limit)
+        while one := await asyncio.to_thread(lambda: next(tuples, None)):
+            yield one
+
+    async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
+                   metadata: CheckpointMetadata, new_versions: ChannelVersions) -> RunnableConfig:
+        return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
+
+    async def aput_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]],
+                          task_id: str, task_path: str = "") -> None:
+        await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
+
+    async def adelete_thread(self, thread_id: str) -> None:
+        await asyncio.to_thread(self.delete_thread, thread_id)
+
+    async def aprune(self, thread_ids: Sequence[str], *, strategy: str = "keep_latest") -> None:
+        await asyncio.to_thread(self.prune, thread_ids, strategy=strategy)
+
+    async def adelete_for_runs(self, run_ids: Sequence[str]) -> None:
+        await asyncio.to_thread(self.delete_for_runs, run_ids)
+
+    async def acopy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
+        await asyncio.to_thread(self.copy_thread, source_thread_id, target_thread_id)
+
+    async def asweep(self) -> None:
+        await asyncio.to_thread(self.sweep)
+
+    def _thread(self, thread: str | RunnableConfig) -> Thread:
+        return self._named(_keys.name(_thread_id(thread)), thread)
+
+    def _named(self, name: str, config: object = None) -> Thread:
+        if self._cache.process != os.getpid():
+            self._cache = KnownThreads()
+        return Thread(self._connection, self._cache, name,
+                      lambda key: self._holds.token(key, config))
+
+    def _select(self, config: RunnableConfig | None, before: RunnableConfig | None
+                ) -> Iterator[Found]:
+        given = (config or {}).get("configurable", {})
+        id, namespace = given.get("checkpoint_id"), given.get("checkpoint_ns")
+        bound = str(get_checkpoint_id(before) or "") if before else ""
+        if config is None or given.get("thread_id") is None:
+            keys: Any = _checkpoints.sorted_keys(self._connection,
+                                                 self._connection.prefix + "data/*/")
+        elif not self._connection.versions((thread := self._thread(config)).key)[0]:
+            return
+        elif namespace is None:
+            keys = _checkpoints.sorted_keys(self._connection, thread.folder)
+        elif id:
+            keys = [thread.checkpoint_key(namespace, str(id))]
+        else:
+            keys = _checkpoints.newest_keys(thread, namespace, bound or None, page=256)
+        for found in _checkpoints.in_order(self._connection, keys, self._named):
+            if (found and (not id or found.record["id"] == str(id))
+                    and namespace in (None, found.record["namespace"])
+                    and (not bound or found.record["id"] < bound)):
+                yield found
+
+    def _matches(self, found: Found, wanted: Mapping[str, Any] | None) -> bool:
+        if not wanted:
+            return True
+        if (serialized := found.metadata()) is None:
+            return False
+        metadata = self.serde.loads_typed(serialized)
+        return all(metadata.get(name) == value for name, value in wanted.items())
+
+    def _tuple(self, found: Found, loaded: Loaded) -> CheckpointTuple:
+        load, record = self.serde.loads_typed, found.record
+        checkpoint = load(loaded.checkpoint)
+        checkpoint["channel_values"] = {name: load(one) for name, one in loaded.channels.items()}
+        return CheckpointTuple(
+            _config(record, record["id"]), checkpoint, load(loaded.metadata),
+            _config(record, record["parent"]) if record["parent"] else None,
+            [(write.task, write.channel, load(write.value)) for write in loaded.writes])
+
+    def _prune(self, thread: Thread, keep: _pruning.Selector) -> None:
+        """The claim protects a run that has started from an old checkpoint."""
+        with (contextlib.nullcontext() if self._holds.token(thread.key)
+              else self._holds.hold(thread.key, {"configurable": {}}, _DEFAULT_TTL, 0)):
+            _pruning.prune(thread, keep)
+
+    @staticmethod
+    def _copy(found: Found, loaded: Loaded, target: Thread, target_id: str) -> None:
+        record = found.record
+        for task, writes in groupby(loaded.writes, key=lambda write: write.task):
+            _checkpoints.put_writes(target, record["namespace"], record["id"], task, [*writes])
+        versions = {name: channel["version"] for name, channel in record["channels"].items()}
+        _checkpoints.put_checkpoint(target, {**record, "thread": target_id}, versions, versions,
+                                    loaded.channels.get, loaded.checkpoint, loaded.metadata)
+
+
+def _thread_id(thread: object) -> str:
+    id = thread.get("configurable", {}).get("thread_id") if isinstance(thread, Mapping) else thread
+    if id is None:
+        raise Rejected('the config needs a thread: {"configurable": {"thread_id": ...}}')
+    if isinstance(id, (list, tuple, set)):
+        raise Rejected(f"expected one thread id, not a {type(id).__name__}")
+    return str(id)
+
+
+def _run_config(thread: str | RunnableConfig) -> Mapping[str, Any]:
+    return thread if isinstance(thread, Mapping) else {"configurable": {"thread_id": thread}}
+
+
+def _namespace(config: RunnableConfig) -> str:
+    return str(config["configurable"].get("checkpoint_ns") or "")
+
+
+def _config(record: Mapping[str, Any], id: str) -> RunnableConfig:
+    return {"configurable": {"thread_id": record["thread"], "checkpoint_ns": record["namespace"],
+                             "checkpoint_id": id}}
+
+
+def _as_list(ids: Sequence[str]) -> Sequence[str]:
+    return [ids] if isinstance(ids, str) else ids

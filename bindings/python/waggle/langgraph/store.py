@@ -1,0 +1,209 @@
+"""LangGraph's store interface. Each item is one key."""
+
+import asyncio
+import contextlib
+import heapq
+import json
+import time
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from itertools import groupby, islice
+from typing import Any, Self, Unpack
+
+from langgraph.store.base import (BaseStore, GetOp, IndexConfig, Item, ListNamespacesOp, Op, PutOp,
+                                  Result, SearchItem, SearchOp, TTLConfig, ensure_embeddings,
+                                  get_text_at_path)
+
+from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, WaggleError
+from ..values import Reply, to_json
+from . import _keys
+from ._connection import Connection, ConnectionOptions, Coordinator, stored_value, version_of
+from ._matching import cosine_similarity, matches_filter, matches_path
+
+_LABELS_IN_KEY = 6  # deeper ones are only part of the namespace's digest
+_ITEMS = f"*={32 * '?'}/*"  # matches the keys of items below a folder
+_REFRESH_PAUSE_SECONDS = 30
+
+_Vectors = dict[str, list[float]]  # by text
+
+
+class WaggleStore(BaseStore):
+    """Keeps long-term memories in a swarm. Thread-safe, for blocking and asyncio graphs alike."""
+
+    supports_ttl = True
+
+    def __init__(self, coordinator: Coordinator = None, *, index: IndexConfig | None = None,
+                 ttl: TTLConfig | None = None, **options: Unpack[ConnectionOptions]) -> None:
+        """`coordinator` is an address, a SwarmCoordinator, or an agent whose settings to use."""
+        self._connection = Connection(coordinator, **options)
+        self._refreshes_resume = 0.0
+        self.ttl_config = ttl
+        self.index_config = index
+        self.embeddings = ensure_embeddings(index.get("embed")) if index else None
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
+
+    def batch(self, ops: Iterable[Op]) -> list[Result]:
+        """As in LangGraph's own stores, the reads of a batch do not see its writes."""
+        ops = list(ops)
+        queries, texts = self._to_embed(ops)
+        if self.embeddings is None:
+            return self._run(ops, {}, {})
+        return self._run(ops, {query: self.embeddings.embed_query(query) for query in queries},
+                         _by_text(texts, self.embeddings.embed_documents(texts) if texts else []))
+
+    async def abatch(self, ops: Iterable[Op]) -> list[Result]:
+        ops = list(ops)
+        queries, texts = self._to_embed(ops)
+        if self.embeddings is None:
+            return await asyncio.to_thread(self._run, ops, {}, {})
+        asked = await asyncio.gather(*map(self.embeddings.aembed_query, queries))
+        written = await self.embeddings.aembed_documents(texts) if texts else []
+        return await asyncio.to_thread(self._run, ops, _by_text(queries, asked),
+                                       _by_text(texts, written))
+
+    def _to_embed(self, ops: Sequence[Op]) -> tuple[list[str], list[str]]:
+        queries = [op.query for op in ops if isinstance(op, SearchOp) and op.query]
+        texts = [text for op in ops if isinstance(op, PutOp) for text in self._indexed_texts(op)]
+        return [*dict.fromkeys(queries)], [*dict.fromkeys(texts)]
+
+    def _indexed_texts(self, op: PutOp) -> list[str]:
+        if not self.index_config or op.value is None or op.index is False:
+            return []
+        paths = (self.index_config.get("fields") or ["$"]) if op.index is None else op.index
+        return [text for path in paths for text in get_text_at_path(op.value, path)]
+
+    def _run(self, ops: Sequence[Op], queries: _Vectors, documents: _Vectors) -> list[Result]:
+        results: list[Result] = []
+        puts = {}
+        for op in ops:
+            if isinstance(op, GetOp):
+                results.append(self._get(op))
+            elif isinstance(op, SearchOp):
+                results.append(self._search(op, queries.get(op.query or "")))
+            elif isinstance(op, ListNamespacesOp):
+                results.append(self._list_namespaces(op))
+            elif isinstance(op, PutOp):
+                puts[self._key(op.namespace, op.key)] = op
+                results.append(None)
+            else:
+                raise Rejected(f"unknown operation {type(op).__name__}")
+        for key, put in puts.items():
+            self._put(key, put, [documents[text] for text in self._indexed_texts(put)])
+        return results
+
+    def _get(self, op: GetOp) -> Item | None:
+        stored = next(self._connection.read([self._key(op.namespace, op.key)]))
+        if not stored["exists"]:
+            return None
+        item = _parse(stored)
+        if op.refresh_ttl:
+            self._refresh(stored, item)
+        return Item(**_fields(item))
+
+    def _put(self, key: str, op: PutOp, vectors: list[list[float]]) -> None:
+        if op.value is None:
+            with contextlib.suppress(NotFound):
+                self._connection.delete(key)
+            return
+        while True:
+            stored, now = next(self._connection.read([key])), datetime.now(UTC).isoformat()
+            created = now
+            with contextlib.suppress(WaggleError):  # it is absent, or this put repairs it
+                created = _parse(stored)["created_at"]
+            item = {"namespace": op.namespace, "key": str(op.key), "value": op.value,
+                    "created_at": created, "updated_at": now, "ttl": op.ttl,
+                    "vectors": [list(map(float, vector)) for vector in vectors]}
+            with contextlib.suppress(Conflict):
+                return self._write(stored, to_json(item), op.ttl)
+
+    def _write(self, stored: Reply, text: str, minutes: float | None) -> None:
+        self._connection.put(stored["key"], text, ttl=None if minutes is None else 60 * minutes,
+                             if_version=version_of(stored))
+
+    def _refresh(self, stored: Reply, item: dict[str, Any]) -> None:
+        """A read succeeds even if the item has changed since, or cannot be written."""
+        if item["ttl"] is None or time.monotonic() < self._refreshes_resume:
+            return
+        try:
+            with contextlib.suppress(Conflict, Denied):
+                self._write(stored, stored["value"], item["ttl"])
+        except (Timeout, Unavailable):  # each further one would take the whole timeout too
+            self._refreshes_resume = time.monotonic() + _REFRESH_PAUSE_SECONDS
+
+    def _search(self, op: SearchOp, query: list[float] | None) -> list[SearchItem]:
+        def candidates() -> Iterator[tuple[float | None, Reply, dict[str, Any]]]:
+            for stored in self._connection.scan(self._folder(op.namespace_prefix) + _ITEMS):
+                item = _parse(stored)
+                if (item["namespace"][:len(op.namespace_prefix)] == list(op.namespace_prefix)
+                        and matches_filter(item["value"], op.filter or {})):
+                    scores = (cosine_similarity(query, one) for one in item["vectors"] if query)
+                    yield max(scores, default=None), stored, item
+
+        best = heapq.nsmallest(op.offset + op.limit, candidates(), key=lambda one: (
+            one[0] is None, -(one[0] or 0), one[2]["namespace"], one[2]["created_at"]))[op.offset:]
+        if op.refresh_ttl:
+            for _, stored, item in best:
+                self._refresh(stored, item)
+        return [SearchItem(**_fields(item), score=score) for score, _, item in best]
+
+    def _list_namespaces(self, op: ListNamespacesOp) -> list[tuple[str, ...]]:
+        conditions = op.match_conditions or ()
+        prefix = next((one.path for one in conditions
+                       if one.match_type == "prefix" and "*" not in one.path), ())
+        namespaces = set()
+        for _, keys in groupby(self._connection.keys(self._folder(prefix) + _ITEMS),
+                               key=lambda key: key.rpartition("/")[0]):
+            # Keys abbreviate a namespace, so one of its items has to be read.
+            items = (stored for key in keys for stored in self._connection.read([key])
+                     if stored["exists"])
+            for stored in islice(items, 1):
+                namespace = tuple(_parse(stored)["namespace"])
+                if all(matches_path(namespace, one.match_type, one.path) for one in conditions):
+                    namespaces.add(namespace[:op.max_depth])
+        return sorted(namespaces)[op.offset:op.offset + op.limit]
+
+    def _folder(self, labels: Sequence[str]) -> str:
+        if isinstance(labels, str) or not all(isinstance(label, str) for label in labels):
+            raise Rejected(f"a namespace is a tuple of strings, not {labels!r}")
+        names = map(_keys.name, labels[:_LABELS_IN_KEY])
+        return f"{self._connection.prefix}store/{''.join(name + '/' for name in names)}"
+
+    def _key(self, namespace: Sequence[str], key: str) -> str:
+        return f"{self._folder(namespace)}={_keys.digest(*namespace)}/{_keys.name(str(key))}"
+
+
+def _parse(stored: Reply) -> dict[str, Any]:
+    text = stored_value(stored)
+    with contextlib.suppress(TypeError, ValueError):
+        item = json.loads(text)
+        if isinstance(item, dict) and item.keys() >= {"namespace", "key", "value", "created_at",
+                                                      "updated_at", "ttl", "vectors"}:
+            return item
+    raise WaggleError(f"'{stored['key']}' is not an item of a store; put or delete it",
+                      {"code": "corrupt"})
+
+
+def _fields(item: dict[str, Any]) -> dict[str, Any]:
+    return {"namespace": tuple(item["namespace"]), "key": item["key"], "value": item["value"],
+            "created_at": datetime.fromisoformat(item["created_at"]),
+            "updated_at": datetime.fromisoformat(item["updated_at"])}
+
+
+def _by_text(texts: Sequence[str], vectors: Sequence[list[float]]) -> _Vectors:
+    if len(texts) != len(vectors):
+        raise Rejected(f"the model returned {len(vectors)} embeddings for {len(texts)} texts")
+    return dict(zip(texts, vectors))

@@ -1,0 +1,5 @@
+// A checkpointer for LangGraph. docs/clients/langgraph.md describes it.
+
+export { DamagedCheckpoint } from "./chunks.js";
+export type { HeldThread, ThreadHoldOptions } from "./holds.js";
+export { type SaverOptions, type ThreadOrConfig, WaggleSaver } from "./saver.js";

@@ -1,0 +1,286 @@
+// LangGraph's checkpointer interface.
+
+import { isDeepStrictEqual } from "node:util";
+
+import type { RunnableConfig } from "@langchain/core/runnables";
+import {
+  BaseCheckpointSaver,
+  type ChannelVersions,
+  type Checkpoint,
+  type CheckpointListOptions,
+  type CheckpointMetadata,
+  type CheckpointPendingWrite,
+  type CheckpointTuple,
+  getCheckpointId,
+  maxChannelVersion,
+  type PendingWrite,
+  type SerializerProtocol,
+  TASKS,
+  WRITES_IDX_MAP,
+} from "@langchain/langgraph-checkpoint";
+import { type ClientOptions, Denied, Rejected } from "waggle-swarm";
+
+import { Found, inOrder, type Loaded, newestKeys, putCheckpoint } from "./checkpoints.js";
+import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js";
+import { DamagedCheckpoint } from "./chunks.js";
+import { Connection } from "./connection.js";
+import { type HeldThread, Holds, type ThreadHoldOptions } from "./holds.js";
+import { compareText, keyName } from "./keys.js";
+import { keepAll, keepLatest, prune } from "./pruning.js";
+import type { CheckpointHead } from "./records.js";
+import { ignoreConflict, KnownThreads, Thread } from "./thread.js";
+
+export interface SaverOptions extends ClientOptions {
+  /** The prefix of all keys; "langgraph/" by default. */
+  prefix?: string;
+  serde?: SerializerProtocol;
+}
+
+/** A thread's id, or the config of a run. */
+export type ThreadOrConfig = string | RunnableConfig;
+
+function threadId(thread: ThreadOrConfig): string {
+  if (Array.isArray(thread)) throw new Rejected("expected one thread id, not a list");
+  const id = typeof thread === "object" ? thread?.configurable?.thread_id : thread;
+  if (id === undefined || id === null)
+    throw new Rejected("the config needs a thread: { configurable: { thread_id: ... } }");
+  return String(id);
+}
+
+function namespaceOf(config: RunnableConfig): string {
+  return config.configurable?.checkpoint_ns ?? "";
+}
+
+function configOf({ thread, namespace }: CheckpointHead, id: string): RunnableConfig {
+  return { configurable: { thread_id: thread, checkpoint_ns: namespace, checkpoint_id: id } };
+}
+
+/** Keeps checkpoints in a swarm. It connects at the first call. */
+export class WaggleSaver extends BaseCheckpointSaver {
+  private readonly connection: Connection;
+  private readonly holds: Holds;
+  private readonly cache = new KnownThreads();
+
+  constructor({ prefix, serde, ...options }: SaverOptions) {
+    super(serde);
+    this.connection = new Connection(options, prefix);
+    this.holds = new Holds(options);
+  }
+
+  /** Releases the threads that are held. */
+  async close(): Promise<void> {
+    await this.connection.client.close();
+    await this.holds.close();
+  }
+
+  /**
+   * Makes `work` the only writer of a thread. Throws Conflict if another run still holds it after
+   * `wait`. If this process dies or is paused, the thread is free after `ttl`, and later writes of
+   * `work` throw Denied.
+   */
+  async hold<T>(
+    thread: ThreadOrConfig,
+    work: (held: HeldThread) => T | Promise<T>,
+    options?: ThreadHoldOptions,
+  ): Promise<T> {
+    if (typeof work !== "function")
+      throw new Rejected("hold() takes a thread, a function and then options");
+    return this.holds.hold(this.thread(thread).key, work, options);
+  }
+
+  async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
+    if (config.configurable?.thread_id === undefined) return undefined;
+    const [thread, namespace] = [this.thread(config), namespaceOf(config)];
+    const id = getCheckpointId(config);
+    // Repeats until no deletion or replacement comes between the reads.
+    while (true) {
+      let found;
+      if (id) {
+        found = await Found.at(thread, thread.checkpointKey(namespace, id));
+        if (!found) return undefined;
+      } else {
+        // Unlike a listing, this read fails without the permission.
+        if (!(await thread.exists())) return undefined;
+        const keys = newestKeys(thread, namespace, undefined, 2);
+        const newest = await inOrder(this.connection, keys, this.named).next();
+        if (newest.done) return undefined;
+        found = newest.value;
+      }
+      const loaded = await found?.load();
+      if (loaded) return this.tuple(found!, loaded);
+    }
+  }
+
+  async *list(
+    config: RunnableConfig,
+    { before, filter, limit = Infinity }: CheckpointListOptions = {},
+  ): AsyncGenerator<CheckpointTuple> {
+    const { checkpoint_id: id, checkpoint_ns: namespace } = config?.configurable ?? {};
+    const bound = before && getCheckpointId(before);
+    if (limit <= 0) return;
+    const keys = await this.candidates(config, bound || undefined);
+    for await (const found of inOrder(this.connection, keys, this.named)) {
+      if (!found || (id && found.record.id !== id)) continue;
+      if (namespace !== undefined && found.record.namespace !== namespace) continue;
+      if (bound && compareText(found.record.id, bound) >= 0) continue;
+      const loaded = (await this.matches(found, filter)) && (await found.load());
+      if (!loaded) continue;
+      yield await this.tuple(found, loaded);
+      if (--limit <= 0) return;
+    }
+  }
+
+  async put(
+    config: RunnableConfig,
+    checkpoint: Checkpoint,
+    metadata: CheckpointMetadata,
+    newVersions: ChannelVersions,
+  ): Promise<RunnableConfig> {
+    const { channel_values: values = {}, ...rest } = checkpoint;
+    const { run_id: run, counters_since_delta_snapshot: deltas } = Object(metadata);
+    const head = {
+      thread: threadId(config),
+      namespace: namespaceOf(config),
+      id: checkpoint.id,
+      parent: config.configurable?.checkpoint_id || null,
+      run: run ? String(run) : null,
+      deltas: Object.keys(deltas ?? {}),
+    };
+    const versions = { ...checkpoint.channel_versions };
+    const serialized = new Map<string, ReturnType<SerializerProtocol["dumpsTyped"]>>();
+    const serialize = async (channel: string) => {
+      if (Object.hasOwn(values, channel) && !serialized.has(channel))
+        serialized.set(channel, this.serde.dumpsTyped(values[channel]));
+      return serialized.get(channel);
+    };
+    // The run goes on while this call waits, and may change the objects.
+    const [dumped, dumpedMetadata] = await Promise.all([
+      this.serde.dumpsTyped(rest),
+      this.serde.dumpsTyped(metadata),
+      ...Object.keys(newVersions ?? versions).map(serialize),
+    ]);
+    await putCheckpoint(this.thread(config), {
+      head,
+      checkpoint: dumped,
+      metadata: dumpedMetadata,
+      versions,
+      changed: newVersions ?? versions,
+      serialize,
+    });
+    return configOf(head, head.id);
+  }
+
+  async putWrites(
+    config: RunnableConfig,
+    writes: PendingWrite[],
+    task: string,
+    path = "",
+  ): Promise<void> {
+    const [thread, id] = [this.thread(config), getCheckpointId(config)];
+    if (!id) throw new Rejected("putWrites() needs a checkpoint_id in config.configurable");
+    const serialized = await Promise.all(
+      writes.map(async ([channel, value], at): Promise<Write> => {
+        const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel]! : at;
+        return { task, path, index, channel, value: await this.serde.dumpsTyped(value) };
+      }),
+    );
+    if (serialized.length > 0)
+      await putWrites(thread, { namespace: namespaceOf(config), id, task }, serialized);
+  }
+
+  /** Throws Denied while another run holds the thread. */
+  async deleteThread(id: string): Promise<void> {
+    await this.thread(id).delete();
+  }
+
+  /** Keeps the latest checkpoint of each namespace. Throws Conflict at a thread that is held. */
+  async prune(ids: string | readonly string[]): Promise<void> {
+    for (const thread of [ids].flat().map((id) => this.thread(id))) {
+      // The claim protects a run that has started from an old checkpoint.
+      const run = () => prune(thread, keepLatest);
+      await (this.holds.isHeldHere(thread.key) ? run() : this.holds.hold(thread.key, run));
+    }
+  }
+
+  /**
+   * Frees what interrupted writes, deletions and prunes have left. It disturbs no run, and skips a
+   * thread that is being written. If it cannot read a thread, it throws after the others.
+   */
+  async sweep(): Promise<void> {
+    const folder = `${this.connection.prefix}data/`;
+    let failure: Error | undefined;
+    for (let after: string | undefined; ;) {
+      const next = await this.connection.keys(`${folder}*`, { after, page: 1 }).next();
+      if (next.done) break;
+      const thread = this.named(next.value.slice(folder.length).split("/")[0]!);
+      await prune(thread, keepAll).catch((error) => {
+        if (error instanceof DamagedCheckpoint || error instanceof Denied) failure ??= error;
+        else ignoreConflict(error);
+      });
+      after = [next.value, `${thread.folder}~`].sort(compareText)[1];
+    }
+    if (failure) throw failure;
+  }
+
+  private thread(thread: ThreadOrConfig): Thread {
+    return this.named(keyName(threadId(thread)));
+  }
+
+  private readonly named = (name: string): Thread =>
+    new Thread(this.connection, this.cache, name, (key) => this.holds.token(key));
+
+  private async candidates(
+    config: RunnableConfig,
+    before: string | undefined,
+  ): Promise<Iterable<string> | AsyncIterable<string>> {
+    const { thread_id: id, checkpoint_ns: namespace, checkpoint_id } = config?.configurable ?? {};
+    if (id === undefined) return sortedKeys(this.connection, `${this.connection.prefix}data/*/`);
+    const thread = this.thread(config);
+    if (!(await thread.exists())) return [];
+    if (namespace === undefined) return sortedKeys(this.connection, thread.folder);
+    if (checkpoint_id) return [thread.checkpointKey(namespace, checkpoint_id)];
+    return newestKeys(thread, namespace, before, 256);
+  }
+
+  private async matches(found: Found, filter: Record<string, unknown> = {}): Promise<boolean> {
+    const wanted = Object.entries(filter ?? {});
+    if (wanted.length === 0) return true;
+    const serialized = await found.metadata();
+    const metadata = serialized && (await this.serde.loadsTyped(...serialized));
+    return !!metadata && wanted.every(([name, value]) => isDeepStrictEqual(metadata[name], value));
+  }
+
+  private async tuple({ thread, record }: Found, loaded: Loaded): Promise<CheckpointTuple> {
+    const checkpoint: Checkpoint = await this.serde.loadsTyped(...loaded.checkpoint);
+    const values = [];
+    for (const [name, value] of loaded.channels)
+      values.push([name, await this.serde.loadsTyped(...value)]);
+    checkpoint.channel_values = Object.fromEntries(values);
+    if (checkpoint.v < 4 && record.parent) {
+      // Checkpoints before version 4 leave their pending sends in the parent's writes.
+      const writes = await this.pending(await readWrites(thread, record.namespace, record.parent));
+      const versions = Object.values(checkpoint.channel_versions);
+      checkpoint.channel_values[TASKS] = writes.flatMap(([, channel, value]) =>
+        channel === TASKS ? [value] : [],
+      );
+      checkpoint.channel_versions[TASKS] = versions.length ? maxChannelVersion(...versions) : 1;
+    }
+    return {
+      config: configOf(record, record.id),
+      checkpoint,
+      metadata: await this.serde.loadsTyped(...loaded.metadata),
+      ...(record.parent && { parentConfig: configOf(record, record.parent) }),
+      pendingWrites: await this.pending(loaded.writes),
+    };
+  }
+
+  private pending(writes: Write[]): Promise<CheckpointPendingWrite[]> {
+    return Promise.all(
+      writes.map(async ({ task, channel, value }): Promise<CheckpointPendingWrite> => [
+        task,
+        channel,
+        await this.serde.loadsTyped(...value),
+      ]),
+    );
+  }
+}

@@ -1,0 +1,255 @@
+// The keys of one thread. docs/internals/storage.md explains the layout and why it is safe.
+
+import { randomUUID } from "node:crypto";
+
+import { Conflict, Denied, type JsonObject, type KeyRecord } from "waggle-swarm";
+
+import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
+import { type Fetch, join, split, toBase64 } from "./chunks.js";
+import { type Connection, ignoreNotFound } from "./connection.js";
+import { digest, ordered } from "./keys.js";
+import {
+  type CheckpointRecord,
+  type ThreadRecord,
+  withChecksum,
+  withoutChecksum,
+} from "./records.js";
+
+const ATTEMPTS = 100;
+const GROUP_BYTES = 384 * 1024; // a group holds 512 KiB, with its keys
+const GROUP_KEYS = 250;
+const RECORD_BYTES_MAX = 32 * 1024; // a larger record is itself split into chunks
+const CACHED_THREADS_MAX = 1024;
+const CACHED_CHUNKS_MAX = 200_000;
+const OWN_KEY = /^(generation$|chunk\/[0-9a-f]{32}$|(checkpoint|writes)\/[0-9a-f]{32}\/)/;
+
+/** What exists for as long as the thread's key and its generation key have these versions. */
+export interface Known {
+  /** 0 if nothing is known. */
+  version: number;
+  generation: number;
+  chunks: Set<string>;
+  lastCheckpoint?: { key: string; record: CheckpointRecord };
+  lastWrite: Promise<void>;
+}
+
+/** A record to write, and the chunks that its references need. */
+export interface Draft {
+  key: string;
+  record: ThreadRecord;
+  chunks: Chunks;
+  ifVersion?: number;
+}
+
+/** A bounded cache, so that a writer sends only the chunks that are new. */
+export class KnownThreads {
+  private readonly threads = new Map<string, Known>(); // the least recently used first
+
+  use(name: string): Known {
+    const known = this.threads.get(name) ?? {
+      version: 0,
+      generation: 0,
+      chunks: new Set(),
+      lastWrite: Promise.resolve(),
+    };
+    this.threads.delete(name);
+    let total = 0;
+    for (const { chunks } of this.threads.values()) total += chunks.size;
+    for (const [oldest, { chunks }] of this.threads) {
+      if (total <= CACHED_CHUNKS_MAX && this.threads.size < CACHED_THREADS_MAX) break;
+      this.threads.delete(oldest);
+      total -= chunks.size;
+    }
+    this.threads.set(name, known);
+    return known;
+  }
+}
+
+export class Thread {
+  /** It exists while the thread does. */
+  readonly key: string;
+  readonly folder: string;
+  readonly generationKey: string;
+
+  constructor(
+    readonly connection: Connection,
+    private readonly cache: KnownThreads,
+    readonly name: string,
+    private readonly tokenOf: (key: string) => number | undefined,
+  ) {
+    this.key = `${connection.prefix}thread/${name}`;
+    this.folder = `${connection.prefix}data/${name}/`;
+    this.generationKey = `${this.folder}generation`;
+  }
+
+  checkpointsFolder(namespace: string): string {
+    return `${this.folder}checkpoint/${digest(namespace)}/`;
+  }
+
+  checkpointKey(namespace: string, id: string): string {
+    return this.checkpointsFolder(namespace) + ordered(id);
+  }
+
+  writesFolder(namespace: string, id: string): string {
+    return `${this.folder}writes/${digest(namespace, id)}/`;
+  }
+
+  chunkKey(hash: string): string {
+    return `${this.folder}chunk/${hash}`;
+  }
+
+  async exists(): Promise<boolean> {
+    return (await this.connection.versions(this.key))[0] !== 0;
+  }
+
+  readonly fetchChunks: Fetch = async (hashes) => {
+    const records = await this.connection.read(hashes.map((hash) => this.chunkKey(hash)));
+    const entries = records.map((stored, at): [string, Uint8Array] => {
+      checkUnsealed(stored);
+      const chunk = Buffer.from(stored.base64 ?? "", "base64");
+      if (chunkHash(chunk) !== hashes[at])
+        throw this.damaged(stored.key, stored.exists ? "has changed" : "is missing");
+      return [hashes[at], chunk];
+    });
+    return new Map(entries);
+  };
+
+  /** Adds the chunks of the record itself, if it has any, to `used`. */
+  async parse<Kind extends ThreadRecord>(stored: KeyRecord, used?: Set<string>): Promise<Kind> {
+    checkUnsealed(stored);
+    const text = withoutChecksum(stored.key, stored.value);
+    if (text === undefined) throw this.damaged(stored.key, "has changed");
+    const record = JSON.parse(text);
+    if (!record.packed) return record;
+    if (used) await addUsedChunks(used, record.packed, this.fetchChunks);
+    const [packed] = await join([record.packed], this.fetchChunks);
+    return JSON.parse(new TextDecoder().decode(packed![1]));
+  }
+
+  /** Commits the new chunks first and the record last. Starts over after a change. */
+  write(prepare: (known: Known) => Promise<Draft>): Promise<void> {
+    const known = this.cache.use(this.name);
+    const run = async () => {
+      for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        try {
+          if (!known.version) await this.survey(known);
+          return await this.send(await prepare(known), known);
+        } catch (error) {
+          ignoreConflict(error);
+          known.version = 0;
+        }
+      }
+      throw new Conflict(`thread '${this.name}' changes all the time; write it under hold()`);
+    };
+    return (known.lastWrite = known.lastWrite.then(run, run));
+  }
+
+  /** The first commit ends the thread. The rest only frees its keys. */
+  async delete(): Promise<void> {
+    await this.deleteKeys([this.key, this.generationKey]);
+    await this.clear();
+  }
+
+  /** Frees the keys of a deleted thread. A writer that creates it again does this first. */
+  async clear(): Promise<void> {
+    await this.deleteKeys(this.ownKeys("*"), { [this.key]: 0 }).catch(ignoreConflict);
+  }
+
+  /** The keys in the folder that a saver has written, and no others. */
+  async *ownKeys(glob: string): AsyncGenerator<string> {
+    for await (const key of this.connection.keys(this.folder + glob))
+      if (OWN_KEY.test(key.slice(this.folder.length))) yield key;
+  }
+
+  /** In order. These commits hold only deletions, which a full swarm still takes. */
+  async deleteKeys(
+    keys: Iterable<string> | AsyncIterable<string>,
+    dependsOn?: Record<string, number>,
+  ): Promise<void> {
+    const entries: JsonObject[] = [];
+    const flush = () => this.commit(entries.splice(0), dependsOn).catch(ignoreNotFound);
+    for await (const key of keys)
+      if (entries.push({ op: "delete", key }) === GROUP_KEYS) await flush();
+    if (entries.length > 0) await flush();
+  }
+
+  private damaged(key: string, problem: string): DamagedCheckpoint {
+    return new DamagedCheckpoint(
+      `thread '${this.name}' is damaged: '${key}' ${problem}; restore the key from its history, ` +
+        "or delete the thread",
+    );
+  }
+
+  /** Another writer, a prune, a revert or a restore may have changed any of it. */
+  private async survey(known: Known): Promise<void> {
+    let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
+    if (!version) await this.clear();
+    if (!version || !generation) {
+      const entry = { op: "put", key: this.generationKey, value: randomUUID() };
+      version = generation = await this.commit([this.touch(version), entry]);
+    }
+    const chunks = new Set<string>();
+    for await (const key of this.ownKeys("chunk/*"))
+      chunks.add(key.slice(key.lastIndexOf("/") + 1));
+    Object.assign(known, { version, generation, chunks, lastCheckpoint: undefined });
+  }
+
+  private async send({ key, record, chunks, ifVersion }: Draft, known: Known): Promise<void> {
+    let text = JSON.stringify(record);
+    const isLarge = Buffer.byteLength(text) > RECORD_BYTES_MAX;
+    if (isLarge) text = JSON.stringify({ packed: split(["json", Buffer.from(text)], chunks) });
+    const entries: JsonObject[] = [];
+    let size = 0;
+    for (const [hash, chunk] of chunks) {
+      if (known.chunks.has(hash)) continue;
+      if (size >= GROUP_BYTES || entries.length >= GROUP_KEYS) {
+        await this.advance(known, entries.splice(0));
+        size = 0;
+      }
+      const chunkKey = this.chunkKey(hash);
+      entries.push({ op: "put", key: chunkKey, base64: toBase64(chunk) });
+      size += chunk.length + chunkKey.length;
+    }
+    const condition: JsonObject = ifVersion === undefined ? {} : { if_version: ifVersion };
+    entries.push({ op: "put", key, value: withChecksum(key, text), ...condition });
+    await this.advance(known, entries);
+    for (const hash of chunks.keys()) known.chunks.add(hash);
+    if ("channels" in record) known.lastCheckpoint = isLarge ? undefined : { key, record };
+  }
+
+  private async advance(known: Known, entries: JsonObject[]): Promise<void> {
+    const dependsOn = { [this.generationKey]: known.generation };
+    known.version = await this.commit([this.touch(known.version), ...entries], dependsOn);
+  }
+
+  /** Each commit changes the thread's key, so a claim on that key fences them all. */
+  private touch(version: number): JsonObject {
+    return { op: "put", key: this.key, value: randomUUID(), if_version: version };
+  }
+
+  private async commit(entries: JsonObject[], dependsOn?: Record<string, number>): Promise<number> {
+    const options = { depends_on: dependsOn, token: this.tokenOf(this.key) };
+    try {
+      return (await this.connection.client.group(entries as never, options)).revision;
+    } catch (error) {
+      if (!(error instanceof Denied)) throw error;
+      const cause = {
+        claimed: "another run holds it; use hold() to wait for it",
+        stale_token: "this run no longer holds it",
+      }[error.reason ?? ""];
+      if (!cause) throw error;
+      throw new Denied(
+        `cannot write thread '${this.name}': ${cause} (${error.message})`,
+        error.reply,
+      );
+    }
+  }
+}
+
+function checkUnsealed({ key, type }: KeyRecord): void {
+  if (type === "sealed") throw new Denied(`cannot read '${key}': it is sealed with a group key`);
+}
+
+export function ignoreConflict(error: unknown): void {
+  if (!(error instanceof Conflict)) throw error;
+}
