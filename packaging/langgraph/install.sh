@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# Installs LangGraph below a build directory, for the demo, the tests and the benchmark.
+#
+#   install.sh BUILD typescript   prints a folder in which scripts can import it and waggle-swarm
+#   install.sh BUILD python       prints an interpreter that has it, or exits with 77
+set -euo pipefail
+
+build="$(readlink -f "${1:?usage: install.sh BUILD python|typescript}")"
+source="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
+target="$build/langgraph/${2:-}"
+mkdir -p "$build/langgraph"
+
+case "${2:-}" in
+    typescript)
+        tarball="$("$source/../../bindings/typescript/pack.sh" "$build/langgraph/package")"
+        mkdir -p "$target"
+        cp "$source"/package*.json "$source"/../../{examples,tests,bench}/langgraph/*.mjs "$target"
+        npm ci --prefix "$target" --ignore-scripts --prefer-offline --no-audit --no-fund \
+            --loglevel=error >&2
+        mkdir "$target/node_modules/waggle-swarm"
+        tar -xzf "$tarball" -C "$target/node_modules/waggle-swarm" --strip-components=1
+        echo "$target"
+        ;;
+    python)
+        # The native module was built for this interpreter's version.
+        python="$(sed -n 's/^_Python_EXECUTABLE:INTERNAL=//p' "$build/CMakeCache.txt")"
+        find_langgraph() {
+            for candidate in "$python" "$target/bin/python"; do
+                if "$candidate" -c 'from langgraph.graph import StateGraph' 2>/dev/null; then
+                    echo "$candidate"
+                    exit 0
+                fi
+            done
+        }
+        exec 9>"$target.lock"
+        flock 9
+        find_langgraph
+        if [[ -n $python ]] && command -v micromamba >/dev/null; then
+            version="$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')"
+            mapfile -t packages < <(grep -v '^#' "$source/conda-packages.txt")
+            micromamba create -y -q -p "$target" --override-channels -c conda-forge \
+                "python=$version" "${packages[@]}" >&2 || true
+            find_langgraph
+        fi
+        echo "LangGraph for Python cannot be imported, nor installed with micromamba" >&2
+        exit 77
+        ;;
+    *)
+        echo "usage: install.sh BUILD python|typescript" >&2
+        exit 2
+        ;;
+esac

@@ -1,0 +1,31 @@
+set(install "${PROJECT_SOURCE_DIR}/packaging/langgraph/install.sh" "${PROJECT_BINARY_DIR}")
+# LangGraph needs the global `crypto`, which Node 18 has only with this option.
+set(node NODE_OPTIONS=--experimental-global-webcrypto)
+set(project "${PROJECT_BINARY_DIR}/langgraph/typescript")
+file(MAKE_DIRECTORY "${project}")
+
+waggle_add_test(langgraph_typescript_install COMMAND ${install} typescript)
+waggle_add_test(langgraph_typescript_validation ENVIRONMENT ${node}
+  COMMAND node node_modules/vitest/vitest.mjs run --globals --testTimeout 60000 --hookTimeout 60000
+    validation.test.mjs)
+waggle_add_test(langgraph_typescript_saver COMMAND node saver_test.mjs ENVIRONMENT ${node})
+waggle_set_tests("_(validation|saver)$"
+  FIXTURES_REQUIRED langgraph_typescript WORKING_DIRECTORY "${project}")
+set_tests_properties(langgraph_typescript_install PROPERTIES FIXTURES_SETUP langgraph_typescript)
+
+set(demo "${python}" "${PROJECT_SOURCE_DIR}/examples/langgraph/demo.py" "${PROJECT_BINARY_DIR}")
+waggle_add_test(langgraph_typescript_demo COMMAND ${demo} --language typescript)
+# The demo installs the packages anew.
+waggle_set_tests("_typescript_" RESOURCE_LOCK langgraph_typescript)
+
+if(TARGET waggle_python)
+  set(launcher "${CMAKE_CURRENT_SOURCE_DIR}/with_langgraph.sh" "${PROJECT_BINARY_DIR}")
+  foreach(name IN ITEMS equivalence saver store)
+    waggle_add_test(langgraph_python_${name} ENVIRONMENT "PYTHONPATH=${python_path}"
+      COMMAND ${launcher} "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
+  endforeach()
+  waggle_add_test(langgraph_python_demo COMMAND ${launcher}
+    "${PROJECT_SOURCE_DIR}/examples/langgraph/demo.py" "${PROJECT_BINARY_DIR}" --language python)
+  waggle_set_tests("_python_" SKIP_RETURN_CODE 77)
+endif()
+waggle_long_tests(".")

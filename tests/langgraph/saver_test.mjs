@@ -1,0 +1,271 @@
+// The TypeScript saver under real graphs: holds, sizes, pruning and faults.
+
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import test from "node:test";
+
+import { AIMessage } from "@langchain/core/messages";
+import { Annotation, DeltaChannel, END, START, StateGraph } from "@langchain/langgraph";
+import { Conflict, Denied, Unavailable } from "waggle-swarm";
+import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
+
+import { Server } from "./server.mjs";
+
+const CONFIG = { configurable: { thread_id: "t", checkpoint_ns: "" } };
+const PATIENCE = 60_000;
+const State = Annotation.Root({
+  messages: Annotation({ reducer: (a, b) => a.concat(b), default: () => [] }),
+});
+
+function noise(seed, outputLength = 100_000) {
+  return new Uint8Array(createHash("shake128", { outputLength }).update(`${seed}`).digest());
+}
+
+function oneStep(checkpointer, state = State) {
+  const builder = new StateGraph(state).addNode("node", () => ({})).addEdge(START, "node");
+  return builder.compile({ checkpointer });
+}
+
+function put(saver, id, value, thread_id = "t") {
+  const checkpoint = { v: 4, id, channel_values: { c: value }, channel_versions: { c: id } };
+  return saver.put({ configurable: { thread_id } }, checkpoint, {}, { c: id });
+}
+
+async function latest(saver) {
+  return (await saver.get(CONFIG))?.channel_values.c;
+}
+
+async function listed(saver, ...args) {
+  const ids = [];
+  for await (const { checkpoint } of saver.list(...args)) ids.push(checkpoint.id);
+  return ids;
+}
+
+/** Ends the saver's calls between two commits, as a kill would. */
+function dyingAfter(saver, commits) {
+  const { client } = saver.connection;
+  const group = client.group.bind(client);
+  client.group = (...args) =>
+    commits-- > 0 ? group(...args) : Promise.reject(new Error("killed"));
+  return saver;
+}
+
+function scenario(name, body, start = (server) => server.start()) {
+  test(name, { timeout: 4 * PATIENCE }, async (context) => {
+    const [server, savers] = [new Server(), []];
+    context.after(() =>
+      Promise.all(savers.map((one) => one.close())).finally(() => server.close()),
+    );
+    await start(server);
+    const open = (options) => {
+      savers.push(new WaggleSaver({ url: server.url, timeout: PATIENCE, ...options }));
+      return savers.at(-1);
+    };
+    const run = (...args) => server.run(...args, "--coordinator", server.endpoint);
+    const keys = (glob = "langgraph/*") => run("state", "ls", glob).split("\n").filter(Boolean);
+    await body({ open, run, keys, server });
+  });
+}
+
+scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, run }) => {
+  const tool = ({ messages }) => ({
+    messages: [new AIMessage(Buffer.from(noise(messages.length, 10_000)).toString("hex"))],
+  });
+  const builder = new StateGraph(State)
+    .addNode("model", () => ({ messages: ["call"] }))
+    .addNode("tool", tool)
+    .addEdge(START, "model")
+    .addEdge("tool", "model")
+    .addConditionalEdges("model", ({ messages }) => (messages.length > 120 ? END : "tool"));
+  const graph = () => builder.compile({ checkpointer: open() });
+  const result = await graph().invoke({ messages: [] }, { ...CONFIG, recursionLimit: 200 });
+  assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes < 5 * 2 ** 20);
+  const { messages } = (await graph().getState(CONFIG)).values;
+  const contents = (all) => all.map((message) => message.content ?? message);
+  assert.deepEqual(contents(messages), contents(result.messages));
+  assert.equal(Object.getPrototypeOf(messages[1]), AIMessage.prototype);
+});
+
+scenario("a value of 20 MiB and a record with many channels read back", async ({ open }) => {
+  for (const [id, value] of [noise(1, 20 * 2 ** 20), new Uint8Array(20 * 2 ** 20)].entries()) {
+    await put(open(), `${id}`, value);
+    assert.equal(Buffer.compare(await latest(open()), value), 0);
+  }
+  const names = Array.from({ length: 1000 }, (_, n) => `channel ${n}`);
+  const values = Object.fromEntries(names.map((name) => [name, noise(name, 900)]));
+  const versions = Object.fromEntries(names.map((name) => [name, 1]));
+  const checkpoint = { v: 4, id: "2", channel_values: values, channel_versions: versions };
+  await open().put(CONFIG, checkpoint, {}, versions);
+  await open().prune("t");
+  assert.deepEqual(await open().get(CONFIG), checkpoint);
+});
+
+scenario("ids are any text, and are listed newest first", async ({ open }) => {
+  const long = "x".repeat(3000);
+  const ids = ["\0", " ", "*", "a", "a/b", "a?", long, `${long}a`, `${long}b`, "~", "ä", "😀"];
+  const saver = open();
+  for (const id of ids) await Promise.all([put(saver, id, id), put(saver, "1", id, id)]);
+  for (const [at, id] of ids.entries()) {
+    const before = { configurable: { checkpoint_id: id } };
+    assert.deepEqual(await listed(saver, CONFIG, { before }), ids.slice(0, at).reverse());
+    assert.equal((await saver.get({ configurable: { thread_id: id } })).channel_values.c, id);
+  }
+  assert.deepEqual(await listed(saver, { configurable: { thread_id: "t" } }), ids.reverse());
+});
+
+scenario(
+  "runs that hold the thread lose no message, also with one token",
+  async ({ open, server }) => {
+    const savers = [open({ token: server.token }), open({ token: server.token })];
+    const say = (saver, word) =>
+      saver.hold(CONFIG, () => oneStep(saver).invoke({ messages: [word] }, CONFIG), {
+        wait: PATIENCE,
+      });
+    const words = Array.from({ length: 40 }, (_, word) => word);
+    await Promise.all(words.map((word) => say(savers[word % 2], word)));
+    const { messages } = (await oneStep(savers[0]).getState(CONFIG)).values;
+    assert.deepEqual(
+      messages.sort((a, b) => a - b),
+      words,
+    );
+  },
+  (server) => {
+    const file = join(server.directory, "tokens");
+    server.token = server.run("token", "new", "ada", "--tokens", file);
+    return server.start("", "--http-tokens", file);
+  },
+);
+
+scenario("a held thread refuses every other writer", async ({ open }) => {
+  const saver = open();
+  let holding;
+  const release = await new Promise((held) => {
+    holding = saver.hold("t", async () => {
+      await put(saver, "1", "mine");
+      await saver.prune("t");
+      await assert.rejects(saver.hold("t", assert.fail), /inside another/);
+      await new Promise(held);
+    });
+  });
+  for (const other of [saver, open()]) {
+    await assert.rejects(other.hold("t", assert.fail), Conflict);
+    await assert.rejects(other.prune("t"), Conflict);
+    await assert.rejects(put(other, "2", "theirs"), /another run holds it/);
+    await assert.rejects(other.deleteThread("t"), Denied);
+    await other.sweep();
+  }
+  release();
+  await holding;
+  assert.equal(await latest(saver), "mine");
+});
+
+scenario("a paused owner is told, and its late checkpoint is refused", async ({ open, run }) => {
+  const saver = open();
+  async function work({ signal }) {
+    // This blocks the event loop until the claim has expired and another holder has had it.
+    const token = run("claim", "take", "langgraph/thread/t", "--wait", "60s");
+    run("claim", "release", "langgraph/thread/t", "--token", token);
+    await assert.rejects(put(saver, "1", "late"), /no longer holds it/);
+    if (!signal.aborted) await once(signal, "abort");
+  }
+  await assert.rejects(saver.hold("t", work, { ttl: "1s" }), Denied);
+  assert.equal(await latest(saver), undefined);
+});
+
+scenario("interrupted deletions, prunes and puts are swept", async ({ open, keys }) => {
+  const fill = async () => {
+    for (let id = 0; id < 8; id++) await put(open(), `${id}`, noise(id, 300_000));
+  };
+  await fill();
+  await assert.rejects(dyingAfter(open(), 2).prune("t"), /killed/);
+  await assert.rejects(put(dyingAfter(open(), 2), "9", noise(9, 2_000_000)), /killed/);
+  await open().sweep();
+  assert.deepEqual(await latest(open()), noise(7, 300_000));
+  assert(keys().length < 130);
+  await fill();
+  await assert.rejects(dyingAfter(open(), 2).deleteThread("t"), /killed/);
+  assert.deepEqual(await listed(open(), {}), []);
+  await open().sweep();
+  assert.deepEqual(keys(), []);
+});
+
+scenario("a writer sends again the chunks that another has pruned", async ({ open }) => {
+  const saver = open();
+  for (const id of [1, 2]) await put(saver, `${id}`, noise(id));
+  await open().prune(["t"]);
+  await put(saver, "3", noise(1));
+  assert.deepEqual(await latest(open()), noise(1));
+});
+
+scenario("a writer sends again the chunks that a restore has lost", async (tools) => {
+  const { open, server } = tools;
+  const [saver, snapshot] = [open(), join(server.directory, "snapshot")];
+  await put(saver, "1", noise(1));
+  server.run("snapshot", "save", snapshot, "--store", server.data);
+  await put(saver, "2", noise(2));
+  await server.restore(snapshot);
+  await put(saver, "3", noise(2));
+  assert.deepEqual(await latest(open()), noise(2));
+});
+
+scenario("pruning keeps the state of a delta channel", async ({ open }) => {
+  const messages = new DeltaChannel((all, writes) => all.concat(...writes), {
+    snapshotFrequency: 4,
+  });
+  const saver = open();
+  const graph = oneStep(saver, Annotation.Root({ messages }));
+  const said = [];
+  for (let word = 0; word < 10; word++) {
+    said.push(word);
+    await graph.invoke({ messages: [word] }, CONFIG);
+    await saver.prune("t");
+    assert.deepEqual((await graph.getState(CONFIG)).values.messages, said);
+  }
+  assert((await listed(saver, CONFIG)).length < 15);
+});
+
+scenario(
+  "a full swarm refuses a checkpoint whole, and still frees threads",
+  async ({ open }) => {
+    const saver = open();
+    await put(saver, "1", noise(1));
+    const tooLarge = put(open({ timeout: "6s" }), "2", noise(2, 4 * 2 ** 20));
+    await assert.rejects(tooLarge, /state_bytes_max/);
+    assert.deepEqual(await latest(saver), noise(1));
+    await saver.prune("t");
+    await put(saver, "2", noise(2));
+  },
+  (server) => server.start('[limits]\nstate_bytes_max = "2MiB"\n', "--timeout", "2s"),
+);
+
+scenario("a missing or changed key is named", async ({ open, run, keys }) => {
+  for (const [glob, problem, verb, ...value] of [
+    ["*/chunk/*", "is missing", "rm"],
+    ["*/chunk/*", "has changed", "put", "x"],
+    ["*/checkpoint/*", "has changed", "put", "{}"],
+  ]) {
+    await put(open(), "1", noise(1));
+    const [key] = keys(glob);
+    run("state", verb, key, ...value);
+    const isNamed = (e) =>
+      e instanceof DamagedCheckpoint && e.message.includes(`${key}' ${problem}`);
+    await assert.rejects(latest(open()), isNamed);
+    await open().deleteThread("t");
+  }
+});
+
+scenario("an unreachable server is an error, and not an empty thread", async ({ open, server }) => {
+  await server.close();
+  const saver = open({ timeout: "300ms" });
+  await assert.rejects(latest(saver), Unavailable);
+  await assert.rejects(put(saver, "1", "lost"), Unavailable);
+});
+
+scenario("CommonJS gets a saver too", async ({ open, server }) => {
+  const { WaggleSaver: Required } = createRequire(import.meta.url)("waggle-swarm/langgraph");
+  await put(new Required({ url: server.url }), "1", "required");
+  assert.equal(await latest(open()), "required");
+});

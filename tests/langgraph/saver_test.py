@@ -1,0 +1,519 @@
+"""The Python saver under real graphs: holds, sizes, pruning and faults."""
+
+import asyncio
+import contextvars
+import itertools
+import operator
+import pathlib
+import random
+import re
+import signal
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Annotated, TypedDict
+from unittest import mock
+
+from langgraph.graph import END, START, StateGraph
+from langgraph.types import Command, Send, interrupt
+
+import waggle
+from program import PATIENCE, Case, main
+from waggle.langgraph import DamagedCheckpoint, WaggleSaver
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+CONFIG = {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}
+PAUSED_OWNER = """
+import sys, waggle, saver_test
+from waggle.langgraph import WaggleSaver
+saver = WaggleSaver(sys.argv[1])
+try:
+    with saver.hold("t", ttl=1):
+        print("holding", flush=True)
+        input()
+        saver_test.put(saver, "9", "late")
+except waggle.Denied as error:
+    print(error)
+"""
+
+
+class State(TypedDict):
+    messages: Annotated[list, operator.add]
+
+
+def one_step(saver, node=lambda state: {}):
+    return StateGraph(State).add_node("node", node).add_edge(START, "node").compile(saver)
+
+
+def put(saver, id, value, parent=None, metadata=None, config=CONFIG):
+    """Without a value, the channel is left empty, as a delta channel is."""
+    checkpoint = {"v": 4, "id": id, "ts": "", "channel_versions": {"c": id}, "versions_seen": {},
+                  "channel_values": {} if value is None else {"c": value}}
+    config = {"configurable": {**config["configurable"], "checkpoint_id": parent}}
+    return saver.put(config, checkpoint, metadata or {}, {"c": id})
+
+
+def latest(saver):
+    found = saver.get(CONFIG)
+    return found and found["channel_values"].get("c")
+
+
+def noise(seed, size=100_000):
+    return random.Random(seed).randbytes(size)
+
+
+class Killed(BaseException):
+    pass
+
+
+def dying_after(saver, commits):
+    """Ends a call between two commits, as a kill would."""
+    call, counter = saver._connection._call, itertools.count()
+
+    def guarded(op, *arguments):
+        if op == "group" and next(counter) >= commits:
+            raise Killed
+        return call(op, *arguments)
+
+    return mock.patch.object(saver._connection, "_call", guarded)
+
+
+class SaverCase(Case):
+    config = ""
+
+    def setUp(self):
+        super().setUp()
+        self.server = self.serve(config=self.config)
+        self.saver = self.opened()
+
+    def opened(self, **options):
+        return self.enterContext(WaggleSaver(self.endpoint, **{"timeout": PATIENCE, **options}))
+
+    def keys(self, glob="langgraph/*"):
+        return self.out("state", "ls", glob).split()
+
+    def state_bytes(self):
+        return self.json("status")["swarms"][0]["state_bytes"]
+
+
+class GraphTest(SaverCase):
+    def test_the_manual_prints_what_its_comments_say(self):
+        page = (ROOT / "docs/clients/langgraph.md").read_text()
+        code = "".join(re.findall(r"^```python\n(.*?)^```", page, re.M | re.S))
+        with mock.patch.dict("os.environ", WAGGLE_COORDINATOR=self.endpoint):
+            printed = subprocess.check_output([sys.executable, "-c", code], text=True)
+        self.assertEqual(printed.splitlines(), re.findall(r"print\(.*  # (.*)", code))
+
+    def test_sixty_tool_calls_of_20_kb_take_under_5_mib(self):
+        def tool(state):
+            return {"messages": [noise(len(state["messages"]), 10_000).hex()]}
+
+        builder = StateGraph(State).add_node("model", lambda state: {"messages": ["call"]})
+        builder.add_node(tool).add_edge(START, "model").add_edge("tool", "model")
+        builder.add_conditional_edges(
+            "model", lambda state: END if len(state["messages"]) > 120 else "tool")
+        result = builder.compile(self.saver).invoke({"messages": []},
+                                                    {**CONFIG, "recursion_limit": 200})
+        self.assertLess(self.state_bytes(), 5 * 2**20)
+        history = [*builder.compile(self.opened()).get_state_history(CONFIG)]
+        self.assertEqual(len(history), 123)
+        for step, state in enumerate(reversed(history[:-1])):
+            self.assertEqual(state.values["messages"], result["messages"][:step])
+
+    def test_a_value_of_20_mib_and_a_record_with_many_channels_read_back(self):
+        for id, value in enumerate((noise(1, 20 * 2**20), bytes(20 * 2**20))):
+            put(self.saver, str(id), value)
+            self.assertEqual(latest(self.opened()), value)
+        values = {f"channel {n}": noise(n, 900) for n in range(1000)}
+        versions = dict.fromkeys(values, 1)
+        self.saver.put(CONFIG, {"id": "2", "channel_values": values, "channel_versions": versions},
+                       {}, versions)
+        self.saver.prune(["t"])
+        self.assertEqual(self.opened().get(CONFIG)["channel_values"], values)
+
+    def test_interrupts_subgraphs_and_parallel_tasks_resume_in_another_saver(self):
+        def graph(saver):
+            inner = one_step(None, lambda state: {"messages": [interrupt("approve?")]})
+            builder = StateGraph(State).add_node("inner", inner).add_edge("work", "inner")
+            builder.add_node("work", lambda n: {"messages": [n]})
+            builder.add_conditional_edges(START, lambda _: [Send("work", n) for n in range(20)])
+            return builder.compile(saver)
+
+        self.assertIn("__interrupt__", graph(self.saver).invoke({"messages": []}, CONFIG))
+        self.saver.prune(["t"])
+        result = asyncio.run(graph(self.opened()).ainvoke(Command(resume="yes"), CONFIG))
+        self.assertEqual(result["messages"], [*range(20), *range(20), "yes"])
+
+    def test_forks_of_one_checkpoint_keep_their_own_values(self):
+        graph = one_step(self.saver)
+        graph.invoke({"messages": ["root"]}, CONFIG)
+        root = graph.get_state(CONFIG).config
+        forks = [graph.update_state(root, {"messages": [name]}) for name in "ab"]
+        self.assertEqual([graph.get_state(fork).values["messages"] for fork in forks],
+                         [["root", "a"], ["root", "b"]])
+
+    def test_a_thread_is_copied_and_a_run_is_deleted(self):
+        first = put(self.saver, "1", noise(1), metadata={"run_id": "one"})
+        self.saver.put_writes(first, [("c", noise(2))], "task")
+        put(self.saver, "2", noise(3), "1", {"run_id": "two"})
+        self.saver.copy_thread("t", "copy")
+        copy = {"configurable": {"thread_id": "copy"}}
+        self.assertEqual(*([(one.checkpoint, one.metadata, one.pending_writes)
+                            for one in self.saver.list(config)] for config in (CONFIG, copy)))
+        self.saver.delete_for_runs(["two"])
+        put(self.saver, "3", "own", config=copy)
+        self.assertRaisesRegex(waggle.Conflict, "of its own", self.saver.copy_thread, "t", "copy")
+        self.assertEqual([one.checkpoint["id"] for one in self.saver.list(None)], ["3", "1", "1"])
+
+
+class HoldTest(SaverCase):
+    def test_writers_that_hold_the_thread_lose_no_message(self):
+        def say(saver, word):
+            with saver.hold(CONFIG, wait=PATIENCE):
+                one_step(saver).invoke({"messages": [word]}, CONFIG)
+
+        async def say_async(saver, word):
+            async with saver.ahold("t", wait=PATIENCE):
+                await one_step(saver).ainvoke({"messages": [word]}, CONFIG)
+
+        async def say_all():
+            await asyncio.gather(*map(say_async, savers, range(20, 40)))
+
+        savers = [self.saver, self.opened()] * 10
+        with ThreadPoolExecutor(4) as pool:
+            blocking = pool.map(say, savers, range(20))
+            asyncio.run(say_all())
+            [*blocking]
+        self.assertCountEqual(one_step(self.saver).get_state(CONFIG).values["messages"], range(40))
+
+    def test_every_write_of_a_blocking_run_carries_the_token(self):
+        def graph(node):
+            builder = StateGraph(State).add_node("inner", one_step(None)).add_node("work", node)
+            builder.add_conditional_edges(START, lambda _: [Send("work", n) for n in range(3)])
+            return builder.add_edge("work", "inner").compile(self.saver)
+
+        def slow(n):
+            time.sleep(0.05)
+            return {"messages": [n]}
+
+        for mode, durability in zip(("values", "messages", "custom"), ("sync", "async", "exit")):
+            config = {"configurable": {"thread_id": mode}}
+            with self.saver.hold(config):
+                [*graph(slow).stream({"messages": []}, config, stream_mode=mode, subgraphs=True,
+                                     durability=durability)]
+                self.saver.get_tuple(config)
+            self.assertEqual(config, {"configurable": {"thread_id": mode}})
+            self.assertEqual(graph(slow).get_state(config).values["messages"], 2 * [0, 1, 2])
+
+        def after_the_claim(n):
+            self.waggle("claim", "release", "langgraph/thread/t", "--token", held.token)
+            return {"messages": ["stale"]}
+
+        with self.assertRaises(waggle.Denied), self.saver.hold("t") as held:
+            graph(after_the_claim).invoke({"messages": []}, CONFIG, durability="sync")
+        self.assertEqual(graph(slow).get_state(CONFIG).values["messages"], [])
+
+    def test_a_held_thread_refuses_every_other_writer(self):
+        other = self.opened()
+        with self.saver.hold("t"), ThreadPoolExecutor(1) as elsewhere:
+            config = put(self.saver, "1", "mine")
+            with self.assertRaisesRegex(waggle.Conflict, "inside another"), self.saver.hold("t"):
+                self.fail("the thread was held twice")
+            for saver, (error, call) in itertools.product((self.saver, other), (
+                    (waggle.Conflict, lambda saver: self.enterContext(saver.hold("t"))),
+                    (waggle.Conflict, lambda saver: saver.prune(["t"])),
+                    (waggle.Denied, lambda saver: put(saver, "2", "theirs")),
+                    (waggle.Denied, lambda saver: saver.put_writes(config, [("c", 1)], "task")),
+                    (waggle.Denied, lambda saver: saver.delete_thread("t")))):
+                self.assertRaises(error, elsewhere.submit(call, saver).result)
+            elsewhere.submit(other.sweep).result()
+            self.saver.prune(["t"])
+        self.assertEqual(latest(other), "mine")
+        put(other, "2", "theirs")
+
+    def test_savers_with_one_key_exclude_each_other(self):
+        for name in ("hive", "ada"):
+            self.out("keys", "new", f"{name}.key", coordinator=False)
+        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--authorized-keys",
+                 "authorized_keys", coordinator=False)
+        self.serve("--memory", "--key", "hive.key")
+        keys = {"key": self.directory / "ada.key",
+                "coordinator_key": self.directory / "hive.key.pub"}
+        agents = [self.enterContext(waggle.Agent("ada", self.endpoint, any_instance=True,
+                                                 timeout=PATIENCE, **keys)) for _ in range(2)]
+        self.assertEqual([agent.id for agent in agents], ["ada", "ada~2"])
+        savers = [self.enterContext(WaggleSaver(agent)) for agent in agents]
+        with savers[0].hold("t"), ThreadPoolExecutor(1) as elsewhere:
+            for saver in savers:
+                attempt = elsewhere.submit(self.enterContext, saver.hold("t"))
+                self.assertRaises(waggle.Conflict, attempt.result)
+            put(savers[0], "1", "mine")
+        self.assertEqual(latest(savers[1]), "mine")
+
+    def test_a_paused_owner_loses_the_thread_and_its_late_checkpoint(self):
+        owner = self.enterContext(subprocess.Popen(
+            [sys.executable, "-c", PAUSED_OWNER, self.endpoint], cwd=pathlib.Path(__file__).parent,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(owner.kill)
+        self.assertEqual(owner.stdout.readline(), "holding\n")
+        owner.send_signal(signal.SIGSTOP)
+        with self.saver.hold("t", wait=PATIENCE):
+            put(self.saver, "1", "in time")
+        owner.send_signal(signal.SIGCONT)
+        self.assertIn("this run no longer holds it", owner.communicate("\n", PATIENCE)[0])
+        self.assertEqual(latest(self.saver), "in time")
+
+    def test_a_cancelled_wait_does_not_take_the_thread(self):
+        async def wait_briefly():
+            async with asyncio.timeout(0.3), self.opened().ahold("t", wait=PATIENCE):
+                self.fail("the thread was held twice")
+
+        with ThreadPoolExecutor(1) as elsewhere, self.saver.hold("t"):
+            self.assertRaises(TimeoutError, elsewhere.submit(asyncio.run, wait_briefly()).result)
+        with self.saver.hold("t", wait=10):
+            put(self.saver, "1", "free")
+
+    def test_a_saver_keeps_nothing_of_other_threads(self):
+        with self.saver.hold("t"):
+            put(self.opened(), "1", noise(1), config={"configurable": {"thread_id": "other"}})
+            self.assertEqual(self.json("agent", "ls")["agents"], [])
+        self.assertIsNotNone(self.saver.get({"configurable": {"thread_id": "other"}}))
+        self.assertEqual(self.saver._cache._threads, {})
+
+    def test_a_hold_outlasts_an_outage_longer_than_its_ttl(self):
+        with self.saver.hold("t", ttl=4) as held:
+            self.server.signal(signal.SIGKILL)
+            self.server.wait()
+            time.sleep(5)
+            self.serve(listen=self.endpoint)
+            time.sleep(5)
+            put(self.saver, "1", "still mine")
+        self.assertFalse(held.lost)
+
+    def test_a_stream_that_runs_in_changing_contexts_carries_the_token_in_its_config(self):
+        def stream():
+            with self.saver.hold("t") as held:
+                yield
+                yield from one_step(self.saver).stream({"messages": ["hello"]}, held.config)
+
+        items = stream()
+        while contextvars.copy_context().run(next, items, "end") != "end":
+            pass
+        state = one_step(self.saver).get_state(CONFIG)
+        self.assertEqual((state.values["messages"], state.next), (["hello"], ()))
+        self.assertNotIn("waggle", str(state.metadata))
+
+    def test_a_run_that_outlives_its_block_is_fenced_but_later_work_is_not(self):
+        def hold_and_put():
+            put(self.saver, "y", "unheld")
+            with self.saver.hold("t"):
+                put(self.saver, "z", "later")
+
+        with self.saver.hold("t"):
+            context = contextvars.copy_context()
+            run = one_step(self.saver).stream({"messages": []}, CONFIG, stream_mode="values",
+                                              durability="sync")
+            next(run)
+        self.assertRaises(waggle.Denied, list, run)
+        context.run(hold_and_put)
+        self.assertEqual(latest(self.saver), "later")
+
+
+class CleanUpTest(SaverCase):
+    def fill(self):
+        for id in range(8):
+            config = put(self.saver, str(id), noise(id, 300_000), str(id - 1) if id else None)
+            self.saver.put_writes(config, [("c", noise(-id - 1, 5000))], "task")
+
+    def each_kill(self, call):
+        """Yields after each possible interruption of the call."""
+        for commits in itertools.count():
+            self.fill()
+            try:
+                with dying_after(self.saver, commits):
+                    call()
+                return self.assertGreater(commits, 2)
+            except Killed:
+                yield commits
+
+    def test_an_interrupted_deletion_shows_nothing_and_is_finished_later(self):
+        for commits in self.each_kill(lambda: self.saver.delete_thread("t")):
+            self.assertEqual(len([*self.opened().list(None)]), 0 if commits else 8)
+            self.opened().sweep() if commits % 2 else self.opened().delete_thread("t")
+            self.assertEqual(self.keys(), [])
+
+    def test_a_thread_that_is_created_again_inherits_nothing(self):
+        self.fill()
+        with dying_after(self.saver, 1):
+            self.assertRaises(Killed, self.saver.delete_thread, "t")
+        put(self.opened(), "0", "new")
+        self.assertEqual([(one.checkpoint["id"], one.pending_writes)
+                          for one in self.saver.list(CONFIG)], [("0", [])])
+        self.assertEqual(self.keys("*/chunk/*"), [])
+
+    def test_an_interrupted_prune_leaves_whole_checkpoints_and_is_finished_later(self):
+        self.fill()
+        self.saver.prune(["t"])
+        pruned = self.keys()
+        self.assertLess(len(pruned), 130)
+        for _ in self.each_kill(lambda: self.saver.prune(["t"])):
+            for one in self.opened().list(CONFIG):
+                id = int(one.checkpoint["id"])
+                self.assertEqual(one.checkpoint["channel_values"]["c"], noise(id, 300_000))
+                self.assertEqual(len(one.pending_writes), 1)
+            self.saver.prune(["t"])
+            self.assertEqual(self.keys(), pruned)
+
+    def test_an_interrupted_put_shows_nothing_and_its_chunks_are_swept(self):
+        put(self.saver, "1", "small")
+        with dying_after(self.saver, 2):
+            self.assertRaises(Killed, put, self.saver, "2", noise(1, 2_000_000))
+        self.assertEqual(latest(self.opened()), "small")
+        self.assertNotEqual(self.keys("*/chunk/*"), [])
+        self.saver.sweep()
+        self.assertEqual((self.keys("*/chunk/*"), latest(self.saver)), ([], "small"))
+
+    def test_a_writer_sends_again_the_chunks_that_another_has_pruned(self):
+        put(self.saver, "1", noise(1))
+        put(self.saver, "2", noise(2))
+        self.opened().prune(["t"])
+        put(self.saver, "3", noise(1))
+        self.assertEqual(latest(self.opened()), noise(1))
+
+    def test_readers_see_whole_checkpoints_while_the_holder_writes_and_prunes(self):
+        def write():
+            with self.saver.hold("t"):
+                for id in range(1, 40):
+                    put(self.saver, f"{id:02}", noise(id))
+                    self.saver.prune(["t"])
+
+        put(self.saver, "00", noise(0))
+        reader = self.opened()
+        with ThreadPoolExecutor(1) as pool:
+            writing = pool.submit(write)
+            while not writing.done():
+                found = reader.get(CONFIG)
+                self.assertEqual(found["channel_values"]["c"], noise(int(found["id"])))
+            writing.result()
+
+    def test_a_sweep_leaves_the_keys_of_others_alone(self):
+        self.out("state", "put", "langgraph/data/users/1", "mine")
+        nested = self.opened(prefix="langgraph/data/")
+        put(nested, "1", noise(1))
+        self.saver.sweep()
+        self.assertEqual(latest(nested), noise(1))
+        self.assertEqual(self.keys("*/users/*"), ["langgraph/data/users/1"])
+
+    def test_sweeps_disturb_no_writer(self):
+        def write(prefix):
+            saver = self.opened()
+            for id in range(6):
+                put(saver, f"{prefix}{id}", noise(f"{prefix}{id}", 500_000))
+
+        with ThreadPoolExecutor(2) as pool:
+            writers = [pool.submit(write, prefix) for prefix in "ab"]
+            while not all(one.done() for one in writers):
+                self.saver.sweep()
+                time.sleep(0.05)
+        self.assertEqual([one.result() for one in writers], [None, None])
+        self.assertEqual([one.checkpoint["channel_values"]["c"] == noise(one.checkpoint["id"],
+                                                                         500_000)
+                          for one in self.saver.list(CONFIG)], [True] * 12)
+
+    def test_a_damaged_thread_does_not_stop_the_sweep_of_others(self):
+        put(self.saver, "1", "value", config={"configurable": {"thread_id": "a"}})
+        self.out("state", "put", self.keys("*/checkpoint/*")[0], "damage")
+        self.fill()
+        with dying_after(self.saver, 1):
+            self.assertRaises(Killed, self.saver.delete_thread, "t")
+        self.assertRaises(DamagedCheckpoint, self.saver.sweep)
+        self.assertEqual(self.keys("langgraph/data/t/*"), [])
+
+    def test_an_interrupted_deletion_of_a_run_leaves_none_of_its_writes(self):
+        for id in range(100, 230):
+            config = put(self.saver, str(id), "value", metadata={"run_id": "run"})
+            self.saver.put_writes(config, [("c", 1)], "task")
+        with dying_after(self.saver, 1):
+            self.assertRaises(Killed, self.saver.delete_for_runs, ["run"])
+        self.saver.delete_for_runs(["run"])
+        self.assertEqual(self.keys("langgraph/data/*"), [])
+
+    def test_pruning_keeps_the_ancestors_of_a_delta_channel(self):
+        delta = {"counters_since_delta_snapshot": {"c": [1, 1]}}
+        for id, value in enumerate(["old", None, "snapshot", None, None]):
+            put(self.saver, str(id), value, str(id - 1) if id else None, None if value else delta)
+        self.saver.prune(["t"])
+        self.assertEqual([one.checkpoint["id"] for one in self.saver.list(CONFIG)], ["4", "3", "2"])
+
+
+class FaultTest(SaverCase):
+    config = '[limits]\nstate_bytes_max = "2MiB"\n'
+
+    def test_a_full_swarm_refuses_a_checkpoint_whole_and_still_frees_threads(self):
+        for free in (self.saver.prune, self.saver.delete_thread):
+            put(self.saver, "1", noise(1))
+            with self.assertRaisesRegex(waggle.Overloaded, "state_bytes_max"):
+                put(self.opened(timeout=3), "2", noise(2, 4 * 2**20))
+            self.assertEqual(latest(self.saver), noise(1))
+            free("t")
+            put(self.saver, "1", noise(1))
+
+    def test_a_missing_or_changed_key_is_named(self):
+        for glob, damage, problem in (("*/chunk/*", ["rm"], "is missing"),
+                                      ("*/chunk/*", ["put", "x"], "has changed"),
+                                      ("*/checkpoint/*", ["put", "{}"], "has changed"),
+                                      ("*/writes/*", ["put", "[1"], "has changed")):
+            self.saver.put_writes(put(self.saver, "1", noise(1)), [("c", 1)], "task")
+            key = self.keys(glob)[0]
+            self.out("state", damage[0], key, *damage[1:])
+            self.assertRaisesRegex(DamagedCheckpoint, f"{key}' {problem}", latest, self.saver)
+            self.saver.delete_thread("t")
+
+    def test_every_edit_of_a_record_is_noticed(self):
+        self.saver.put_writes(put(self.saver, "1", noise(1)), [("c", noise(2))], "task")
+        rng, client = random.Random(1), self.saver._connection
+        for key in self.keys("*/checkpoint/*") + self.keys("*/writes/*"):
+            text = client.get_record(key)["value"]
+            for at in rng.sample(range(len(text)), 100):
+                for edited in (text[:at], text[:at] + chr(ord(text[at]) ^ 1) + text[at + 1:]):
+                    client.put(key, edited)
+                    self.assertRaises(DamagedCheckpoint, latest, self.saver)
+            client.put(key, text)
+
+    def test_a_writer_sends_again_the_chunks_that_a_restore_has_lost(self):
+        snapshot, restored = self.directory / "snapshot", self.directory / "restored"
+        put(self.saver, "1", noise(1))
+        self.out("snapshot", "save", snapshot, "--store", self.directory / "coordinator",
+                 coordinator=False)
+        put(self.saver, "2", noise(2), "1")
+        self.server.end()
+        self.out("snapshot", "restore", snapshot, "--store", restored, coordinator=False)
+        self.serve("--data", restored, listen=self.endpoint)
+        self.opened().put_writes(put(self.opened(), "1", noise(1)), [("c", 1)], "task")
+        put(self.saver, "3", noise(2), "2")
+        self.assertEqual(latest(self.opened()), noise(2))
+
+    def test_a_writer_sends_again_the_chunks_that_a_revert_has_deleted(self):
+        put(self.saver, "1", noise(1))
+        revision = self.json("state", "get", "langgraph/thread/t")["version"]
+        put(self.saver, "2", noise(2), "1")
+        self.out("revert", "--by", "~client", "--since", revision)
+        self.assertEqual(latest(self.saver), noise(1))
+        put(self.saver, "3", noise(2), "1")
+        self.assertEqual(latest(self.opened()), noise(2))
+
+    def test_an_unreachable_coordinator_is_named_and_a_restart_is_survived(self):
+        put(self.saver, "1", "kept")
+        impatient = self.opened(timeout=1)
+        self.server.signal(signal.SIGKILL)
+        self.server.wait()
+        for call in (lambda: latest(impatient), lambda: put(impatient, "2", "lost"),
+                     impatient.hold("t").__enter__):
+            self.assertRaisesRegex((waggle.Unavailable, waggle.Timeout), self.endpoint, call)
+        self.serve(listen=self.endpoint)
+        self.assertEqual(latest(self.saver), "kept")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,104 @@
+"""What the store does beyond the in-memory one: timestamps, expiry, sharing and errors."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+from langgraph.store.base import GetOp, PutOp
+
+import waggle
+from program import PATIENCE, Case, main
+from waggle.langgraph import WaggleStore
+
+NOTES = ("users", "ada")
+
+
+class StoreTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.server = self.serve()
+        self.store = self.opened()
+
+    def opened(self, **options):
+        return self.enterContext(WaggleStore(self.endpoint, **{"timeout": PATIENCE, **options}))
+
+    def record(self):
+        [record] = self.json("state", "ls", "langgraph/store/*")["records"]
+        return record
+
+    def test_another_store_updates_an_item_and_keeps_its_creation_time(self):
+        self.store.put(NOTES, "tea", {"likes": "green"})
+        first = self.store.get(NOTES, "tea")
+        self.opened().put(NOTES, "tea", {"likes": "black"})
+        second = self.store.get(NOTES, "tea")
+        self.assertEqual((second.value, second.created_at), ({"likes": "black"}, first.created_at))
+        self.assertGreater(second.updated_at, first.updated_at)
+
+    def test_an_item_expires_after_its_minutes(self):
+        self.store.put(NOTES, "kept", {})
+        self.opened(ttl={"default_ttl": 0.005}).put(NOTES, "brief", {})
+        self.until(lambda: self.store.get(NOTES, "brief", refresh_ttl=False) is None, "the expiry")
+        self.assertEqual([item.key for item in self.store.search(NOTES)], ["kept"])
+
+    def test_reads_renew_the_time_to_live_unless_told_not_to(self):
+        self.store.put(NOTES, "tea", {}, ttl=10)
+        written = self.record()
+        self.assertEqual(written["metadata"]["~ttl_ms"], "600000")
+        self.store.get(NOTES, "tea", refresh_ttl=False)
+        self.assertEqual(self.record(), written)
+        for read in (lambda: self.store.get(NOTES, "tea"), lambda: self.store.search(NOTES)):
+            version = self.record()["version"]
+            read()
+            self.assertGreater(self.record()["version"], version)
+            self.assertEqual(self.record()["value"], written["value"])
+        self.store.put(NOTES, "tea", {})
+        self.assertNotIn("metadata", self.record())
+
+    def test_reads_succeed_in_a_full_swarm_without_renewing(self):
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "1MiB"\n')
+        store = self.opened()
+        for key in "ab":
+            store.put(NOTES, key, {"text": "x" * 600_000}, ttl=10)
+        self.assertEqual([item.key for item in self.opened(timeout=3).search(NOTES)], ["a", "b"])
+
+    def test_the_reads_of_a_batch_do_not_see_its_writes(self):
+        ops = [PutOp(NOTES, "tea", {"n": 1}), PutOp(NOTES, "tea", {"n": 2}), GetOp(NOTES, "tea")]
+        self.assertEqual(self.store.batch(ops), [None, None, None])
+        self.assertEqual(self.store.get(NOTES, "tea").value, {"n": 2})
+
+    def test_concurrent_puts_of_one_item_all_succeed(self):
+        with ThreadPoolExecutor(4) as pool:
+            [*pool.map(lambda n: self.store.put(NOTES, "tea", {"n": n}), range(40))]
+        self.assertIn(self.store.get(NOTES, "tea").value["n"], range(40))
+
+    def test_items_without_an_embedding_follow_the_ranked_ones(self):
+        vectors = {"north": [1, 0], "east": [0, 1], "northeast": [1, 1]}
+        store = self.opened(index={"dims": 2, "fields": ["way"],
+                                   "embed": lambda texts: [vectors[text] for text in texts]})
+        store.put(NOTES, "plain", {"way": "north"}, index=False)
+        for way in ("east", "northeast"):
+            store.put(NOTES, way, {"way": way})
+        found = store.search(NOTES, query="north")
+        self.assertEqual([(one.key, one.score and round(one.score, 2)) for one in found],
+                         [("northeast", 0.71), ("east", 0), ("plain", None)])
+
+    def test_bad_input_is_refused_with_its_cause(self):
+        self.store.put(NOTES, "tea", {"n": 1})
+        cases = {"cannot encode": lambda: self.store.put(NOTES, "x", {"set": object()}),
+                 "bytes": lambda: self.store.put(NOTES, "x", {"text": "x" * 2**21}),
+                 "tuple of strings": lambda: self.store.get("users", "tea"),
+                 "operator": lambda: self.store.search(NOTES, filter={"n": {"$in": [1]}}),
+                 "prefix": lambda: self.opened(prefix="a*")}
+        for cause, call in cases.items():
+            self.assertRaisesRegex(waggle.Rejected, cause, call)
+        self.assertEqual(len(self.store.search(())), 1)
+
+    def test_a_foreign_value_is_named_and_can_be_replaced(self):
+        self.store.put(NOTES, "tea", {"n": 1})
+        self.out("state", "put", self.record()["key"], "[]")
+        self.assertRaisesRegex(waggle.WaggleError, "not an item", self.store.get, NOTES, "tea")
+        self.store.put(NOTES, "tea", {"n": 2})
+        self.out("state", "put", "langgraph/store/stray", "1")
+        self.assertEqual([item.value for item in self.store.search(())], [{"n": 2}])
+
+
+if __name__ == "__main__":
+    main()
