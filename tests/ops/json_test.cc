@@ -88,5 +88,17 @@ BOOST_AUTO_TEST_CASE(base64_round_trips_any_bytes) {
     BOOST_TEST(!from_base64(text), text);
 }
 
+BOOST_AUTO_TEST_CASE(base64_has_the_one_encoding_of_rfc_4648) {
+  const std::string_view texts[] = {"", "Zg==", "Zm8=", "Zm9v", "Zm9vYg==", "Zm9vYmE=", "Zm9vYmFy"};
+  for (std::size_t size = 0; size < std::size(texts); ++size) {
+    BOOST_TEST(to_base64(std::string("foobar", size)) == texts[size]);
+    BOOST_TEST(*from_base64(texts[size]) == std::string("foobar", size));
+  }
+  BOOST_TEST(to_base64("\xfb\xff\xfe") == "+//+");
+  for (const char* text : {"Zh==", "Zm9=", "Zg=", "Zg===", "Zm9v=", "====", "Zg==Zg==", "Z==="})
+    BOOST_TEST(!from_base64(text), text);
+  BOOST_TEST(from_base64("Zm9v-g==").error().text.ends_with("at byte 4"));
+}
+
 }  // namespace
 }  // namespace waggle::cli
