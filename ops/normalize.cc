@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "features/tasks/task.h"
 
@@ -175,23 +176,23 @@ Json normalize_arguments(const Operation& operation, Json arguments) {
   if (operation.names_claim) replace_task_id(arguments);
   const Json* kind = arguments.find("kind");
   const bool compares_bytes = kind != nullptr && *kind == Json("bytes");
-  Json normalized = Json::Object{};
-  for (const auto& [name, value] : arguments.members()) {
+  std::vector<std::string> dropped;
+  for (auto& [name, value] : *arguments.object()) {
     const auto parameter = std::ranges::find_if(operation.parameters, [&](const Parameter& one) {
       return !one.is_cli_only && one.name == name;
     });
     const bool known = parameter != operation.parameters.end();
-    // A tool that groups several operations gets nulls for the parameters of the others, too.
-    if (value.is_null() && !(known && keeps_null(*parameter, arguments))) continue;
-    if (!known) {
-      normalized.set(name, value);
-    } else if (accepts_any_json(*parameter)) {
-      normalized.set(name, convert_untyped(operation, name, value, compares_bytes));
-    } else {
-      normalized.set(name, convert_typed(*parameter, value));
+    if (value.is_null()) {
+      // A tool that groups several operations gets nulls for the parameters of the others, too.
+      if (!known || !keeps_null(*parameter, arguments)) dropped.push_back(name);
+    } else if (known) {
+      value = accepts_any_json(*parameter)
+                  ? convert_untyped(operation, name, std::move(value), compares_bytes)
+                  : convert_typed(*parameter, std::move(value));
     }
   }
-  return normalized;
+  for (const std::string& name : dropped) arguments.erase(name);
+  return arguments;
 }
 
 }  // namespace waggle::cli

@@ -50,11 +50,11 @@ Result<Request> validate_and_build(const Operation& operation, Json arguments,
       return std::unexpected(valid.error());
   Request request{&operation, Arguments(std::move(arguments)), agent};
   for (const Parameter& parameter : operation.parameters) {
+    if (!parameter.is_required && parameter.default_value.is_null()) continue;
     if (parameter.is_cli_only || request.arguments.has(parameter.name)) continue;
     if (parameter.is_required)
       return wrong(fmt::format("the field \"{}\" is missing", parameter.name));
-    if (!parameter.default_value.is_null())
-      request.arguments.set(parameter.name, parameter.default_value);
+    request.arguments.set(parameter.name, parameter.default_value);
   }
   if (operation.build == nullptr) return request;
   if (const Status built = operation.build(request); !built) return std::unexpected(built.error());

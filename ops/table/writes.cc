@@ -165,24 +165,26 @@ Result<EditOp> requested_insertion(const Arguments& arguments) {
   return insertion(at, *std::move(elements), ValueType::kList);
 }
 
-Result<Entry> group_entry(const Json& entry, const AgentId& agent) {
-  Arguments call(entry);
-  if (call.has("token") && !call.find("token")->is_null())
+Result<Entry> group_entry(Json call, const AgentId& agent) {
+  const auto is_given = [&](std::string_view name) {
+    return call.find(name) != nullptr && !call.find(name)->is_null();
+  };
+  if (is_given("token"))
     return wrong(R"(a token applies to the whole group; put it next to "entries")");
   // MCP tools name their operation in "action".
-  if (call.has("action") && (!call.has("op") || call.find("op")->is_null())) {
+  if (call.find("action") != nullptr && !is_given("op")) {
     call.set("op", *call.find("action"));
     call.erase("action");
   }
-  const auto member = make_request(call.json(), agent);
+  auto member = make_request(std::move(call), agent);
   if (!member) return std::unexpected(member.error());
   if (member->arguments.flag("ephemeral"))
     return wrong("an ephemeral key cannot be part of a group; write it separately");
-  const auto* write = member->command ? get_if<WriteCommand>(&*member->command) : nullptr;
+  auto* write = member->command ? get_if<WriteCommand>(&*member->command) : nullptr;
   if (write == nullptr || !member->arguments.has("key"))
     return wrong(fmt::format("\"{}\" cannot be part of a group; send it separately",
                              member->operation->name));
-  return write->entries.front();
+  return std::move(write->entries.front());
 }
 
 Status build_put(Request& request) {
