@@ -21,7 +21,12 @@ void write_json_text(std::string& out, std::string_view text, JsonForm form) {
   out += '"';
   const bool canonical = form != JsonForm::kLine;
   const bool whole = form == JsonForm::kCanonicalUnchecked || is_utf8(text);
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
   for (std::size_t i = 0; i < text.size(); ++i) {
+    const std::size_t start = i;
+    while (i < text.size() && is_plain(text[i])) ++i;
+    out.append(text.data() + start, i - start);
+    if (i == text.size()) break;
     // U+0080 to U+009F are control characters to a terminal.
     const bool c1 =
         whole && !canonical && text[i] == '\xc2' && static_cast<unsigned char>(text[i + 1]) < 0xa0;
