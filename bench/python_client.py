@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import json
+import random
 import socket
 import statistics
 import subprocess
@@ -15,6 +16,7 @@ import redis
 import waggle
 
 VALUE = "x" * 100
+BYTES = random.Random(0).randbytes(4096)
 RUNS = 5
 
 
@@ -49,16 +51,17 @@ def redis_client(directory: str) -> Iterator[Any]:
         yield redis.Redis("127.0.0.1", port, decode_responses=True)
 
 
-def write(client: Any, keys: list[str], depth: int, atomic: bool) -> None:
+def write(client: Any, keys: list[str], depth: int, atomic: bool,
+          value: str | bytes = VALUE) -> None:
     for start in range(0, len(keys), depth):
         if isinstance(client, waggle.Agent):
             with client.pipeline(atomic=atomic) as batch:
                 for key in keys[start:start + depth]:
-                    batch.put(key, VALUE)
+                    batch.put(key, value)
         else:
             pipeline = client.pipeline(transaction=atomic)
             for key in keys[start:start + depth]:
-                pipeline.set(key, VALUE)
+                pipeline.set(key, value)
             pipeline.execute()
 
 
@@ -95,6 +98,8 @@ def main() -> None:
                 lambda client, keys: write(client, keys, 1000, False))
         compare(clients, "Writes, atomic pipelines of 250", "b", count,
                 lambda client, keys: write(client, keys, 250, True))
+        compare(clients, "Bytes, 4 KiB, atomic pipelines of 50", "c", count // 10,
+                lambda client, keys: write(client, keys, 50, True, BYTES))
         compare(clients, "Reads, each key once", "a", count, read)
 
 

@@ -103,6 +103,7 @@ void AgentExecutor::on(const WriteQueued& queued) {
     return reply(queued.request,
                  {event_json(request->operation->event, request->id).set("key", key.value())});
   }
+  if (request->filter) return reply(queued.request, {.body = {}, .last = false});
   Json event = event_json("queued", request->id);
   event.add_all(request->arguments.json());
   event.set("incarnation", to_hex(queued.incarnation.value())).set("seq", queued.seq.value());
@@ -121,20 +122,23 @@ void AgentExecutor::on(const WriteSettled& settled) {
   OpenRequest* const request = open_.find(settled.request);
   const bool mismatch = request != nullptr && settled.outcome.reason == Reason::kTypeMismatch;
   if (mismatch && request->as_call && !closing_) return retry_as_call(settled.request);
+  Reply answer{{}, settled.outcome.code, settled.outcome.text};
+  if (request != nullptr && !request->writes.empty()) {
+    auto observed = std::make_shared<Observed>();
+    observed->add_written(std::move(request->writes), settled.outcome, settled.seq);
+    answer.observed = std::move(observed);
+  }
+  if (request != nullptr && request->filter && request->filter(settled))
+    return reply(settled.request, answer);
   WriteSettled shown = settled;
   // An agent may write offline, so unlike a client it cannot look up the key's type.
   if (mismatch && !request->operation->types.empty())
-    shown.outcome.text += R"( (counter, set and flag operations take the type in "type"))";
-  Json event = settled_json(id_of(settled.request), shown);
-  std::shared_ptr<Observed> observed;
+    answer.message = shown.outcome.text +=
+        R"( (counter, set and flag operations take the type in "type"))";
+  answer.body = settled_json(id_of(settled.request), shown);
   if (request != nullptr && request->operation->add_outcome != nullptr)
-    request->operation->add_outcome(event, request->arguments, shown.outcome);
-  if (request != nullptr && !request->writes.empty()) {
-    observed = std::make_shared<Observed>();
-    observed->add_written(std::move(request->writes), settled.outcome, settled.seq);
-  }
-  reply(settled.request,
-        {std::move(event), shown.outcome.code, shown.outcome.text, true, observed});
+    request->operation->add_outcome(answer.body, request->arguments, shown.outcome);
+  reply(settled.request, answer);
 }
 
 void AgentExecutor::on(const EphemeralSettled& settled) {

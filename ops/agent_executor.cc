@@ -119,14 +119,15 @@ void AgentExecutor::run(Json call, const ReplyHandler& on_reply) {
     on_reply(error_reply(taken.error()));
 }
 
-Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply) {
+Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHandler on_reply,
+                                        OutcomeFilter filter) {
   if (closing_ || (leave_ && request.control && request.control != SessionControl::kStopWaiting))
     return failed(Code::kUnavailable, "the agent is leaving");
   if (std::optional<Error> refusal = std::exchange(request.refusal, std::nullopt)) {
     (void)submit(std::move(request), {}, [](const Reply&) {});
     return std::unexpected(*std::move(refusal));
   }
-  OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply)};
+  OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply), std::move(filter)};
   if (request.on_failure) entry.on_failure = std::make_shared<Command>(*request.on_failure);
   if (request.control) {
     control(request, std::move(entry));
@@ -324,6 +325,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   } else {
     entry.arguments = std::move(request.arguments);
   }
+  if (!is_write || !entry.arguments.json().object()->empty()) entry.filter = nullptr;
 
   // Before the first catch-up, a read would report every key as absent.
   if (auto* read = get_if<ReadCommand>(&command); read && !caught_up_ && !offline_reason_) {

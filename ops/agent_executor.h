@@ -36,6 +36,7 @@ struct ClaimLost;
 struct ClaimWaits;
 struct OfferSettled;
 struct SyncDone;
+struct WriteSettled;
 }  // namespace waggle
 
 namespace waggle::cli {
@@ -77,6 +78,9 @@ struct AgentExit {
   bool submitted = false;      // at least one write was sent to a coordinator
 };
 
+// Gets the outcome of a write before its reply is built, and returns true if it needs no JSON.
+using OutcomeFilter = std::function<bool(const WriteSettled&)>;
+
 class AgentExecutor {
  public:
   using Clock = std::chrono::steady_clock;
@@ -89,7 +93,11 @@ class AgentExecutor {
   // Runs {"op":NAME, ...arguments}. An invalid call gets an "error" reply.
   void run(Json call, const ReplyHandler& on_reply);
   // Replies carry `reply_id` unless it is null. After an error, `on_reply` is not called.
-  [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply);
+  // With `filter`, the replies to a write have a null body: "queued" always, and the last one if
+  // the filter returns true. It is not used for a write whose replies name a task, proposal or
+  // message.
+  [[nodiscard]] Result<RequestId> submit(Request request, Json reply_id, ReplyHandler on_reply,
+                                         OutcomeFilter filter = {});
 
   [[nodiscard]] int fd() const { return queue_.fd(); }
   // Makes fd() readable. Thread-safe.
@@ -133,6 +141,7 @@ class AgentExecutor {
     const Operation* operation = nullptr;
     Json id;
     ReplyHandler on_reply;
+    OutcomeFilter filter{};
     Arguments arguments{};  // those that the reply needs
     Clock::time_point deadline{};
     bool waits = false;   // for a claim, task or message

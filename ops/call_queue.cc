@@ -46,8 +46,9 @@ bool is_failure(const Json& result) {
 }
 
 CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment amend,
-                                 Observer observe) {
-  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe)});
+                                 Observer observe, OutcomeFilter filter) {
+  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe),
+                                  std::move(filter)});
   if (waiting_bytes_ >= bytes_max_) {
     note_dropped(call);
     waiting_.push_back({last_id_, std::nullopt, 0});
@@ -138,7 +139,8 @@ Status CallQueue::submit(CallId id, Json json) {
   }
   if (call.changes_keys) ++open_writes_;
   const Result<RequestId> taken = executor_.submit(
-      *std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); });
+      *std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); },
+      [&call](const WriteSettled& settled) { return call.filter && call.filter(settled); });
   if (!taken) return std::unexpected(taken.error());
   // A call that controls the agent has already been answered.
   if (*taken) call.request = *taken;
@@ -157,7 +159,7 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
   if (reply.observed && call.observe) call.observe(reply.observed);
   if (reply.observed && !call.on_result)
     executor_.note_received(received_reads(*reply.observed, {}));
-  Json result = result_json(reply);
+  Json result = reply.body.is_null() ? Json() : result_json(reply);
   if (!call.new_ids.is_null()) result.add_all(call.new_ids);
   finish(id, std::move(result));
 }
@@ -198,6 +200,7 @@ void CallQueue::abandon(CallId id) {
   if (found == calls_.end()) return;
   found->second.on_result = nullptr;
   found->second.observe = nullptr;
+  found->second.filter = nullptr;
   // Its grant may be on the way.
   if (claiming_.contains(id) && !std::exchange(found->second.changes_keys, true)) ++open_writes_;
   if (!found->second.abandoned) return executor_.withdraw(found->second.request);

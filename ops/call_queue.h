@@ -42,7 +42,9 @@ class CallQueue {
       : executor_(executor), agent_(std::move(agent)), bytes_max_(bytes_max) {}
 
   // Queues {"op":NAME, ...arguments}. Calls start in order, and their ids are consecutive.
-  CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {});
+  // If `filter` returns true for the outcome of a write, its result is null.
+  CallId add(Json call, ResultHandler on_result, Amendment amend = {}, Observer observe = {},
+             OutcomeFilter filter = {});
   // The owner drops this call instead of adding it; see DroppedCalls.
   void note_dropped(const Json& call) { dropped_.add(call, last_id_); }
   // The same for the calls that the owner's own queue has dropped before this position.
@@ -77,6 +79,7 @@ class CallQueue {
     ResultHandler on_result;  // empty once abandoned
     Amendment amend{};
     Observer observe{};
+    OutcomeFilter filter{};
     Json new_ids{};       // generated task or proposal id
     RequestId request{};  // the executor's; 0 until it is submitted
     bool is_write = false;

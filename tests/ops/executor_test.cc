@@ -8,6 +8,7 @@
 #include "ops/agent_executor.h"
 #include "ops/call_queue.h"
 #include "ops/client_executor.h"
+#include "protocol/calls/writes.h"
 #include "tests/cpp/scratch.h"
 
 namespace waggle::cli {
@@ -73,6 +74,32 @@ BOOST_FIXTURE_TEST_CASE(privacy_that_overflows_a_queue_blocks_in_its_turn, Execu
     calls.add(test::take(parse_json(move + rest)), [](const Json&) {});
   calls.start();
   BOOST_TEST(run(*agent, move + "}").message.contains("privacy settings"));
+  calls.close();
+}
+
+BOOST_FIXTURE_TEST_CASE(a_filter_takes_outcomes_unless_the_reply_names_a_task, ExecutorFixture) {
+  CallQueue calls(*agent, AgentId("ada"));
+  std::vector<Json> results;
+  std::vector<Code> seen;
+  const auto take_commits = [&](const WriteSettled& settled) {
+    return seen.emplace_back(settled.outcome.code) == Code::kCommitted;
+  };
+  for (const char* call :
+       {R"({"op":"put","key":"k","value":1})",
+        R"({"op":"put","key":"k","value":2,"if_absent":true})", R"({"op":"task_add","title":"t"})"})
+    calls.add(
+        test::take(parse_json(call)), [&](Json result) { results.push_back(std::move(result)); },
+        {}, {}, take_commits);
+  calls.start();
+  BOOST_REQUIRE(test::eventually([&] {
+    agent->poll();
+    return results.size() == 3;
+  }));
+  BOOST_TEST((seen == std::vector{Code::kCommitted, Code::kConflict}));
+  BOOST_TEST(results[0].is_null());
+  BOOST_TEST(is_failure(results[1]));
+  BOOST_TEST(Arguments(results[2]).has("task_id"));
+  BOOST_TEST(!calls.writing());
   calls.close();
 }
 

@@ -11,8 +11,9 @@
 
 #include "base/glob.h"
 #include "base/limits.h"
+#include "bindings/python/native/batch_results.h"
 #include "bindings/python/native/call_gate.h"
-#include "bindings/python/native/flat_calls.h"
+#include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/read_cache.h"
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
@@ -93,7 +94,7 @@ class NativeAgent : public ProcessBound {
   void submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
               bool from_handler) {
     check_process();
-    std::optional<Json::Array> calls = convert_flat_calls(given);
+    std::optional<Json::Array> calls = convert_plain_calls(given);
     if (!calls) calls = *value_or_throw(parse_json(encode(given).cast<std::string>())).array();
     cli::CallQueue::Amendment mark;
     if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
@@ -130,12 +131,11 @@ class NativeAgent : public ProcessBound {
     if (!is_open() || !batches_.contains(ticket)) return false;
     Batch& batch = batches_.at(ticket);
     for (std::size_t index = 0; index < batch.ids.size(); ++index) {
-      if (batch.writes[index] || !batch.results[index].empty()) continue;
+      if (batch.writes[index] || batch.results.has(index)) continue;
       calls_->abandon(batch.ids[index]);
-      batch.results[index] = "{}";
-      --batch.open;
+      batch.results.set(index, Json::Object{});
     }
-    if (batch.open == 0) forget(batch);
+    if (batch.results.complete()) forget(batch);
     return true;
   }
 
@@ -243,10 +243,9 @@ class NativeAgent : public ProcessBound {
   enum class State { kOpen, kClosing, kClosed };
   struct Batch {
     std::uint64_t ticket = 0;
-    std::size_t open = 0;
-    std::vector<cli::CallQueue::CallId> ids;
-    std::vector<bool> writes;  // see outlives_its_caller()
-    std::vector<std::string> results;
+    BatchResults results;
+    std::vector<cli::CallQueue::CallId> ids{};
+    std::vector<bool> writes{};  // see outlives_its_caller()
     std::size_t bytes = 0;
   };
 
@@ -292,20 +291,23 @@ class NativeAgent : public ProcessBound {
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
     }
     report_received();
-    Batch& batch = batches_[ticket];
-    batch.ticket = ticket;
+    Batch& batch =
+        batches_.emplace(ticket, Batch{ticket, BatchResults(calls.size())}).first->second;
     for (Json& call : calls) {
-      const auto on_result = [this, &batch, index = batch.open++](const Json& result) {
-        batch.results[index] = result.dump();
-        if (--batch.open == 0) complete(batch);
+      const std::size_t index = batch.ids.size();
+      const auto on_result = [this, &batch, index](const Json& result) {
+        batch.results.set(index, result);
+        if (batch.results.complete()) complete(batch);
+      };
+      const auto add_to_range = [&batch, index](const WriteSettled& settled) {
+        return batch.results.add_to_range(index, settled);
       };
       batch.bytes += json_bytes(call);
       batch.writes.push_back(outlives_its_caller(call));
-      batch.ids.push_back(calls_->add(std::move(call), on_result, amend));
+      batch.ids.push_back(calls_->add(std::move(call), on_result, amend, {}, add_to_range));
     }
     open_bytes_ += batch.bytes;
-    batch.results.resize(batch.open);
-    if (batch.open == 0) complete(batch);
+    if (calls.empty()) complete(batch);
     calls_->start();
     if (!output_.empty()) executor_->wake();
   }
@@ -349,10 +351,7 @@ class NativeAgent : public ProcessBound {
   void emit(const Json& event) { output_.emplace_back(0, event.dump()); }
 
   void complete(const Batch& batch) {
-    std::string list = "[";
-    for (const std::string& result : batch.results)
-      list.append(list.size() > 1 ? "," : "").append(result);
-    output_.emplace_back(batch.ticket, std::move(list) + "]");
+    output_.emplace_back(batch.ticket, batch.results.text());
     forget(batch);
   }
 

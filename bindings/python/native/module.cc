@@ -1,6 +1,7 @@
 // The module waggle._native. Its interface is declared in waggle/_native.pyi.
 
 #include "base/glob.h"
+#include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/support.h"
 #include "ops/durations.h"
 
@@ -23,6 +24,7 @@ PYBIND11_MODULE(_native, module) {
   module.def("duration_millis", [](const std::string& text) {
     return value_or_throw(waggle::cli::parse_duration(text));
   });
+  module.def("start_call", &start_call);
   bind_simulation(module);
   bind_agent(module);
   bind_chunking(module);

@@ -1,6 +1,6 @@
 """The native module. Options and results are JSON text."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 _Encoder = Callable[[object], str]
@@ -13,6 +13,10 @@ def chunk_ends(data: bytes, /) -> list[int]: ...
 def duration_millis(text: str, /) -> int: ...
 def check_policy(rule: str, /) -> None: ...
 def resolve(rule: str, offers: str, sources: list[tuple[str, int]], /) -> str: ...
+
+
+def start_call(op: str, arguments: dict[str, Any], converted: frozenset[str],
+               durations: Collection[str], /) -> tuple[dict[str, Any], bool]: ...
 
 
 class Simulation:

@@ -20,6 +20,7 @@ from .errors import Unavailable, WaggleError, error_from
 from .realtime import Simulation
 from .values import Call, Reply, to_json
 
+# One for each call, except that a range of writes has only its first; see each_reply().
 Results: TypeAlias = list[dict[str, Any]]
 DRAIN_SECONDS = 5.0
 _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
@@ -27,6 +28,16 @@ _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "gi
 log = logging.getLogger("waggle")
 # True within on_state_request, whose calls must not wait for the round.
 in_handler = contextvars.ContextVar("in_handler", default=False)
+
+
+def each_reply(results: Results) -> list[Reply]:
+    """Expands the ranges of native/batch_results.h, so that each call has a reply."""
+    replies = []
+    for result in results:
+        replies.append(first := Reply(result))
+        for step in range(1, first.pop("~followers", 0) + 1):
+            replies.append(Reply(first, seq=first["seq"] + step, revision=first["revision"] + step))
+    return replies
 
 
 class Listener(Protocol):
@@ -171,8 +182,9 @@ class Session:
                 call.get("pattern") or f"~task/{call.get('task_id')}")))]
 
         def note_and_pass_on(results: Results) -> None:
+            replies = each_reply(results)
             for index, note in reports:
-                if index < len(results) and results[index].get("ok"):
+                if index < len(replies) and replies[index].get("ok"):
                     note(_OWN_REPORTS[calls[index]["op"]])
             on_results(results)
 

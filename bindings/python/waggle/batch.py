@@ -1,28 +1,29 @@
 """Calls that are collected and then sent together."""
 
-import json
+from functools import cached_property
 from typing import Any
 
-from ._session import Results, Session
+from ._session import Results, Session, each_reply
 from .operations import Operations
-from .values import Call, Reply, checked, make_call, to_json
-
-_IMMUTABLE = frozenset({str, int, float, bool})
+from .values import Call, Reply, checked, make_call
 
 
 class Batch(Operations[None]):
-    """Sent when its `with` block ends, unless the block raises. `results` has the replies."""
+    """Sent when its `with` block ends, unless the block raises."""
 
     def __init__(self, atomic: bool = False) -> None:
-        self.results: list[Reply] = []
         self._atomic = atomic
         self._calls: list[Call] = []
+        self._results: Results = []
+
+    @cached_property
+    def results(self) -> list[Reply]:
+        """The replies, once the block has ended."""
+        return each_reply(self._results)
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> None:
-        call = make_call(op, arguments, durations)
         # The caller may reuse a list or dict before the batch is sent.
-        self._calls.append(call if _IMMUTABLE.issuperset(map(type, call.values()))
-                           else json.loads(to_json(call)))
+        self._calls.append(make_call(op, arguments, durations, copy=True))
 
     def _to_send(self) -> list[Call]:
         if self._atomic and self._calls:
@@ -31,7 +32,8 @@ class Batch(Operations[None]):
 
     def _finish(self, results: Results, session: Session) -> None:
         """Raises the first failure, and logs the writes that were refused after it."""
-        self.results = list(map(Reply, results))
+        self._results = results
+        vars(self).pop("results", None)  # it may have been read within the block
         failures = [result for result in results if result.get("ok") is False]
         if failures:
             session.discard(failures[1:])

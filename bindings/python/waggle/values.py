@@ -1,9 +1,10 @@
 """Conversions between Python values and the JSON of the operation table."""
 
 import json
+import keyword
 import re
 from base64 import b64decode, b64encode
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
 from math import ceil, isfinite
@@ -22,6 +23,13 @@ _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "ca
                              "paths"})
 _NESTED_DURATIONS = frozenset({"every", "for", "retention", "min_interval"})
 _TIMESTAMPS = frozenset({"since", "from", "until"})
+_SETTINGS = frozenset({"privacy", "timetable", "coalesce"})
+_FAILURE_TEXTS = frozenset({"why", "output"})
+_KEYWORDS = frozenset(name + "_" for name in keyword.kwlist)
+# The arguments that _convert_arguments() picks by name.
+_CONVERTED = frozenset({"entries", "not_before", *_LIST_ARGUMENTS, *_TIMESTAMPS, *_SETTINGS,
+                        *_FAILURE_TEXTS, *_KEYWORDS})
+_IMMUTABLE = frozenset({str, int, float, bool})
 
 
 class Reply(dict[str, Any]):
@@ -61,47 +69,54 @@ def to_json(value: object) -> str:
         raise Rejected(f"cannot encode the value: {error}") from None
 
 
-def make_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str] = ()) -> Call:
-    """Converts a method's arguments. None means "not given", except for `value`."""
-    if arguments.get("privacy") is None:
-        return _convert_call(op, arguments, durations)
-    try:
-        call = _convert_call(op, arguments, durations)
-        to_json(call)
+def make_call(op: str, arguments: dict[str, Any], durations: Collection[str] = (),
+              copy: bool = False) -> Call:
+    """Converts a method's arguments. None means "not given", except for `value`.
+
+    With `copy`, the call shares no list, dict or other mutable object with the arguments.
+    """
+    call, is_final = _native.start_call(op, arguments, _CONVERTED, durations)
+    if is_final:
         return call
+    try:
+        _convert_arguments(call, durations)
+        if "privacy" in call:
+            to_json(call)
     except (Rejected, TypeError, ValueError) as error:
+        if "privacy" not in call:
+            raise
         # The call must fail in the library, which then refuses unprotected updates.
         moves = [arguments, *(arguments.get("entities") or ())]
         names = [move.get("entity") for move in moves if isinstance(move, Mapping)]
-        return {"op": op, "space": arguments.get("space"), "privacy": False,
+        call = {"op": op, "space": arguments.get("space"), "privacy": False,
                 "entities": [{"entity": name} for name in names if name is not None],
                 "conversion_error": str(error)}
+    if copy and not _IMMUTABLE.issuperset(map(type, call.values())):
+        call = json.loads(to_json(call))
+    return call
 
 
-def _convert_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str]) -> Call:
-    call = {name: value for name, value in arguments.items() if value is not None}
-    call.pop("self", None)
-    for name in list(call):
-        if name[-1] == "_":  # a Python keyword
+def _convert_arguments(call: Call, durations: Collection[str]) -> None:
+    op = call["op"]
+    for name in [name for name in call if name in _CONVERTED]:
+        if name in _KEYWORDS:
             call[name[:-1]] = call.pop(name)
         elif name in _LIST_ARGUMENTS:
             items = [call[name]] if _is_one_item(name, call[name]) else call[name]
             call[name] = [_binary(item) if isinstance(item, bytes) else item for item in items]
         elif name == "entries":
-            call[name] = [make_call(entry.get("op"), entry, ["ttl"]) for entry in call[name]]
+            call[name] = [make_call(entry.get("op"), dict(entry), ["ttl"]) for entry in call[name]]
         elif name == "not_before":
             call[name] = _start_time(call[name])
-        elif name in ("privacy", "timetable", "coalesce") or (
-                name in _TIMESTAMPS and str(op).startswith("presence_")):
+        elif name in _SETTINGS or (name in _TIMESTAMPS and str(op).startswith("presence_")):
             call[name] = _with_times_as_text(call[name], name)
-        elif name in ("why", "output") and isinstance(call[name], str):
+        elif name in _FAILURE_TEXTS and isinstance(call[name], str):
             # A failure must be reported even if UTF-8 cannot encode its text.
             call[name] = re.sub("[\ud800-\udfff]", "\ufffd", call[name])
     for name in durations:
         if name in call:
             call[name] = _duration_text(call[name])
-    call.pop("value", None)
-    value = arguments.get("value", OMITTED)
+    value = call.pop("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
         call.update(_binary(value))
     elif op == "offer" and isinstance(value, Decimal) and call.get("type", "json") == "json":
@@ -111,8 +126,6 @@ def _convert_call(op: str, arguments: Mapping[str, Any], durations: Iterable[str
         call["value"] = _without_rounding_error(value)
     elif value is not OMITTED:
         call["value"] = value
-    call["op"] = op
-    return call
 
 
 def _is_one_item(name: str, value: object) -> bool:
