@@ -100,9 +100,8 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
       taken.results_omitted.push_back(id);
       continue;
     }
-    const Result<Task> done = recover_task(id, document->bytes);
-    const std::string& result = taken.results[id] =
-        done && done->result ? to_json(*done->result) : "null";
+    const std::string_view stored = task_field_text(document->bytes, "result");
+    const std::string& result = taken.results[id] = stored.empty() ? "null" : stored;
     bytes += result.size();
   }
   return taken;

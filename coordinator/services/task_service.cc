@@ -11,7 +11,6 @@
 
 #include <fmt/format.h>
 
-#include "base/json/document_fields.h"
 #include "base/limits.h"
 #include "features/tasks/limits.h"
 
@@ -275,17 +274,12 @@ void TaskService::remember(Task task) {
   active_.emplace(id, std::move(task));
 }
 
-Change TaskService::task_change(Task task) {
+Change TaskService::task_change(const Task& task) {
   const Key key = task_key(task.id);
-  Metadata metadata;
-  if (const RecordPtr before = ledger_.find(key)) {
-    metadata = before->metadata;
-    if (const auto document = task.body_omitted ? register_of(before.get()) : std::nullopt)
-      if (Result<Json::Object> whole = document_object("task", document->bytes))
-        task.body = std::move((*whole)["body"]);
-  }
-  return {key,
-          ledger_.system_record(Register{ContentType::kJson, to_json(task)}, std::move(metadata))};
+  const RecordPtr before = ledger_.find(key);
+  const Register earlier = register_of(before.get()).value_or(Register{});
+  return {key, ledger_.system_record(Register{ContentType::kJson, to_json(task, earlier.bytes)},
+                                     before ? before->metadata : Metadata())};
 }
 
 }  // namespace waggle::coord

@@ -121,7 +121,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void follow_wall_clock();
   void enqueue(const Task& task, Instant not_before);
   void remember(Task task);
-  [[nodiscard]] Change task_change(Task task);
+  [[nodiscard]] Change task_change(const Task& task);
 
   StepContext& step_;
   Ledger& ledger_;

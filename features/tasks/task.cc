@@ -87,6 +87,21 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
   return {};
 }
 
+// The position of the comma or brace that ends the member of an object that starts at `at`.
+std::size_t end_of_member(std::string_view json, std::size_t at) {
+  bool in_string = false;
+  for (int depth = 0; at < json.size(); ++at) {
+    const char c = json[at];
+    if (c == '\\') ++at;
+    if (c == '"') in_string = !in_string;
+    if (in_string) continue;
+    if (depth == 0 && (c == ',' || c == '}')) break;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+  }
+  return at;
+}
+
 }  // namespace
 
 std::string_view to_text(TaskState state) {
@@ -185,10 +200,9 @@ Result<TaskReport> read_task_report(const Object& document) {
   return report;
 }
 
-std::string to_json(const Task& task) {
+std::string to_json(const Task& task, std::string_view earlier) {
   Object out;
   out["title"] = json_text(task.title);
-  if (task.body) out["body"] = *task.body;
   if (!task.needs.empty()) out["needs"] = json_texts(task.needs);
   if (task.priority != 0) out["priority"] = json_number(task.priority);
   if (!task.after.empty()) out["after"] = json_texts(task.after);
@@ -224,7 +238,23 @@ std::string to_json(const Task& task) {
   if (task.reported_under)
     out["reported_under"] = json_number(static_cast<std::int64_t>(task.reported_under.value()));
   if (task.result) out["result"] = *task.result;
-  return to_json(Json{std::move(out)});
+  std::string json = to_json(Json{std::move(out)});
+  std::string body = task.body ? to_json(*task.body) : std::string();
+  if (task.body_omitted) body = task_field_text(earlier, "body");
+  // The fields are sorted, and those before "by" hold only numbers and ids.
+  if (!body.empty()) json.insert(json.find(R"(,"by":)"), R"(,"body":)" + body);
+  return json;
+}
+
+std::string_view task_field_text(std::string_view json, std::string_view name) {
+  const std::string label = fmt::format(R"("{}":)", name);
+  for (std::size_t start = 1; start < json.size();) {
+    const std::size_t end = end_of_member(json, start);
+    const std::string_view member = json.substr(start, end - start);
+    if (member.starts_with(label)) return member.substr(label.size());
+    start = end + 1;
+  }
+  return {};
 }
 
 // The fields are sorted, and only strings follow this one, so a body cannot be mistaken for it.

@@ -102,7 +102,10 @@ struct TaskReport {
 [[nodiscard]] Result<TaskReport> read_task_report(const Json::Object& document);
 // What to_json() made. Errors: the same, for what this program can't have written.
 [[nodiscard]] Result<Task> recover_task(std::string_view id, std::string_view json);
-[[nodiscard]] std::string to_json(const Task& task);
+// An omitted body is copied from `earlier`, the task's previous document, without being parsed.
+[[nodiscard]] std::string to_json(const Task& task, std::string_view earlier = {});
+// The JSON text of a field in what to_json() made, or an empty string if it has no such field.
+[[nodiscard]] std::string_view task_field_text(std::string_view json, std::string_view name);
 // Whether what to_json() made is of a done or cancelled task. Much faster than recover_task().
 [[nodiscard]] bool has_ended(std::string_view json);
 

@@ -35,6 +35,25 @@ BOOST_AUTO_TEST_CASE(everything_that_is_given_is_read_and_what_is_kept_is_read_a
   BOOST_TEST((recover_task("roof", to_json(task)) == Result<Task>(task)));
 }
 
+BOOST_AUTO_TEST_CASE(a_body_and_a_result_are_copied_as_text_whatever_they_contain) {
+  for (const std::string text :
+       {R"(null)", R"(1.5)", R"("")", R"("\\")", R"("\",\"by\":\"}]")", R"([[],{},"["])",
+        R"({"body":1,"by":"x","result":{"state":"done"}})"}) {
+    Task task =
+        read_task("t", R"({"title":"\"body\":0,","after":["by"],"body":)" + text + "}").value();
+    const std::string earlier = to_json(task);
+    BOOST_TEST(earlier == to_json(parse_json(earlier).value()));
+    BOOST_TEST(task_field_text(earlier, "result").empty());
+    task.failures = {{AgentId("bob"), 5, "it rained"}};
+    task.result = task.body;
+    const std::string whole = to_json(task);
+    task.body.reset();
+    task.body_omitted = true;
+    BOOST_TEST(to_json(task, earlier) == whole);
+    BOOST_TEST(task_field_text(whole, "result") == text);
+  }
+}
+
 struct Wrong {
   const char* document;
   const char* text;
