@@ -42,6 +42,8 @@ struct CoordinatorOptions {
   // The most keys of one round to settle per group. At least limits::kRoundKeys, so that a round
   // over named keys is a single commit.
   std::size_t round_slice_keys = 2 * limits::kRoundKeys;
+  // Also evaluates the offers that a round skips, and aborts if that changes a result. For tests.
+  bool check_rounds = false;
   std::int64_t tombstone_millis = std::int64_t{24} * 3600 * 1000;
   std::uint64_t tombstones_max = 100'000;
   std::size_t tasks_max = limits::kTasks;

@@ -66,10 +66,10 @@ COORDINATOR_ORDER = """
     services/ancestor_loader services/key_writer services/dry_run
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents services/claimants
-    rounds/key_answers rounds/answer_list rounds/answer_intake
+    rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers
     rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
-    rounds/share_handover
-    rounds/round_settlement rounds/round_amendment rounds/joined_offers rounds/round_journal
+    rounds/round_keys rounds/share_handover rounds/skip_check
+    rounds/round_settlement rounds/round_amendment rounds/round_journal
     rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views

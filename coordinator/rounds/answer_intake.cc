@@ -11,7 +11,7 @@ namespace waggle::coord {
 
 AnswerIntake::Taken AnswerIntake::take(const Session& session, const StateResponse& response,
                                        std::uint64_t scope, const Screen& screen) {
-  if (!response.delta) return take_whole(session, response, screen);
+  if (!response.delta) return take_whole(response, screen);
   const AnswerDelta& delta = *response.delta;
   Member& member = members_[session.id];
   std::optional<Assembly> assembly = std::exchange(member.assembly, std::nullopt);
@@ -33,7 +33,7 @@ AnswerIntake::Taken AnswerIntake::take(const Session& session, const StateRespon
   if (!assembly || member.round != response.round || assembly->parts++ != delta.part)
     return {Progress::kMismatch};
   if (!response.answers.empty() && !make_room()) return {Progress::kNoRoom};
-  if (!add_part(*assembly, session, response, screen)) return {Progress::kMismatch};
+  if (!add_part(*assembly, response, screen)) return {Progress::kMismatch};
   if (!delta.last) {
     member.assembly = std::move(assembly);
     return {Progress::kIncomplete};
@@ -46,8 +46,7 @@ AnswerIntake::Taken AnswerIntake::take(const Session& session, const StateRespon
   return without_exceptions(std::move(list), std::move(assembly->exceptions));
 }
 
-AnswerIntake::Taken AnswerIntake::take_whole(const Session& session, const StateResponse& response,
-                                             const Screen& screen) {
+AnswerIntake::Taken AnswerIntake::take_whole(const StateResponse& response, const Screen& screen) {
   if (!response.answers.empty() && !make_room()) return {Progress::kNoRoom};
   std::vector<const Answer*> sorted;
   for (const Answer& answer : response.answers) sorted.push_back(&answer);
@@ -57,7 +56,7 @@ AnswerIntake::Taken AnswerIntake::take_whole(const Session& session, const State
     const Answer& answer = *sorted[i];
     // Of two entries for one key, the later one counts.
     if (i + 1 < sorted.size() && sorted[i + 1]->key == answer.key) continue;
-    append(assembly, {pool_.name(session.swarm, answer.key), pool_.copy(answer)}, screen);
+    append(assembly, {pool_.share(answer.key), pool_.copy(answer)}, screen);
   }
   return without_exceptions(std::make_shared<const AnswerList>(std::move(assembly.list)),
                             std::move(assembly.exceptions));
@@ -79,8 +78,8 @@ std::optional<AnswerIntake::Retained> AnswerIntake::take_base(Member& member,
   return base;
 }
 
-bool AnswerIntake::add_part(Assembly& assembly, const Session& session,
-                            const StateResponse& response, const Screen& screen) {
+bool AnswerIntake::add_part(Assembly& assembly, const StateResponse& response,
+                            const Screen& screen) {
   const std::vector<ListedAnswer>& base = assembly.base.list->entries;
   const auto inherit = [&] {
     ListedAnswer entry = base[assembly.next++];
@@ -104,10 +103,12 @@ bool AnswerIntake::add_part(Assembly& assembly, const Session& session,
     if (removes) continue;
     const Answer& answer = *changed++;
     assembly.list.digest += answer_hash(answer);
+    const bool stamped = answer.kind == AnswerKind::kOffer && answer.offer.hlc == Hlc{};
     append(assembly,
-           {.named = replaced != nullptr ? replaced->named : pool_.name(session.swarm, key),
+           {.shared_key = replaced != nullptr ? replaced->shared_key : pool_.share(key),
             .answer = pool_.copy(answer),
-            .stamped_by_round = answer.kind == AnswerKind::kOffer && answer.offer.hlc == Hlc{}},
+            .stamped_by_round = stamped,
+            .repeatable = stamped && !answer.offer.hints.timestamp},
            screen);
   }
   while (response.delta->last && assembly.next < base.size()) inherit();
@@ -143,7 +144,7 @@ AnswerIntake::Taken AnswerIntake::without_exceptions(AnswerListPtr list,
     Screening& screening = exception->second;
     if (screening.refusal) taken.refusals.push_back(*std::move(screening.refusal));
     if (!screening.ignored)
-      usable.add({entry.named, pool_.copy({entry.key(), AnswerKind::kBehind, {}})});
+      usable.add({entry.shared_key, pool_.copy({entry.key(), AnswerKind::kBehind, {}})});
   }
   taken.list = std::make_shared<const AnswerList>(std::move(usable));
   return taken;
@@ -158,10 +159,14 @@ void AnswerIntake::retain(Member& member, Retained answer) {
 // The answers of open rounds take precedence over retained ones.
 bool AnswerIntake::make_room() {
   for (auto& [session, member] : members_) {
-    if (pool_.bytes() <= limits::kAnswerMemoryBytes) break;
+    if (!full()) break;
     member.retained.clear();
   }
-  return pool_.bytes() <= limits::kAnswerMemoryBytes;
+  return !full();
+}
+
+bool AnswerIntake::full() const {
+  return pool_.bytes() > limits::kAnswerMemoryBytes;
 }
 
 void AnswerIntake::sweep(const Sessions& sessions, const std::function<bool(RoundId)>& is_recent) {

@@ -48,6 +48,8 @@ class AnswerIntake {
   // Drops the answers of sessions that have ended, and the incomplete ones of rounds that have.
   void sweep(const Sessions& sessions, const std::function<bool(RoundId)>& is_recent);
   void forget_retained();
+  // True if the answers in memory exceed limits::kAnswerMemoryBytes.
+  [[nodiscard]] bool full() const;
 
  private:
   struct Retained {
@@ -75,13 +77,12 @@ class AnswerIntake {
     std::optional<Assembly> assembly;
   };
 
-  [[nodiscard]] Taken take_whole(const Session& session, const StateResponse& response,
-                                 const Screen& screen);
+  [[nodiscard]] Taken take_whole(const StateResponse& response, const Screen& screen);
   [[nodiscard]] static std::optional<Retained> take_base(Member& member, const Session& session,
                                                          const AnswerDelta& delta);
   // Returns false if the part is out of order or exceeds the limits of an answer.
-  [[nodiscard]] bool add_part(Assembly& assembly, const Session& session,
-                              const StateResponse& response, const Screen& screen);
+  [[nodiscard]] bool add_part(Assembly& assembly, const StateResponse& response,
+                              const Screen& screen);
   static void append(Assembly& assembly, ListedAnswer entry, const Screen& screen);
   [[nodiscard]] Taken without_exceptions(AnswerListPtr list,
                                          std::map<std::size_t, Screening> exceptions);

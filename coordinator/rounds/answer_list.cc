@@ -5,17 +5,16 @@
 
 namespace waggle {
 
-struct AnswerPool::PooledKey : NamedKey {
-  PooledKey(AnswerPool& owner, std::string text) : NamedKey{std::move(text)}, pool(owner) {
-    pool.bytes_ += cost();
-  }
+struct AnswerPool::PooledKey : Key {
+  PooledKey(AnswerPool& owner, const Key& key) : Key(key), pool(owner) { pool.bytes_ += cost(); }
   PooledKey(const PooledKey&) = delete;
   PooledKey& operator=(const PooledKey&) = delete;
   ~PooledKey() {
     pool.bytes_ -= cost();
-    pool.keys_.erase(name);
+    pool.keys_.erase(value());
   }
-  [[nodiscard]] std::size_t cost() const { return 2 * sizeof(PooledKey) + name.size(); }
+  // With its entries in `keys_` and in a JoinedOffers.
+  [[nodiscard]] std::size_t cost() const { return 4 * sizeof(PooledKey) + value().size(); }
 
   AnswerPool& pool;
 };
@@ -34,12 +33,11 @@ struct AnswerPool::PooledAnswer : Answer {
   AnswerPool& pool;
 };
 
-std::shared_ptr<NamedKey> AnswerPool::name(const SwarmId& swarm, const Key& key) {
-  name_.assign(swarm.value()).append(1, '\0').append(key.value());
-  if (const auto known = keys_.find(name_); known != keys_.end()) return known->second.lock();
-  std::shared_ptr<NamedKey> named = std::make_shared<PooledKey>(*this, name_);
-  keys_.emplace(named->name, named);
-  return named;
+std::shared_ptr<const Key> AnswerPool::share(const Key& key) {
+  if (const auto known = keys_.find(key.value()); known != keys_.end()) return known->second.lock();
+  std::shared_ptr<const Key> shared = std::make_shared<const PooledKey>(*this, key);
+  keys_.emplace(shared->value(), shared);
+  return shared;
 }
 
 std::shared_ptr<const Answer> AnswerPool::copy(const Answer& answer) {
@@ -47,8 +45,13 @@ std::shared_ptr<const Answer> AnswerPool::copy(const Answer& answer) {
 }
 
 void AnswerList::add(ListedAnswer entry) {
-  offers += entry.is_offer() ? 1 : 0;
+  all_repeatable = all_repeatable && entry.repeatable;
   entries.push_back(std::move(entry));
+}
+
+const ListedAnswer* AnswerList::find(const Key& key) const {
+  const auto entry = std::ranges::lower_bound(entries, key, {}, &ListedAnswer::key);
+  return entry != entries.end() && entry->key() == key ? &*entry : nullptr;
 }
 
 void AnswerMerge::add(std::size_t member, const AnswerList& list, const Key& after) {
@@ -63,30 +66,32 @@ const Key* AnswerMerge::next_key() const {
   return heads_.empty() ? nullptr : &heads_.begin()->second.front().entry->key();
 }
 
-std::vector<Word> AnswerMerge::take(const Key& key) {
-  while (!heads_.empty() && heads_.begin()->first < key.value()) (void)take_first();
-  if (heads_.empty() || heads_.begin()->first != key.value()) return {};
-  std::vector<Word> words = take_first();
-  if (!std::ranges::is_sorted(words, {}, &Word::member))
-    std::ranges::sort(words, {}, &Word::member);
-  return words;
-}
-
-std::vector<Word> AnswerMerge::take_first() {
+template <typename Predicate>
+std::vector<Word> AnswerMerge::advance(const Predicate& passed) {
   std::vector<Word> words = std::move(heads_.extract(heads_.begin()).mapped());
   // Members often report the same keys, and then need one lookup between them.
-  const NamedKey* last = nullptr;
+  const Key* last = nullptr;
   std::vector<Word>* head = nullptr;
   for (const Word& word : words) {
-    const ListedAnswer* const next = word.entry + 1;
+    const ListedAnswer* const next = skip_while(word.entry + 1, ends_[word.member], passed);
     if (next == ends_[word.member]) continue;
-    if (head == nullptr || next->named.get() != last) {
+    if (&next->key() != last) {
       head = &heads_[next->key().value()];
       if (head->empty() && last == nullptr) head->reserve(words.size());
-      last = next->named.get();
+      last = &next->key();
     }
     head->push_back({word.member, next});
   }
+  return words;
+}
+
+std::vector<Word> AnswerMerge::take(const Key& key) {
+  while (!heads_.empty() && heads_.begin()->first < key.value())
+    advance([&key](const ListedAnswer& entry) { return entry.key() < key; });
+  if (heads_.empty() || heads_.begin()->first != key.value()) return {};
+  std::vector<Word> words = advance([](const ListedAnswer&) { return false; });
+  if (!std::ranges::is_sorted(words, {}, &Word::member))
+    std::ranges::sort(words, {}, &Word::member);
   return words;
 }
 

@@ -1,9 +1,10 @@
 #pragma once
 
 // A member's answer to a round, sorted by key. Consecutive answers of one member share the entries
-// that did not change, and the lists of all members share one NamedKey per key, so that they can be
+// that did not change, and the lists of all members share one copy of each key, so that they can be
 // merged by comparing pointers.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -18,19 +19,10 @@
 
 namespace waggle {
 
-// What the last round that joined this key's offers left behind. While the key still has that
-// version, an offer that was joined then cannot change it.
-struct NamedKey {
-  std::string name;  // the swarm and the key
-  Revision joined_version = {};
-  std::uint64_t joined_scope = 0;
-  std::uint64_t generation = 1;  // increases whenever earlier joins stop counting
-};
-
-// Shares NamedKeys, and counts the memory of all lists. It must outlive them.
+// Shares keys, and counts the memory of all lists. It must outlive them.
 class AnswerPool {
  public:
-  [[nodiscard]] std::shared_ptr<NamedKey> name(const SwarmId& swarm, const Key& key);
+  [[nodiscard]] std::shared_ptr<const Key> share(const Key& key);
   [[nodiscard]] std::shared_ptr<const Answer> copy(const Answer& answer);
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
@@ -38,36 +30,51 @@ class AnswerPool {
   struct PooledKey;
   struct PooledAnswer;
 
-  std::unordered_map<std::string_view, std::weak_ptr<NamedKey>> keys_;
-  std::string name_;  // reused for lookups
+  std::unordered_map<std::string_view, std::weak_ptr<const Key>> keys_;
   std::size_t bytes_ = 0;
 };
 
 struct ListedAnswer {
-  std::shared_ptr<NamedKey> named;
+  std::shared_ptr<const Key> shared_key;
   std::shared_ptr<const Answer> answer;
-  mutable std::uint64_t joined_in = 0;  // the generation of the key that includes this offer
-  bool stamped_by_round = false;        // the offer has no timestamp of its own
-  bool admitted = false;                // it passed checks whose result cannot change
+  bool stamped_by_round = false;  // an offer whose `hlc` is zero
+  bool repeatable = false;        // such an offer that has no observation time either
+  bool admitted = false;          // it passed checks whose result cannot change
 
-  [[nodiscard]] const Key& key() const { return answer->key; }
+  [[nodiscard]] const Key& key() const { return *shared_key; }
   [[nodiscard]] bool is_offer() const { return answer->kind == AnswerKind::kOffer; }
 };
 
 struct AnswerList {
   std::vector<ListedAnswer> entries;
-  std::size_t offers = 0;
+  bool all_repeatable = true;
   Hash128 digest;  // zero unless the agent knows the entries by their positions
 
   void add(ListedAnswer entry);
+  // Null if the list does not name the key.
+  [[nodiscard]] const ListedAnswer* find(const Key& key) const;
 };
 using AnswerListPtr = std::shared_ptr<const AnswerList>;
+
+struct MemberAnswer {
+  AnswerKind rest = AnswerKind::kSame;  // for every key that is not in the list
+  AnswerListPtr list = {};              // null: the member has not answered
+  bool usable = false;                  // with `min_offers`: it has an offer that counts
+};
 
 // One member's entry for a key.
 struct Word {
   std::size_t member;  // its position in the roster
   const ListedAnswer* entry;
 };
+
+// std::partition_point by exponential search: the cost depends on the distance from `first`.
+template <typename Iterator, typename Predicate>
+[[nodiscard]] Iterator skip_while(Iterator first, Iterator last, const Predicate& holds) {
+  for (std::ptrdiff_t step = 1; step < last - first; first += step, step *= 2)
+    if (!holds(first[step - 1])) return std::partition_point(first, first + step - 1, holds);
+  return std::partition_point(first, last, holds);
+}
 
 // Visits the keys of several lists in ascending order. The lists must outlive it.
 class AnswerMerge {
@@ -80,7 +87,9 @@ class AnswerMerge {
   [[nodiscard]] std::vector<Word> take(const Key& key);
 
  private:
-  [[nodiscard]] std::vector<Word> take_first();
+  // Moves the lists with the least key on to their first entry that is not `passed`.
+  template <typename Predicate>
+  std::vector<Word> advance(const Predicate& passed);
 
   std::map<std::string_view, std::vector<Word>> heads_;  // each list's next entry
   std::vector<const ListedAnswer*> ends_;                // by member

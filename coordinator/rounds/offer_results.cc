@@ -1,5 +1,6 @@
 #include "coordinator/rounds/offer_results.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <iterator>
 #include <utility>
@@ -23,31 +24,60 @@ void send_offer_result(StepContext& step, const Session& session, OfferResult re
     step.send(session.peer, make_message(std::move(result)));
 }
 
-RecordPtr OfferResults::merged_record(const Key& key) const {
-  if (!settlement_.joined.contains(key) || settlement_.unused.contains(key)) return nullptr;
-  RecordPtr record = ledger_.find(key);
-  if (!record || !record->live() || type_of(*record->value) == ValueType::kRegister) return nullptr;
+RecordPtr OfferResults::add(const Settlement::Named& named) {
+  RecordPtr record = settlement_.includes_offers(named) ? ledger_.find(named.key) : nullptr;
+  if (!record || !record->live() || type_of(*record->value) == ValueType::kRegister) {
+    omit();
+    for (const Word& word : named.words)
+      if (word.entry->is_offer()) add_outcome(word);
+    return nullptr;
+  }
+  if (std::exchange(range_open_, true) && ranges_.back().version == record->version)
+    ranges_.back().last = &named.key;
+  else
+    ranges_.push_back({&named.key, &named.key, record->version});
   return record;
 }
 
-void OfferResults::add(const Settlement::Named& named) {
-  const RecordPtr merged = merged_record(named.key);
-  for (const Word& word : named.words) {
-    const AnswerList& list = *round_.answers[word.member].list;
-    if (!merged || !word.entry->stamped_by_round || list.digest == Hash128{}) {
-      if (word.entry->is_offer()) add_outcome(word);
-      continue;
-    }
-    const auto position = static_cast<std::uint32_t>(word.entry - list.entries.data());
-    std::vector<MergedOffers>& runs = results_[word.member].merged;
+void OfferResults::add_merged(std::size_t member) {
+  const AnswerList& list = *round_.answers[member].list;
+  const AgentId& agent = round_.roster[member];
+  const bool has_positions = list.digest != Hash128{};
+  const bool uniform = has_positions && list.all_repeatable && !round_.restricted.contains(agent);
+  OfferResult& result = results_[member];
+  auto entry = list.entries.begin();
+  const auto add_run = [&](std::ptrdiff_t count, Revision version) {
+    const auto position = static_cast<std::uint32_t>(entry - list.entries.begin());
+    std::vector<MergedOffers>& runs = result.merged;
     if (runs.empty() || runs.back().first + runs.back().count != position ||
-        runs.back().version != merged->version)
-      runs.push_back({position, 0, merged->version});
-    ++runs.back().count;
+        runs.back().version != version)
+      runs.push_back({position, 0, version});
+    runs.back().count += static_cast<std::uint32_t>(count);
+  };
+  for (auto range = ranges_.begin(); entry != list.entries.end(); ++range) {
+    range = skip_while(range, ranges_.end(),
+                       [&](const MergedRange& one) { return *one.last < entry->key(); });
+    if (range == ranges_.end()) break;
+    entry = skip_while(entry, list.entries.end(),
+                       [&](const ListedAnswer& one) { return one.key() < *range->first; });
+    const auto end = skip_while(entry, list.entries.end(),
+                                [&](const ListedAnswer& one) { return one.key() <= *range->last; });
+    if (uniform && entry != end) {
+      add_run(end - entry, range->version);
+      entry = end;
+    }
+    for (; entry != end; ++entry) {
+      if (!round_.asks(agent, entry->key())) continue;
+      if (has_positions && entry->stamped_by_round)
+        add_run(1, range->version);
+      else if (entry->is_offer())
+        result.outcomes.push_back({entry->key(), entry->answer->offer.hlc, true, range->version});
+    }
   }
 }
 
 void OfferResults::add_parked(const Settlement::Named& named, const ConflictInbox& inbox) {
+  omit();
   for (const Word& word : named.words)
     if (word.entry->is_offer() &&
         inbox.holds(named.key, round_.roster[word.member], word.entry->answer->offer.value))
@@ -62,7 +92,11 @@ void OfferResults::add_outcome(const Word& word) {
 void OfferResults::send(StepContext& step) {
   for (std::size_t member = 0; member < results_.size(); ++member) {
     OfferResult& result = results_[member];
+    const auto others = std::ssize(result.outcomes);
+    if (!ranges_.empty() && round_.answers[member].list) add_merged(member);
     if (result.outcomes.empty() && result.merged.empty()) continue;
+    std::ranges::inplace_merge(result.outcomes, result.outcomes.begin() + others, {},
+                               &OfferOutcome::key);
     // The agent may have a new session since it answered.
     const Session* session = step.sessions().holder(round_.swarm, round_.roster[member]);
     if (session == nullptr) continue;

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "coordinator/rounds/round_keys.h"
 #include "coordinator/rounds/round_survey.h"
 #include "coordinator/rounds/rounds.h"
 
@@ -42,7 +43,7 @@ DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentI
     if (left != found->keys.end() && left->key == entry.key() && entry.is_offer() &&
         entry.answer->offer.based_on > (left->stood ? left->stood->version : Revision{}))
       usable.add(
-          {entry.named, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
+          {entry.shared_key, std::make_shared<Answer>(entry.key(), AnswerKind::kBehind, Offer{})});
     else
       usable.add(entry);
   }

@@ -40,6 +40,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
       asked != nullptr && (asked->awaits(session.agent) || asked->misses(session.agent));
   // Rebuilding an answer can cost far more than its delta, so only a round may cause that work.
   if (response.delta && !needed) return step_.count("ignored_round_answers");
+  if (intake_.full()) joined_.clear();
   AnswerIntake::Taken taken =
       intake_.take(session, response, asked != nullptr ? asked->scope : 0,
                    [&](const Answer& answer, std::uint64_t& new_keys) {

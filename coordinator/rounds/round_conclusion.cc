@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "coordinator/rounds/joined_offers.h"
 #include "coordinator/rounds/offer_results.h"
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_service.h"
+#include "coordinator/rounds/skip_check.h"
 
 namespace waggle::coord {
 namespace {
@@ -32,6 +32,21 @@ std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys)
     for (const Word& word : merge.take(key))
       if (word.entry->is_offer()) members.insert(round.voter(round.roster[word.member]));
   return static_cast<std::uint32_t>(members.size());
+}
+
+// A refusal or a claim can affect every offer for a key. Returns true if some of those were
+// skipped; they are not skipped when the slice is settled again.
+bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
+  bool any = false;
+  const auto reopen = [&](const Key& key) {
+    const auto named = std::ranges::lower_bound(settlement.named, key, {}, &Settlement::Named::key);
+    if (named->skipped.total() == 0) return;
+    round.joined->reopen(key);
+    any = true;
+  };
+  for (const auto& [key, offers] : settlement.unused) reopen(key);
+  for (const Key& key : settlement.undecided) reopen(key);
+  return any;
 }
 
 }  // namespace
@@ -59,8 +74,10 @@ void RoundService::amend_round(DecidedRound& decided) {
     swarm.committer.remember_offers(settlement, weighed);
   }
   OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
-  for (const Settlement::Named& named : settlement.named)
+  for (const Settlement::Named& named : settlement.named) {
     if (versions.contains(named.key)) results.add(named);
+    results.omit();
+  }
   results.send(step_);
 }
 
@@ -108,6 +125,7 @@ void RoundService::conclude(RoundId id) {
     return ask_after_wait(id);
   if (!settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
+  keep_joined_offers(round);
   const SwarmId swarm = round.swarm;
   std::map<AgentId, MemberAnswer> belated = std::exchange(round.belated, {});
   keep_for_late_answers(round);
@@ -131,15 +149,55 @@ Slice RoundService::next_slice(const Round& round) const {
           std::max(kSmallSliceOffers, 2 * round.roster.size())};
 }
 
+void RoundService::find_joined_offers(Round& round) {
+  const auto has_repeatable = [](const MemberAnswer& answer) {
+    return answer.list && std::ranges::any_of(answer.list->entries, &ListedAnswer::repeatable);
+  };
+  if (std::ranges::none_of(round.answers, has_repeatable)) return;
+  std::vector<JoinedOffers::Member> members;
+  members.reserve(round.roster.size());
+  for (std::size_t place = 0; place < round.roster.size(); ++place) {
+    const auto rights = round.restricted.find(round.roster[place]);
+    members.push_back({round.roster[place], round.answers[place],
+                       rights != round.restricted.end() ? rights->second : nullptr});
+  }
+  round.joined = joined_.get(round.swarm, round.scope, !round.dry_run);
+  round.joined->compare(std::move(members));
+}
+
+void RoundService::keep_joined_offers(Round& round) {
+  std::shared_ptr<JoinedOffers> joined = std::move(round.joined);
+  // The answers may hold a value that was purged meanwhile.
+  if (joined && !round.dry_run && !round.stopped && round.purges == step_.purges() &&
+      joined->finish())
+    joined_.put(round.swarm, round.scope, std::move(joined));
+}
+
+Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit) {
+  const auto settle = [&](Slice slice, const JoinedOffers* joined) {
+    return rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(), slice, joined);
+  };
+  if (round.through.empty()) find_joined_offers(round);
+  Settlement settlement;
+  do {
+    settlement = settle(next_slice(round), round.joined.get());
+    permit = swarm.committer.admit(settlement);
+  } while (reopen_skipped_offers(round, settlement));
+  if (!round.joined) return settlement;
+  if (step_.options().check_rounds) {
+    const Slice same{settlement.named.size()};
+    check_same_decisions(settle(same, round.joined.get()), settle(same, nullptr));
+  }
+  std::uint64_t skipped = 0;
+  for (const Settlement::Named& named : settlement.named) skipped += named.skipped.total();
+  if (skipped > 0) step_.count("round_offers_skipped", skipped);
+  return settlement;
+}
+
 bool RoundService::settle_slice(Round& round) {
   Swarm& swarm = *swarms_.find(round.swarm);
-  Settlement settlement;
   Permit permit;
-  do {
-    settlement =
-        rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(), next_slice(round));
-    permit = swarm.committer.admit(settlement);
-  } while (reopen_skipped_offers(settlement));
+  Settlement settlement = decide_slice(swarm, round, permit);
   if (round.dry_run) {
     add_key_reports(round, settlement, {});
     return advance(round, settlement);
@@ -178,14 +236,17 @@ bool RoundService::settle_slice(Round& round) {
 
   OfferResults results(swarm.ledger, swarm.committer, round, settlement);
   for (const Settlement::Named& named : settlement.named) {
-    const bool decided = !undecided.contains(named.key);
-    note_joined_offers(round, named, decided ? results.merged_record(named.key) : nullptr,
-                       step_.policy(named.key.value()));
+    RecordPtr merged;
     // An offer that did not fit into its conflict gets no result and stays with its agent.
     if (parked.contains(named.key))
       results.add_parked(named, swarm.conflicts.inbox());
-    else if (decided)
-      results.add(named);
+    else if (undecided.contains(named.key))
+      results.omit();
+    else
+      merged = results.add(named);
+    if (round.joined)
+      round.joined->note(named.key, named.words, named.skipped, merged.get(),
+                         step_.policy(named.key.value()));
   }
   results.send(step_);
   if (round.answered < round.roster.size())

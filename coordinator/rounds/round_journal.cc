@@ -25,33 +25,21 @@ std::string offer_excerpt(const Register& value) {
   return is_utf8(excerpt) ? excerpt : fmt::format("({} bytes)", value.bytes.size());
 }
 
-// The answers that name the key, by position in the roster.
-std::vector<const ListedAnswer*> explicit_answers(const Round& round, const Settlement& settlement,
-                                                  const Key& key) {
-  std::vector<const ListedAnswer*> answers(round.roster.size());
-  const auto named = std::ranges::lower_bound(settlement.named, key, {}, &Settlement::Named::key);
-  for (const Word& word : named->words) answers[word.member] = word.entry;
-  return answers;
-}
-
-std::vector<AnswerGroup> group_answers(const Round& round, const Settlement& settlement,
-                                       const KeyReport& report) {
-  const std::vector<const ListedAnswer*> answers = explicit_answers(round, settlement, report.key);
+std::vector<AnswerGroup> group_answers(const Round& round, const KeyReport& report) {
   std::map<std::pair<AnswerKind, std::string_view>, AnswerGroup> by_answer;
   for (std::size_t i = 0; i < round.roster.size(); ++i) {
     const AgentId& member = round.roster[i];
     if (!round.answers[i].list || !round.asks(member, report.key)) continue;
-    const AnswerKind kind =
-        answers[i] != nullptr ? answers[i]->answer->kind : round.answers[i].rest;
-    const Offer* offer =
-        answers[i] != nullptr && kind == AnswerKind::kOffer ? &answers[i]->answer->offer : nullptr;
+    const ListedAnswer* const entry = round.answers[i].list->find(report.key);
+    const AnswerKind kind = entry != nullptr ? entry->answer->kind : round.answers[i].rest;
+    const Offer* const offer = kind == AnswerKind::kOffer ? &entry->answer->offer : nullptr;
     AnswerGroup& group =
         by_answer[{kind, offer != nullptr ? offer->value.bytes : std::string_view()}];
     group.kind = kind;
     group.agents.add(member);
     if (offer == nullptr) continue;
     if (!group.excerpt) group.excerpt = offer_excerpt(offer->value);
-    group.latest = std::max(group.latest, round.offer_of(*answers[i]).stamp());
+    group.latest = std::max(group.latest, round.offer_of(*entry).stamp());
     group.won = group.won || member == report.winner;
   }
   std::vector<AnswerGroup> groups;
@@ -72,7 +60,7 @@ void note_answers(Round& round, const Settlement& settlement, const KeyReport& r
   noted.report.preview.reset();
   const auto weighed = std::ranges::find(settlement.weighed, report.key, &Settlement::Weighed::key);
   if (weighed != settlement.weighed.end()) noted.rule = weighed->rule;
-  for (AnswerGroup& group : group_answers(round, settlement, report)) {
+  for (AnswerGroup& group : group_answers(round, report)) {
     if (noted.groups.size() < kJournalGroups) {
       noted.groups.push_back(std::move(group));
     } else {

@@ -56,9 +56,9 @@ std::uint32_t add_unused(KeyReport& report, const std::map<Key, std::vector<Unus
 
 }  // namespace
 
-void add_key_reports(Round& round, const Settlement& settlement,
+void add_key_reports(Round& round, Settlement& settlement,
                      const std::map<Key, Revision>& versions) {
-  for (KeyReport report : settlement.reports) {
+  for (KeyReport& report : settlement.reports) {
     if (const auto version = versions.find(report.key); version != versions.end())
       report.version = version->second;
     add_unused(report, settlement.unused);

@@ -6,9 +6,8 @@
 
 namespace waggle::coord {
 
-// Adds the settlement's keys to the round's reports. `versions` has the keys that were committed.
-void add_key_reports(Round& round, const Settlement& settlement,
-                     const std::map<Key, Revision>& versions);
+// Moves the settlement's reports to the round. `versions` has the keys that were committed.
+void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, Revision>& versions);
 [[nodiscard]] RoundOutcome worst_outcome(const Round& round);
 // Adds the members and as many keys as fit in a frame.
 void describe_round(const Round& round, SyncReport& report);

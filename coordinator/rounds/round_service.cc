@@ -84,6 +84,7 @@ void RoundService::note_write() {
 
 void RoundService::sweep() {
   rounds_.forget_decided(step_.now());
+  joined_.sweep(step_.sessions());
   intake_.sweep(step_.sessions(),
                 [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
 }
@@ -197,6 +198,7 @@ void RoundService::ask(Round round) {
   Swarm& swarm = *found;
   round.id = step_.random().id<RoundId>();
   round.scope = scope_of(round.all, round.all ? round.patterns : round.wanted);
+  round.purges = step_.purges();
   round.head = swarm.ledger.head();
   round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
   round.digest = swarm.filter.public_digest();
@@ -252,6 +254,7 @@ void RoundService::store_schedules() {
   if (purged) {
     scheduler_.forget_texts();
     intake_.forget_retained();
+    joined_.clear();
   }
   if (!step_.writable() && !purged) return;
   if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))

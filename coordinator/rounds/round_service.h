@@ -72,6 +72,11 @@ class RoundService {
   void report_refusals(const Session& session, RoundId id, std::vector<OfferOutcome> refusals);
 
   void conclude(RoundId id);
+  // Sets Round::joined, and stores it for the next round over the same keys.
+  void find_joined_offers(Round& round);
+  void keep_joined_offers(Round& round);
+  // Decides the round's next keys, and passes their values through the commit gate.
+  [[nodiscard]] Settlement decide_slice(Swarm& swarm, Round& round, Permit& permit);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
   [[nodiscard]] Slice next_slice(const Round& round) const;
@@ -92,7 +97,8 @@ class RoundService {
   Instant busy_until_;
   AccessControl& access_;
   SwarmMap& swarms_;
-  AnswerIntake intake_;  // must outlive the rounds
+  AnswerIntake intake_;  // must outlive the next two
+  JoinedOffersCache joined_;
   Rounds rounds_;
   Scheduler scheduler_;
   std::vector<Round> to_ask_again_;

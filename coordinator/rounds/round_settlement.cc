@@ -7,6 +7,7 @@
 
 #include "base/limits.h"
 #include "coordinator/rounds/offer_bases.h"
+#include "coordinator/rounds/round_keys.h"
 #include "coordinator/rounds/round_survey.h"
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/rounds/share_handover.h"
@@ -17,17 +18,6 @@ namespace {
 
 // Of a record beside key and value: who offered it, who wrote it, its receipt.
 constexpr std::size_t kRecordOverhead = 384;
-
-// Also finds the offers that the key's value already includes.
-Settlement::Named name_key(const Round& round, AnswerMerge& merge, const Key& key,
-                           const Record* present) {
-  Settlement::Named named = take_entries(round, merge, key);
-  if (named.words.empty() || present == nullptr) return named;
-  const NamedKey& last = *named.words.front().entry->named;
-  named.unchanged = last.joined_version == present->version && last.joined_scope == round.scope;
-  for (const Word& word : named.words) named.skipped += is_skipped(named, word) ? 1 : 0;
-  return named;
-}
 
 // The version that a key had when the round was asked. One that was written or deleted since, even
 // several times, can't be named by it and counts as moved; so does one that may have been forgotten
@@ -64,6 +54,10 @@ bool decide_again(RoundQuestion question, const Record& handed_over, RoundDecisi
 
 std::size_t Settlement::Put::size() const {
   return kRecordOverhead + size_of(value) + key.value().size();
+}
+
+bool Settlement::includes_offers(const Named& key) const {
+  return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key);
 }
 
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
@@ -103,44 +97,40 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
 }
 
 Settlement Rounds::settle(const Round& round, const SwarmState& state, const History& history,
-                          Slice slice) const {
+                          Slice slice, const JoinedOffers* joined) const {
   Settlement settlement;
   Survey survey(round, policies_);
   std::size_t bytes = 0;
   std::size_t offers = 0;
-  settlement.through = round.through;
-  AnswerMerge merge = round.merge_answers(round.through);
+  RoundKeys keys(round, joined);
   const auto settle_one = [&](const Key& key) {
     const RecordPtr present = state.find(key);
-    const Settlement::Named& named =
-        settlement.named.emplace_back(name_key(round, merge, key, present.get()));
-    offers += named.words.size() - named.skipped;
+    const Settlement::Named& named = settlement.named.emplace_back(keys.take(key, present.get()));
+    // Nothing has changed for this key, and no missing answer can affect it.
+    if (named.words.empty() && named.skipped.total() > 0 && round.answered == round.roster.size()) {
+      KeyReport& report = settlement.reports.emplace_back();
+      report.key = key;
+      report.strategy = to_text(Strategy::kCrdt);
+      report.version = present->version;
+      return survey.count_answers(named.skipped, report);
+    }
+    offers += named.words.size();
     const Asked asked{key, asked_version(round, present.get(), state.floor()), present,
                       state.head().next(), named};
     const std::size_t puts = settlement.puts.size();
     settle_key(survey, asked, history, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
-    settlement.through = key;
     const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
     if (!moved && policies_.of(key.value()).amend_millis > 0)
       settlement.amendable.push_back(
           {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
   };
-  auto asked = std::ranges::upper_bound(round.keys, round.through, {}, &AskedKey::key);
-  auto mentioned = round.mentioned.upper_bound(round.through);
-  // In a round over all keys, only those are in question that somebody names.
-  const auto next_key = [&]() -> const Key* {
-    if (!round.all) return asked != round.keys.end() ? &asked++->key : nullptr;
-    const Key* const named = merge.next_key();
-    if (mentioned == round.mentioned.end() || (named != nullptr && *named < *mentioned))
-      return named;
-    return &*mentioned++;
-  };
-  const Key* key = next_key();
+  const Key* key = keys.next();
   for (; key != nullptr && settlement.named.size() < slice.keys && offers < slice.offers &&
          bytes < limits::kCommitBytes;
-       key = next_key())
+       key = keys.next())
     settle_one(*key);
+  settlement.through = settlement.named.empty() ? round.through : settlement.named.back().key;
   settlement.complete = key == nullptr;
   return settlement;
 }
@@ -165,7 +155,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   if (sessions_ != nullptr)
     handed_over = hand_over_shares(*sessions_, survey.round(), key, q, decision.merge_state);
   if (handed_over && !decide_again(q, *handed_over, decision)) handed_over = nullptr;
-  if (asked.named.skipped > 0) decision.joined = true;
+  const bool skips = asked.named.skipped.total() > 0;
+  if (skips) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
   if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
     settlement.moved.push_back(key);
@@ -178,15 +169,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   if (decision.joined) settlement.joined.insert(key);
   if (!decision.unused.empty()) settlement.unused[key] = std::move(decision.unused);
   report.version = present && present->live() ? present->version : Revision{};
-  const auto add = [&report](AnswerKind kind, std::uint32_t members) {
-    report.offers += kind == AnswerKind::kOffer ? members : 0;
-    report.same += kind == AnswerKind::kSame ? members : 0;
-    report.behind += kind == AnswerKind::kBehind ? members : 0;
-    report.absent += kind == AnswerKind::kAbsent ? members : 0;
-    report.differs += kind == AnswerKind::kDiffers ? members : 0;
-  };
-  for (const RoundInput& input : q.answers) add(input.kind, 1);
-  for (const auto& [kind, others] : q.others) add(kind, others.members);
+  for (const RoundInput& input : q.answers) add_answers(report, input.kind, 1);
+  for (const auto& [kind, others] : q.others) add_answers(report, kind, others.members);
   if (decision.winner) report.winner = q.answers[*decision.winner].agent;
   const std::size_t unused = settlement.unused.contains(key) ? settlement.unused[key].size() : 0;
   const bool confirmed =
@@ -209,7 +193,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
                                {}});
   } else if (decision.commit) {
     Hlc greatest = present ? present->hlc : Hlc{};
-    if (asked.named.skipped > 0) greatest = std::max(greatest, survey.round().hlc);
+    if (skips) greatest = std::max(greatest, survey.round().hlc);
     for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
     settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
   } else if (confirmed && (q.policy->live_millis || ttl_millis_of(present->metadata))) {

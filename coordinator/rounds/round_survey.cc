@@ -2,7 +2,6 @@
 
 #include "coordinator/rounds/round_survey.h"
 
-#include <array>
 #include <utility>
 
 namespace waggle {
@@ -24,12 +23,12 @@ InstanceVotes instance_votes_of(const Round& round, InstanceVotes::Silent silent
 
 }  // namespace
 
-Settlement::Named take_entries(const Round& round, AnswerMerge& merge, const Key& key) {
-  Settlement::Named named{key, merge.take(key)};
-  if (!round.restricted.empty())
-    std::erase_if(named.words,
-                  [&](const Word& word) { return !round.asks(round.roster[word.member], key); });
-  return named;
+void add_answers(KeyReport& report, AnswerKind kind, std::uint32_t members) {
+  report.offers += kind == AnswerKind::kOffer ? members : 0;
+  report.same += kind == AnswerKind::kSame ? members : 0;
+  report.behind += kind == AnswerKind::kBehind ? members : 0;
+  report.absent += kind == AnswerKind::kAbsent ? members : 0;
+  report.differs += kind == AnswerKind::kDiffers ? members : 0;
 }
 
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
@@ -97,16 +96,10 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
     }
   }
   if (uses_quorum && !round_.outside.empty()) count_outside(key, question);
-  question.answers.reserve(named.words.size() - named.skipped);
-  // Votes matter only for registers, whose offers are never skipped.
-  std::array<std::uint32_t, std::to_underlying(AnswerKind::kOffer)> skipped_by_rest{};
+  question.answers.reserve(named.words.size());
   for (const Word& word : named.words) {
     const ListedAnswer& entry = *word.entry;
     const AnswerKind rest = round_.answers[word.member].rest;
-    if (is_skipped(named, word)) {
-      ++skipped_by_rest[std::to_underlying(rest)];
-      continue;
-    }
     const AgentId& member = round_.roster[word.member];
     RoundQuestion::Others& others = question.others[rest];
     --others.members;
@@ -114,13 +107,25 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
     question.answers.push_back(
         {member, entry.answer->kind, with_offers ? round_.offer_of(entry) : Offer{}});
   }
-  for (std::size_t rest = 0; rest < skipped_by_rest.size(); ++rest) {
-    if (skipped_by_rest[rest] == 0) continue;
-    question.others[static_cast<AnswerKind>(rest)].members -= skipped_by_rest[rest];
-    question.others[AnswerKind::kOffer].members += skipped_by_rest[rest];
-  }
+  // Votes matter only for registers, whose offers are never skipped.
+  for (auto& [rest, others] : question.others) others.members -= named.skipped[rest];
+  if (const std::uint32_t skipped = named.skipped.total(); skipped > 0)
+    question.others[AnswerKind::kOffer].members = skipped;
   if (uses_quorum) instance_votes_->reassign(question);
   return question;
+}
+
+void Rounds::Survey::count_answers(const OfferCounts& skipped, KeyReport& report) {
+  static const Policy kUnweighted;
+  OfferCounts answered;
+  for (const auto& [view, group] : readers(kUnweighted)) {
+    if (group.rights != nullptr && !group.rights->allows(Act::kRead, report.key.value())) continue;
+    for (const auto& [kind, rest] : group.rest) answered[kind] += rest.members;
+  }
+  report.offers = skipped.total();
+  for (const AnswerKind rest :
+       {AnswerKind::kSame, AnswerKind::kBehind, AnswerKind::kDiffers, AnswerKind::kAbsent})
+    add_answers(report, rest, answered[rest] - skipped[rest]);
 }
 
 }  // namespace waggle

@@ -12,14 +12,7 @@
 
 namespace waggle {
 
-// True if the key's value already includes this offer.
-[[nodiscard]] inline bool is_skipped(const Settlement::Named& named, const Word& word) {
-  return named.unchanged && word.entry->joined_in == word.entry->named->generation;
-}
-
-// A member that was not allowed to read the key when the round began has no part in it.
-[[nodiscard]] Settlement::Named take_entries(const Round& round, AnswerMerge& merge,
-                                             const Key& key);
+void add_answers(KeyReport& report, AnswerKind kind, std::uint32_t members);
 
 // What the members of a round say of its keys. Who did not name a key is only counted, and that
 // once for all keys: a round over all costs what was answered, not members times keys.
@@ -32,6 +25,8 @@ class Rounds::Survey {
   [[nodiscard]] const Round& round() const { return round_; }
   RoundQuestion question(const Settlement::Named& named, Revision asked, const Record* present,
                          bool with_offers = true);
+  // Sets the report's numbers of answers, for a key whose entries were all skipped.
+  void count_answers(const OfferCounts& skipped, KeyReport& report);
 
  private:
   // Members that may read the same keys.

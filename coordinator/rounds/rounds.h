@@ -34,6 +34,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -44,6 +45,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "coordinator/rounds/answer_list.h"
+#include "coordinator/rounds/joined_offers.h"
 #include "coordinator/rounds/key_answers.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
@@ -53,12 +55,6 @@
 #include "resolver/round.h"
 
 namespace waggle {
-
-struct MemberAnswer {
-  AnswerKind rest = AnswerKind::kSame;  // for every key that is not in the list
-  AnswerListPtr list = {};              // null: the member has not answered
-  bool usable = false;                  // with `min_offers`: it has an offer that counts
-};
 
 // One round from the request to the report.
 struct Round : RoundOptions {
@@ -90,6 +86,7 @@ struct Round : RoundOptions {
   Hlc hlc;
   std::vector<AskedKey> keys;  // in their order
   std::uint64_t scope = 0;     // identifies the keys or globs
+  std::uint64_t purges = 0;    // StepContext::purges() at the asking
   std::vector<AgentId> roster;
   std::unordered_map<AgentId, std::size_t> places;  // in the roster
   // Who of the roster may not read every key, where that matters: he has no part in the others.
@@ -113,6 +110,8 @@ struct Round : RoundOptions {
 
   // Set when it is over.
   bool over = false;
+  // Null if no answer has a repeatable offer.
+  std::shared_ptr<JoinedOffers> joined;
   Key through;             // its keys are settled up to this one
   std::vector<Key> moved;  // of these; to be asked again
   struct Left {            // what a late answer may amend
@@ -187,9 +186,8 @@ struct Settlement {
   std::vector<Weighed> weighed;
   struct Named {  // the answers' entries for a key that was looked at
     Key key;
-    std::vector<Word> words;
-    bool unchanged = false;   // since its offers were last joined
-    std::size_t skipped = 0;  // offers that were not joined again for that reason
+    std::vector<Word> words;   // without the skipped offers
+    OfferCounts skipped = {};  // offers that the key's value already includes
   };
   std::vector<Named> named;  // sorted
   std::map<Key, std::vector<UnusedOffer>> unused;
@@ -201,6 +199,9 @@ struct Settlement {
   std::vector<Key> undecided;
   Key through;            // the last key that was looked at
   bool complete = false;  // no other one is left
+
+  // True if the decided value includes every offer for the key.
+  [[nodiscard]] bool includes_offers(const Named& key) const;
 };
 
 // How much of a round is settled in one commit. It ends with the key that reaches either number.
@@ -247,9 +248,10 @@ class Rounds {
   [[nodiscard]] Round* find_recent(RoundId id);
   [[nodiscard]] Round take(RoundId id);
   // Of its next keys, in their order: the slice, and of what is to be committed about
-  // limits::kCommitBytes.
+  // limits::kCommitBytes. Without `joined`, every offer is evaluated.
   [[nodiscard]] Settlement settle(const Round& round, const SwarmState& state,
-                                  const History& history, Slice slice) const;
+                                  const History& history, Slice slice,
+                                  const JoinedOffers* joined = nullptr) const;
 
   // Keeps a round that is over. Bound: limits::kOpenRounds, the oldest go.
   void keep(DecidedRound decided);

@@ -23,6 +23,7 @@ class CoreBench {
   static CoordinatorOptions defaults() {
     CoordinatorOptions options;
     options.seed = 7;
+    options.check_rounds = true;
     return options;
   }
 

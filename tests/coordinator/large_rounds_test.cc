@@ -28,7 +28,7 @@ BOOST_AUTO_TEST_CASE(of_a_key_only_those_are_kept_who_named_it) {
   rounds.start(std::move(round));
   const auto answer = [&](const char* member, const std::vector<Answer>& answers) {
     auto list = std::make_shared<AnswerList>();
-    for (const Answer& one : answers) list->add({pool.name(SwarmId("s"), one.key), pool.copy(one)});
+    for (const Answer& one : answers) list->add({pool.share(one.key), pool.copy(one)});
     return rounds.answer(RoundId(1), SwarmId("s"), AgentId(member), {AnswerKind::kSame, list});
   };
   BOOST_TEST(

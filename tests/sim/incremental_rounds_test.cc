@@ -1,5 +1,6 @@
 // Safety R3. Runs each random script twice: with incremental answers, and with full ones as an
 // older coordinator gets them. Everything that an application can see must be equal.
+// The coordinator also compares each slice with a full evaluation (check_rounds).
 // WAGGLE_ROUND_SEEDS sets the number of scripts.
 
 #include <array>
@@ -27,7 +28,8 @@ constexpr std::array kTypes = {
     ValueType::kCounter,       ValueType::kGrowCounter, ValueType::kMax,
     ValueType::kMin,           ValueType::kOrSet,       ValueType::kGrowSet,
     ValueType::kOnceFlag,      ValueType::kEnableFlag,  ValueType::kMap,
-    ValueType::kRemoveWinsSet, ValueType::kDisableFlag, ValueType::kMultiRegister};
+    ValueType::kRemoveWinsSet, ValueType::kDisableFlag, ValueType::kMultiRegister,
+    ValueType::kBoundedCounter};
 
 Policies all_policies() {
   std::vector<Policy> list;
@@ -94,6 +96,7 @@ class Script {
     for (std::uint64_t left = random_.below(5); left > 0; --left) change_offer();
     if (random_.chance(1, 4)) write();
     if (random_.chance(1, 15)) claim();
+    if (random_.chance(1, 20)) clear();
     world_.run_for(500);
     if (random_.chance(1, 25)) restart(random_.below(SmallWorld::kDevices + 1));
     muted_ = random_.chance(1, 10) ? random_.below(SmallWorld::kDevices) : SIZE_MAX;
@@ -122,6 +125,11 @@ class Script {
             checked.verified == Verified::kHolds || checked.verified == Verified::kNotRun,
             key.value() << ": " << checked.text);
     }
+  }
+
+  // Since the coordinator's last start.
+  [[nodiscard]] bool skipped_offers() const {
+    return world_.coordinator().counters().contains("round_offers_skipped");
   }
 
   std::size_t entries_sent = 0;
@@ -226,6 +234,19 @@ class Script {
                 WriteCommand{next_request(), {Entry{key, {}, std::move(op), {}}}});
   }
 
+  // With full answers, a report that created its key keeps the base 0. Strategies that read the
+  // base would tell the two runs apart after a clear.
+  void clear() {
+    const auto reads_bases = [this](const Key& key) {
+      const Strategy strategy = policies_.of(key.value()).strategy;
+      return strategy != Strategy::kLww && strategy != Strategy::kFww &&
+             strategy != Strategy::kCrdt;
+    };
+    if (std::ranges::any_of(keys_, reads_bases)) return;
+    world_.post(random_.below(SmallWorld::kDevices),
+                WriteCommand{next_request(), {Entry{{}, {}, ClearOp{}, {}}}});
+  }
+
   void claim() {
     ClaimCommand take =
         claim_command(next_request(), ClaimVerb::kTake, keys_[random_.below(keys_.size())].value());
@@ -263,6 +284,7 @@ BOOST_AUTO_TEST_CASE(incremental_answers_give_the_results_of_full_ones) {
   const std::uint64_t seeds = asked != nullptr ? std::stoull(asked) : 60;
   std::size_t incremental_entries = 0;
   std::size_t full_entries = 0;
+  std::uint64_t skipping_scripts = 0;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     Script incremental(seed, true);
     Script full(seed, false);
@@ -276,8 +298,10 @@ BOOST_AUTO_TEST_CASE(incremental_answers_give_the_results_of_full_ones) {
     incremental.verify_receipts();
     incremental_entries += incremental.entries_sent;
     full_entries += full.entries_sent;
+    skipping_scripts += incremental.skipped_offers() ? 1 : 0;
   }
   BOOST_TEST(2 * incremental_entries < full_entries);
+  BOOST_TEST(2 * skipping_scripts > seeds);
 }
 
 }  // namespace waggle::sim::incremental_rounds

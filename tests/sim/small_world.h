@@ -67,6 +67,7 @@ class SmallWorld {
     options.seed = random_.next();
     options.beat.interval_millis = 1'000;
     options.policies = setup_.policies;
+    options.check_rounds = true;
     auto core = std::make_unique<Coordinator>(std::move(options),
                                               machine.store().durable().load_coordinator().value());
     coordinator_ = core.get();

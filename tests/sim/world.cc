@@ -162,6 +162,7 @@ void World::start_coordinator() {
   options.round_timeout_millis = 3'000;
   options.tombstones_max = plan_.tombstones_max;
   if (plan_.round_slice_keys > 0) options.round_slice_keys = plan_.round_slice_keys;
+  options.check_rounds = true;
   options.version = "sim";
   options.new_epoch = new_epoch_due_;
   if (plan_.hidden) options.access = access_of_the_world();
