@@ -114,6 +114,7 @@ void RoundService::conclude_finished() {
     const Swarm& swarm = *swarms_.find(id);
     for (const RoundId round : rounds_.over(step_.now(), swarm.ledger.state())) conclude(round);
   }
+  group_has_writes_ = false;
 }
 
 void RoundService::conclude(RoundId id) {
@@ -123,7 +124,7 @@ void RoundService::conclude(RoundId id) {
   }
   if (const Round& round = *rounds_.find(id); round.through.empty() && lost_offering_member(round))
     return ask_after_wait(id);
-  if (!settle_slice(*rounds_.find(id))) return;
+  if (gives_way(*rounds_.find(id)) || !settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   keep_joined_offers(round);
   const SwarmId swarm = round.swarm;
@@ -134,19 +135,32 @@ void RoundService::conclude(RoundId id) {
 }
 
 // A round is one commit if it can be. Otherwise its slices are small while others write, so that
-// they wait little, but not smaller than the roster, which each slice has to go through. Each slice
-// costs a disk sync, so they are large again once the round is overdue.
+// they wait little. Each slice costs a disk sync, so they are large again once the round is
+// overdue.
+bool RoundService::has_small_slices(const Round& round) const {
+  const auto is_long = [this](const MemberAnswer& answer) {
+    return answer.list && answer.list->entries.size() > step_.options().round_slice_keys;
+  };
+  return step_.now() < std::min(busy_until_, round.deadline) &&
+         (!round.through.empty() || std::ranges::any_of(round.answers, is_long));
+}
+
+// A small slice is not smaller than the roster, which each slice has to go through.
 Slice RoundService::next_slice(const Round& round) const {
   constexpr std::size_t kSmallSliceOffers = 32;
   constexpr std::size_t kSmallSliceKeys = 256;
   const std::size_t keys = step_.options().round_slice_keys;
-  const auto is_long = [keys](const MemberAnswer& answer) {
-    return answer.list && answer.list->entries.size() > keys;
-  };
-  if (round.through.empty() && std::ranges::none_of(round.answers, is_long)) return {keys};
-  if (step_.now() >= std::min(busy_until_, round.deadline)) return {keys};
+  if (!has_small_slices(round)) return {keys};
   return {std::min(keys, std::max(kSmallSliceKeys, round.roster.size())),
           std::max(kSmallSliceOffers, 2 * round.roster.size())};
+}
+
+// The group's writes have waited for the previous slice, and would also wait for this one. The
+// round still gets every other group.
+bool RoundService::gives_way(Round& round) const {
+  round.gave_way =
+      !round.gave_way && group_has_writes_ && !round.through.empty() && has_small_slices(round);
+  return round.gave_way;
 }
 
 void RoundService::find_joined_offers(Round& round) {
@@ -198,8 +212,9 @@ bool RoundService::settle_slice(Round& round) {
   Swarm& swarm = *swarms_.find(round.swarm);
   Permit permit;
   Settlement settlement = decide_slice(swarm, round, permit);
+  const RightsPtr caller = caller_rights(swarm, round);
   if (round.dry_run) {
-    add_key_reports(round, settlement, {});
+    add_key_reports(round, settlement, {}, swarm.filter.visible_to(*caller));
     return advance(round, settlement);
   }
   const auto stop = [&round](Code code, std::string text) {
@@ -232,7 +247,7 @@ bool RoundService::settle_slice(Round& round) {
   }
   for (const Settlement::Weighed& weighed : settlement.weighed)
     if (!undecided.contains(weighed.key)) swarm.committer.remember_offers(settlement, weighed);
-  add_key_reports(round, settlement, versions);
+  add_key_reports(round, settlement, versions, swarm.filter.visible_to(*caller));
 
   OfferResults results(swarm.ledger, swarm.committer, round, settlement);
   for (const Settlement::Named& named : settlement.named) {
@@ -300,14 +315,18 @@ void RoundService::keep_for_late_answers(Round& round) {
   rounds_.keep({round, std::move(keys)});
 }
 
+RightsPtr RoundService::caller_rights(const Swarm& swarm, const Round& round) const {
+  if (round.schedule) return Rights::all();
+  // Use the rights of the session that has the caller's connection now.
+  const Session* const session = step_.sessions().by_peer(round.caller);
+  return session != nullptr && session->swarm == round.swarm ? session->rights
+                                                             : swarm.filter.public_rights();
+}
+
 void RoundService::redact_reports(Round& round) {
   const Swarm* const swarm = swarms_.find(round.swarm);
   if (swarm == nullptr || round.schedule) return;
-  // Use the rights of the session that has the caller's connection now.
-  const Session* const session = step_.sessions().by_peer(round.caller);
-  const RightsPtr rights = session != nullptr && session->swarm == round.swarm
-                               ? session->rights
-                               : swarm->filter.public_rights();
+  const RightsPtr rights = caller_rights(*swarm, round);
   const SwarmState::Shown visible = swarm->filter.visible_to(*rights);
   if (!visible) return;
   if (!round.named)

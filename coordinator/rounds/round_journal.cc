@@ -71,16 +71,17 @@ void note_answers(Round& round, const Settlement& settlement, const KeyReport& r
 
 void RoundJournal::record(Round& round, const SyncReport& report, std::int64_t wall_millis) {
   if (!round.id) return;
-  rounds_.push_front({.id = round.id,
-                      .outcome = report.outcome,
-                      .text = report.text,
-                      .wall_millis = wall_millis,
-                      .elapsed_millis = report.elapsed_millis,
-                      .scheduled = round.schedule.has_value(),
-                      .dry_run = round.dry_run,
-                      .expected = report.expected,
-                      .key_count = std::max(round.reports.size(), round.key_answers.size()),
-                      .keys = std::exchange(round.key_answers, {})});
+  rounds_.push_front(
+      {.id = round.id,
+       .outcome = report.outcome,
+       .text = report.text,
+       .wall_millis = wall_millis,
+       .elapsed_millis = report.elapsed_millis,
+       .scheduled = round.schedule.has_value(),
+       .dry_run = round.dry_run,
+       .expected = report.expected,
+       .key_count = std::max(round.reports.size() + round.unlisted, round.key_answers.size()),
+       .keys = std::exchange(round.key_answers, {})});
   FinishedRound& finished = rounds_.front();
   for (const AgentId& agent : report.missing) finished.missing.add(agent);
   const std::vector<Key>& asked = round.all ? round.patterns : round.wanted;

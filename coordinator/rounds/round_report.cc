@@ -56,8 +56,8 @@ std::uint32_t add_unused(KeyReport& report, const std::map<Key, std::vector<Unus
 
 }  // namespace
 
-void add_key_reports(Round& round, Settlement& settlement,
-                     const std::map<Key, Revision>& versions) {
+void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, Revision>& versions,
+                     const SwarmState::Shown& visible) {
   for (KeyReport& report : settlement.reports) {
     if (const auto version = versions.find(report.key); version != versions.end())
       report.version = version->second;
@@ -74,7 +74,14 @@ void add_key_reports(Round& round, Settlement& settlement,
         report.preview = put->value;
     }
     note_answers(round, settlement, report);
-    round.reports.push_back(std::move(report));
+    const bool shown = !visible || visible(report.key);
+    if (round.report_bytes <= kReportBytes || round.named) {
+      round.report_bytes += shown ? encoded_size(report) : 0;
+      round.reports.push_back(std::move(report));
+    } else if (shown) {
+      ++round.unlisted;
+      round.worst_unlisted = std::ranges::max(round.worst_unlisted, report.outcome, {}, severity);
+    }
   }
 }
 
@@ -82,27 +89,27 @@ RoundOutcome worst_outcome(const Round& round) {
   // A silent member may have had an offer for any key.
   if (round.all && round.answered < round.roster.size())
     return round.answered == 0 ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
-  RoundOutcome worst = RoundOutcome::kUnchanged;
+  RoundOutcome worst = round.worst_unlisted;
   for (const KeyReport& key : round.reports)
     if (severity(key.outcome) > severity(worst)) worst = key.outcome;
   return worst;
 }
 
-void describe_round(const Round& round, SyncReport& report) {
+void describe_round(Round& round, SyncReport& report) {
   report.expected = static_cast<std::uint32_t>(round.roster.size());
   for (std::size_t place = 0; place < round.roster.size(); ++place)
     (round.answers[place].list ? report.answered : report.missing).push_back(round.roster[place]);
   report.late.assign(round.late.begin(), round.late.end());
+  report.keys.reserve(round.reports.size());
   std::size_t bytes = 0;
-  for (const KeyReport& key : round.reports) {
+  for (KeyReport& key : round.reports) {
     bytes += encoded_size(key);
-    if (bytes > kReportBytes) {
-      report.text += fmt::format("{}{} of {} keys are listed", report.text.empty() ? "" : "; ",
-                                 report.keys.size(), round.reports.size());
-      break;
-    }
-    report.keys.push_back(key);
+    if (bytes > kReportBytes) break;
+    report.keys.push_back(std::move(key));
   }
+  if (const std::size_t all = round.reports.size() + round.unlisted; report.keys.size() < all)
+    report.text += fmt::format("{}{} of {} keys are listed", report.text.empty() ? "" : "; ",
+                               report.keys.size(), all);
 }
 
 }  // namespace waggle::coord

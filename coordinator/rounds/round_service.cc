@@ -80,6 +80,7 @@ void RoundService::enqueue(Round round, const Status& admitted) {
 void RoundService::note_write() {
   constexpr Millis kBusyPeriod{5'000};
   busy_until_ = step_.now() + kBusyPeriod;
+  group_has_writes_ = true;
 }
 
 void RoundService::sweep() {

@@ -79,7 +79,10 @@ class RoundService {
   [[nodiscard]] Settlement decide_slice(Swarm& swarm, Round& round, Permit& permit);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
+  [[nodiscard]] bool has_small_slices(const Round& round) const;
   [[nodiscard]] Slice next_slice(const Round& round) const;
+  // Returns true if the round settles nothing in this group.
+  [[nodiscard]] bool gives_way(Round& round) const;
 
   void keep_for_late_answers(Round& round);
   void on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
@@ -88,6 +91,7 @@ class RoundService {
   void amend_round(DecidedRound& decided);
 
   void report_or_ask_again(Round round);
+  [[nodiscard]] RightsPtr caller_rights(const Swarm& swarm, const Round& round) const;
   // A key that the caller may not read is reported only if the caller named it, and without
   // details.
   void redact_reports(Round& round);
@@ -95,6 +99,7 @@ class RoundService {
 
   StepContext& step_;
   Instant busy_until_;
+  bool group_has_writes_ = false;
   AccessControl& access_;
   SwarmMap& swarms_;
   AnswerIntake intake_;  // must outlive the next two

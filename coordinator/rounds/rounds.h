@@ -106,13 +106,17 @@ struct Round : RoundOptions {
   std::set<AgentId> late;
   std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
   std::deque<KeyReport> reports;                    // of keys that are decided already
-  std::vector<KeyAnswers> key_answers;              // of the first of them, for the RoundJournal
+  std::size_t report_bytes = 0;                     // of those that the caller may see
+  std::size_t unlisted = 0;                         // keys for which the report has no room
+  RoundOutcome worst_unlisted = RoundOutcome::kUnchanged;
+  std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
 
   // Set when it is over.
   bool over = false;
   // Null if no answer has a repeatable offer.
   std::shared_ptr<JoinedOffers> joined;
   Key through;             // its keys are settled up to this one
+  bool gave_way = false;   // it left the previous group to other writers
   std::vector<Key> moved;  // of these; to be asked again
   struct Left {            // what a late answer may amend
     Key key;

@@ -99,6 +99,7 @@ BOOST_AUTO_TEST_CASE(a_round_over_many_keys_settles_some_of_them_in_each_group) 
   BOOST_TEST(sliced.committed() == "k/3 k/4 ...");
   // Others write meanwhile: what is settled already, and what is not.
   bench.write("b", 1, "k/1", "since", 3);
+  bench.close();
   BOOST_TEST(sliced.committed() == "k/5 .");
   BOOST_TEST(bench.value("k/1") == "since");
   const SyncReport* report = bench.report("c");
@@ -115,6 +116,7 @@ BOOST_AUTO_TEST_CASE(what_is_written_between_two_slices_is_not_overwritten) {
   RoundBench& bench = sliced.bench;
   bench.write("b", 1, "k/5", "since", 3);
   bench.write("b", 2, "q/6", "since", 4);
+  bench.close();
   BOOST_TEST(bench.value("k/5") == "since");
   const auto again = bench.broadcasts<StateRequest>();
   BOOST_REQUIRE_EQUAL(again.size(), 1u);
@@ -126,6 +128,33 @@ BOOST_AUTO_TEST_CASE(what_is_written_between_two_slices_is_not_overwritten) {
   BOOST_REQUIRE(bench.report("c") != nullptr);
   BOOST_TEST(bench.report("c")->keys.size() == 6u);
   BOOST_TEST(bench.value("q/6") == "since");
+}
+
+BOOST_AUTO_TEST_CASE(a_round_leaves_every_other_group_to_writers) {
+  Sliced sliced;
+  std::string groups;
+  for (std::uint64_t seq = 1; seq <= 4; ++seq) {
+    sliced.bench.write("b", seq, "other", "v", seq);
+    groups += "[" + sliced.committed() + "]";
+  }
+  BOOST_TEST(groups == "[...][k/3 k/4 ...][...][k/5 .]");
+}
+
+BOOST_AUTO_TEST_CASE(keys_that_do_not_fit_in_the_report_count_towards_its_outcome) {
+  RoundBench bench({"a", "b"}, RoundBench::with_quorum());
+  bench.checks = false;
+  const RoundId round = bench.ask("a", 1, {"*"});
+  std::vector<Answer> offers = {RoundBench::offers("q/last", "v", 1)};
+  for (int n = 10'000; n < 31'000; ++n)
+    offers.push_back(RoundBench::offers(("k/" + std::to_string(n)).c_str(), "v", 1));
+  bench.say("a", round, offers);
+  bench.answer("b", round);
+  for (int group = 0; group < 20 && bench.report("a") == nullptr; ++group) bench.close();
+  const SyncReport* report = bench.report("a");
+  BOOST_REQUIRE(report != nullptr);
+  BOOST_TEST((report->outcome == RoundOutcome::kNoQuorum));
+  BOOST_TEST(report->text == "20164 of 21001 keys are listed");
+  BOOST_TEST(report->keys.back().key.value() == "k/30163");
 }
 
 BOOST_AUTO_TEST_CASE(a_disk_that_fills_between_two_slices_ends_the_round) {
