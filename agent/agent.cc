@@ -213,9 +213,14 @@ void Agent::Parts::receive_in_session(const Message& message) {
   } else if (const auto* offers = get_if<OfferResult>(&message)) {
     Revision newest;
     for (const OfferOutcome& outcome : offers->outcomes) newest = std::max(newest, outcome.version);
-    for (const MergedOffers& merged : offers->merged) newest = std::max(newest, merged.version);
-    replies.after(Lane::kRounds, newest, *offers,
-                  [this](const OfferResult& due) { rounds.handle(due); });
+    std::size_t keys = offers->outcomes.size();
+    for (const MergedOffers& merged : offers->merged) {
+      newest = std::max(newest, merged.version);
+      keys += merged.count;
+    }
+    replies.after(
+        Lane::kRounds, newest, *offers, [this](const OfferResult& due) { rounds.handle(due); }, 0,
+        keys);
   } else if (const auto* report = get_if<SyncReport>(&message)) {
     replies.after(Lane::kRounds, report->head, *report,
                   [this](const SyncReport& due) { syncs.handle(due); });

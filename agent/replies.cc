@@ -11,7 +11,8 @@ constexpr std::size_t kHeldReplyBytes = std::size_t{64} << 20;
 
 }  // namespace
 
-void Replies::hold(Lane lane, Revision revision, std::function<void()> process, std::size_t bytes) {
+void Replies::hold(Lane lane, Revision revision, std::function<void()> process, std::size_t bytes,
+                   std::size_t changes) {
   std::deque<Held>& queue = waiting(lane);
   if (queue.size() >= limits::kWaitingRequests ||
       (!queue.empty() && held_bytes_ + bytes > kHeldReplyBytes)) {
@@ -23,7 +24,7 @@ void Replies::hold(Lane lane, Revision revision, std::function<void()> process, 
   step_.count("replies_held");
   queue.push_back({revision, std::move(process), bytes});
   held_bytes_ += bytes;
-  follower_.reach(revision);
+  follower_.reach(revision, changes);
 }
 
 bool Replies::release() {

@@ -22,12 +22,12 @@ class Replies final : public Component {
   Replies(Step& step, Follower& follower) : step_(step), follower_(follower) {}
 
   // Calls `process` with the input, now or once the replica has reached the revision. `bytes`
-  // is the size of the values in the input.
+  // is the size of the values in the input. For `changes`, see Follower::reach().
   template <typename Input, typename Process>
   void after(Lane lane, Revision revision, const Input& input, Process process,
-             std::size_t bytes = 0) {
+             std::size_t bytes = 0, std::size_t changes = 0) {
     if (waiting(lane).empty() && follower_.reached(revision)) return process(input);
-    hold(lane, revision, [input, process] { process(input); }, bytes);
+    hold(lane, revision, [input, process] { process(input); }, bytes, changes);
   }
   // Processes the replies that are due, and returns whether there were any. The Agent calls this
   // between events, because a reply may end the session.
@@ -49,7 +49,8 @@ class Replies final : public Component {
   [[nodiscard]] std::deque<Held>& waiting(Lane lane) {
     return lanes_[static_cast<std::size_t>(lane)];
   }
-  void hold(Lane lane, Revision revision, std::function<void()> process, std::size_t bytes);
+  void hold(Lane lane, Revision revision, std::function<void()> process, std::size_t bytes,
+            std::size_t changes);
   void forget_record_revisions();
 
   Step& step_;

@@ -66,8 +66,9 @@ class Follower : public Component {
     return !revision ||
            (same_epoch() && !history_outdated() && same_view() && holds_all_at(revision));
   }
-  // Makes reached() true soon, regardless of pacing.
-  virtual void reach(Revision revision) = 0;
+  // Makes reached() true soon, regardless of pacing. `changes` is the number of keys that the
+  // missing commits are likely to change, or 0 if that is unknown.
+  virtual void reach(Revision revision, std::size_t changes) = 0;
   // In interval mode, starts a sync.
   virtual void sync_soon() {}
   // Marks the start of a read, for consistency levels. Pass the result to await_read().

@@ -14,6 +14,9 @@ namespace {
 constexpr std::int64_t kPullJitterMillis = 100;
 // A reply usually overtakes the broadcast of the same commit by far less than this.
 constexpr std::int64_t kBroadcastGraceMillis = 20;
+// A large commit takes longer to reach all agents, and their pulls would send it a second time. It
+// gets a millisecond for each change, up to this.
+constexpr std::int64_t kBroadcastGraceMillisMax = 1'000;
 constexpr std::int64_t kChunkResendMillisMax = 8'000;
 constexpr Millis kChunkPatience{1'000};
 // A pull that is past its first head after this many chunks cannot keep up.
@@ -58,12 +61,14 @@ bool FullFollower::await_revision(const Key& /*key*/, Revision revision) {
   return replica_.cursor().revision >= revision;
 }
 
-void FullFollower::reach(Revision revision) {
+void FullFollower::reach(Revision revision, std::size_t changes) {
   awaited_ = std::max(awaited_, revision);
   link_.note_head(revision);
   if (!link_.attached() || pull_ || reached(awaited_)) return;
   if (link_.polls() || !buffered_.empty()) return begin_pull();
-  pull_at_ = std::min(pull_at_, step_.in(kBroadcastGraceMillis));
+  const std::int64_t grace = std::clamp(static_cast<std::int64_t>(changes), kBroadcastGraceMillis,
+                                        kBroadcastGraceMillisMax);
+  pull_at_ = std::min(pull_at_, step_.in(grace));
 }
 
 Result<std::optional<Revision>> FullFollower::await_read(const ReadCommand& /*read*/,
@@ -227,7 +232,7 @@ void FullFollower::apply_buffered() {
 // ---- pulls -------------------------------------------------------------------------------------
 
 void FullFollower::begin_session(bool current) {
-  if (current && catch_up_requests() == 0) return reach(awaited_);
+  if (current && catch_up_requests() == 0) return reach(awaited_, 0);
   if (pull_) return;
   if (rolled_back()) step_.count("coordinator_rolled_back");
   begin_pull(rolled_back());
@@ -403,7 +408,7 @@ void FullFollower::complete_pull(const DeltaChunk& chunk) {
   if (catch_up_requests() > 0) on_catch_up_requested();
   // A pull that began earlier than the reply may have ended short of its revision.
   if (awaited_ == pull.awaited) awaited_ = {};
-  reach(awaited_);
+  reach(awaited_, 0);
 }
 
 void FullFollower::on_rate_limited(RequestId request, Instant retry_at) {

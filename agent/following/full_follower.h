@@ -24,7 +24,7 @@ class FullFollower : public Follower {
   [[nodiscard]] bool caught_up() const override;
   [[nodiscard]] Revision stored_revision() const override { return replica_.cursor().revision; }
   bool await_revision(const Key& key, Revision revision) override;
-  void reach(Revision revision) override;
+  void reach(Revision revision, std::size_t changes) override;
   [[nodiscard]] Result<std::optional<Revision>> await_read(const ReadCommand& read,
                                                            RequestId begun) override;
 

@@ -24,7 +24,9 @@ class PartialFollower : public Follower {
   [[nodiscard]] Status check_held(const Key& key) const override;
   [[nodiscard]] bool caught_up() const override;
   [[nodiscard]] Revision stored_revision() const override;
-  void reach(Revision revision) override { subscriptions_.reach(revision); }
+  void reach(Revision revision, std::size_t /*changes*/) override {
+    subscriptions_.reach(revision);
+  }
   bool await_revision(const Key& key, Revision revision) override {
     return subscriptions_.await_revision(key, revision);
   }

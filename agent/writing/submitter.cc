@@ -161,7 +161,7 @@ void Submitter::tick() {
 void Submitter::finish() {
   using Sending = Follower::Sending;
   outbox_.update_rows(follower_.stored_revision(), step_.rows());
-  if (outbox_.kept_rows() > outbox_.size() + kUnstoredWritesMax) follower_.reach(link_.head());
+  if (outbox_.kept_rows() > outbox_.size() + kUnstoredWritesMax) follower_.reach(link_.head(), 0);
   const bool wanted = std::exchange(submit_wanted_, false);
   const Sending sending = follower_.take_sending();
   if (sending == Sending::kNow || (wanted && sending == Sending::kAsWritten)) submit();
