@@ -408,8 +408,7 @@ std::optional<Body> small_body(const Change& change) {
   if (change.delta) return Body{DeltaForm::kDelta, change.delta->from, change.delta->bytes};
   if (!record.live()) return std::nullopt;
   if (change.base && change.base->live()) {
-    if (std::optional<std::string> bytes =
-            encode_delta(*change.base->value, *record.value, change.packing))
+    if (std::optional<std::string> bytes = delta_between(*change.base, record, change.packing))
       return Body{DeltaForm::kDelta, change.base->version, *std::move(bytes)};
   }
   if (std::optional<std::string> bytes = pack_value(*record.value, change.packing))

@@ -27,6 +27,14 @@ bool operator==(const Record& a, const Record& b) {
   return same_choice && same_signature && plain_parts(a) == plain_parts(b);
 }
 
+std::optional<std::string> delta_between(const Record& from, const Record& to, Packing packing) {
+  if (const std::shared_ptr<const PreparedDelta> prepared = to.prepared.lock();
+      prepared && packing == Packing::kAuto && prepared->from == from.content &&
+      prepared->to == to.content)
+    return prepared->bytes;
+  return encode_delta(*from.value, *to.value, packing);
+}
+
 bool operator==(const Change& a, const Change& b) {
   return a.key == b.key &&
          (a.record == b.record || (a.record && b.record && *a.record == *b.record));

@@ -34,6 +34,13 @@ struct Choice {
   friend bool operator==(const Choice&, const Choice&) = default;
 };
 
+// The result of encode_delta() for two registers, which their content hashes identify.
+struct PreparedDelta {
+  Hash128 from;
+  Hash128 to;
+  std::optional<std::string> bytes;
+};
+
 struct Record {
   std::optional<Value> value;  // empty: a tombstone, the key was deleted at `version`
   Revision version;            // the commit that last changed the key
@@ -51,6 +58,8 @@ struct Record {
   // Of a register as its writer put it; null: it did not sign, or what stands was made of several.
   std::shared_ptr<const Signature> signature = {};
   MergeStatePtr merge_state = {};  // only the coordinator has it, so operator== ignores it
+  // Saves work while the coordinator logs and broadcasts this record. Also ignored by operator==.
+  std::weak_ptr<const PreparedDelta> prepared = {};
 
   [[nodiscard]] bool live() const { return value.has_value(); }
   // When the value was last written or observed.
@@ -63,6 +72,10 @@ using RecordPtr = std::shared_ptr<const Record>;
 
 // Null: no register stood. Of the parts of other types each has its own writer.
 [[nodiscard]] std::shared_ptr<const Choice> choice_over(const Record* standing, std::string rule);
+
+// encode_delta() for two live records, unless its result is prepared.
+[[nodiscard]] std::optional<std::string> delta_between(const Record& from, const Record& to,
+                                                       Packing packing = Packing::kAuto);
 
 // How a value came from the one of version `from`: crdt/value_delta.h.
 struct Delta {

@@ -33,7 +33,7 @@ std::optional<Difference> difference_of(const Record& record, const Record* prev
     if (whole_image_is_due(record, copy_cost, size)) return std::nullopt;
     return Difference{ValueForm::kUnchanged};
   }
-  std::optional<std::string> delta = encode_delta(*previous->value, *record.value);
+  std::optional<std::string> delta = delta_between(*previous, record);
   if (!delta || !verifier.verify(*previous, *delta, record)) return std::nullopt;
   if (whole_image_is_due(record, copy_cost + delta->size(), size)) return std::nullopt;
   return Difference{ValueForm::kDelta, *std::move(delta)};
