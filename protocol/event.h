@@ -13,6 +13,8 @@
 //
 // Safety: nothing in `send` or `deliver` leaves before the batch of its own group and of every
 // earlier group is durable. That is what makes a commit durable before it is visible.
+//
+// Heavy pure work is returned in `jobs`. The host runs it elsewhere and steps a JobDone for each.
 
 #include <cstdint>
 #include <memory>
@@ -30,6 +32,16 @@
 #include "protocol/row.h"
 
 namespace waggle {
+
+// A computation that owns its inputs and its result, and touches nothing else. The core must not
+// use a job between returning it and receiving its JobDone. A job that the core no longer holds may
+// be skipped.
+class Job {
+ public:
+  virtual ~Job() = default;
+  virtual void run() = 0;
+};
+using JobPtr = std::shared_ptr<Job>;
 
 // ---- events ------------------------------------------------------------------------------------
 
@@ -83,10 +95,13 @@ struct AncestorLoaded {  // answers a LoadAncestor
   std::shared_ptr<const HistoryRead> read;
   RecordPtr record;  // null: the log does not have it
 };
+struct JobDone {
+  JobPtr job;
+};
 struct Tick {};  // time went on
 using Event = std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened,
                            ChannelFailed, PeerLost, IdentityEnded, AccessChanged, SpaceChanged,
-                           Measured, Command, Tick, AncestorLoaded>;
+                           Measured, Command, Tick, AncestorLoaded, JobDone>;
 
 // ---- actions -----------------------------------------------------------------------------------
 
@@ -152,6 +167,9 @@ struct Actions {
   // Set anew by every step() and finish(): step a Tick then. Early, late and repeated ones are
   // fine.
   Instant wake_at = Instant::never();
+  std::vector<JobPtr> jobs = {};  // started at once, because they reveal nothing
+  // Keeps Record::prepared alive until the group has been stored and sent.
+  std::vector<std::shared_ptr<const PreparedDelta>> deltas = {};
 };
 
 // Output that depends on no stored row, so it does not wait for the journal.

@@ -45,12 +45,14 @@ Status add_page(Journal& journal, ReceiptScan scan, QueryResult& result) {
 
 }  // namespace
 
-Host::Host(Core& core, Transport& transport, Journal& journal, Clock& clock, DeliverFn deliver)
+Host::Host(Core& core, Transport& transport, Journal& journal, Clock& clock, DeliverFn deliver,
+           Worker* worker)
     : core_(core),
       transport_(transport),
       journal_(journal),
       clock_(clock),
-      deliver_(std::move(deliver)) {}
+      deliver_(std::move(deliver)),
+      worker_(worker) {}
 
 bool Host::turn() {
   if (stopped_) return false;
@@ -64,6 +66,9 @@ bool Host::turn() {
       busy = true;
     }
   }
+
+  if (worker_ != nullptr)
+    for (JobPtr& job : worker_->take_finished()) post(JobDone{std::move(job)});
 
   // A group that waits for a slow disk is bounded too: beyond it, what arrives stays in the
   // transport's own bounded queues.
@@ -93,6 +98,7 @@ bool Host::turn() {
       open_touched_ = true;
       busy = true;
     }
+    start_jobs();
   }
 
   busy = run_express() || busy;
@@ -109,7 +115,8 @@ void Host::post(Event event) {
 
 bool Host::drained() {
   turn();
-  return stopped_ || (posted_.empty() && !in_flight_ && !open_touched_);
+  return stopped_ || (posted_.empty() && !in_flight_ && !open_touched_ &&
+                      (worker_ == nullptr || worker_->idle()));
 }
 
 bool Host::run_express() {
@@ -120,8 +127,14 @@ bool Host::run_express() {
   return !express_.send.empty() || !express_.deliver.empty();
 }
 
+void Host::start_jobs() {
+  WAGGLE_CHECK(worker_ != nullptr || open_.jobs.empty(), "a job was returned without a worker");
+  for (JobPtr& job : std::exchange(open_.jobs, {})) worker_->start(std::move(job));
+}
+
 void Host::close_group() {
   core_.finish(clock_.now(), open_);
+  start_jobs();
   wake_at_ = open_.wake_at;
   Actions group = std::exchange(open_, Actions{});
   open_touched_ = false;

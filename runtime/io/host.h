@@ -3,7 +3,7 @@
 // The host loop: runs one core over its ports, the same in production and in the simulator.
 //
 //   turn():  take what has arrived, at most limits::kEventsPerTurn
-//            step each; step a Tick when wake_at is due
+//            step each; step a Tick when wake_at is due; hand new jobs to the worker
 //            unless a batch is still on its way to the disk:
 //                finish() the open group, start its batch, or send at once when it has none
 //            when a batch came back: carry out its sends and deliveries, in order
@@ -74,6 +74,16 @@ class Journal {
   }
 };
 
+// Runs jobs while the core goes on stepping. No method waits for a job.
+class Worker {
+ public:
+  virtual ~Worker() = default;
+  virtual void start(JobPtr job) = 0;
+  [[nodiscard]] virtual std::vector<JobPtr> take_finished() = 0;
+  // True if no job is queued, running or waiting to be taken.
+  [[nodiscard]] virtual bool idle() = 0;
+};
+
 class Clock {
  public:
   virtual ~Clock() = default;
@@ -86,8 +96,9 @@ using DeliverFn = std::function<void(const Delivery&)>;
 
 class Host {
  public:
-  // Borrows all of them; they outlive the host.
-  Host(Core& core, Transport& transport, Journal& journal, Clock& clock, DeliverFn deliver);
+  // Borrows all of them; they outlive the host. Only a core that returns jobs needs a worker.
+  Host(Core& core, Transport& transport, Journal& journal, Clock& clock, DeliverFn deliver,
+       Worker* worker = nullptr);
 
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
@@ -116,6 +127,7 @@ class Host {
 
  private:
   bool run_express();  // true if anything was sent or delivered
+  void start_jobs();
   void close_group();
   void journal_came_back(Journal::Progress progress);
   void carry_out(Actions& actions);
@@ -128,6 +140,7 @@ class Host {
   Journal& journal_;
   Clock& clock_;
   DeliverFn deliver_;
+  Worker* worker_;
 
   bool commit_forced_ = false;
   std::deque<Event> posted_;

@@ -28,18 +28,19 @@ void Machine::start(std::unique_ptr<Core> core) {
   process_ = std::make_unique<Process>();
   process_->core = std::move(core);
   process_->wire = std::make_unique<Wire>(*this);
-  process_->journal =
-      std::make_unique<SimJournal>(store_, timeline_, random_, habits_, [this, life = life_] {
-        if (running() && life == life_) run();
-      });
+  const auto woken = [this, life = life_] {
+    if (running() && life == life_) run();
+  };
+  process_->journal = std::make_unique<SimJournal>(store_, timeline_, random_, habits_, woken);
+  process_->worker = std::make_unique<SimWorker>(timeline_, random_, job_millis_, woken);
   process_->ledgered = std::make_unique<Ledgered>(*this, *process_->journal);
-  process_->host =
-      std::make_unique<Host>(*process_->core, *process_->wire, *process_->ledgered, clock_,
-                             [this](const Delivery& delivery) {
-                               if (!saboteur_) return wiring_.deliver(delivery);
-                               for (const Delivery& told : saboteur_->deliver(name_, delivery))
-                                 wiring_.deliver(told);
-                             });
+  process_->host = std::make_unique<Host>(
+      *process_->core, *process_->wire, *process_->ledgered, clock_,
+      [this](const Delivery& delivery) {
+        if (!saboteur_) return wiring_.deliver(delivery);
+        for (const Delivery& told : saboteur_->deliver(name_, delivery)) wiring_.deliver(told);
+      },
+      process_->worker.get());
   run_soon();
 }
 

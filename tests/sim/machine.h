@@ -20,6 +20,7 @@
 #include "tests/sim/saboteur.h"
 #include "tests/sim/store.h"
 #include "tests/sim/timeline.h"
+#include "tests/sim/worker.h"
 
 namespace waggle::sim {
 
@@ -52,6 +53,8 @@ class Machine {
   [[nodiscard]] SimStore& store() { return store_; }
   [[nodiscard]] SimClock& clock() { return clock_; }
   [[nodiscard]] SimJournal::Habits& habits() { return habits_; }
+  // For the processes that start later.
+  void set_job_millis(std::int64_t longest) { job_millis_ = longest; }
   [[nodiscard]] Host& host() { return *process_->host; }
 
  private:
@@ -85,6 +88,7 @@ class Machine {
     std::unique_ptr<Wire> wire;
     std::unique_ptr<SimJournal> journal;
     std::unique_ptr<Ledgered> ledgered;
+    std::unique_ptr<SimWorker> worker;
     std::unique_ptr<Host> host;
   };
 
@@ -100,6 +104,7 @@ class Machine {
   SimStore store_;
   SimClock clock_;
   SimJournal::Habits habits_;
+  std::int64_t job_millis_ = 0;
   std::unique_ptr<Process> process_;
   std::uint64_t life_ = 0;
   // Moments of virtual time; -1: none.
