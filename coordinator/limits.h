@@ -29,6 +29,12 @@ inline constexpr std::size_t kWaits = kSessions;  // per swarm
 // others share one.
 inline constexpr std::size_t kAllowances = 2 * kSessions;
 
+// Submits of a swarm that wait for jobs, with the jobs' inputs. Beyond: `unavailable`, with a time
+// to retry.
+inline constexpr std::size_t kWaitingWriteBytes = std::size_t{64} << 20;
+// Further steps run inline, so a write ends even if rounds keep changing its key.
+inline constexpr std::size_t kJobsPerWrite = 16;
+
 // Client rows that the coordinator remembers, see coordinator/state/writers.h.
 inline constexpr std::size_t kClientRows = 100'000;
 

@@ -57,6 +57,10 @@ struct CoordinatorOptions {
   Millis rejoin_period{};    // see admission/rejoin_period.h
   bool has_log = false;      // the store has an operation log: it takes LogRows and finds ancestors
   std::string not_writable;  // why the store starts read-only; empty if it is writable
+  // The host runs jobs. A step of a write that costs more than validating `inline_work_bytes`
+  // then becomes one; see state/write_jobs.h.
+  bool has_worker = false;
+  std::size_t inline_work_bytes = std::size_t{64} << 10;
   // The wall clock for protocol/revision_bump.h. If set, a new epoch also bumps the revisions.
   std::optional<std::int64_t> bump_wall_millis;
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.

@@ -33,15 +33,15 @@ void Router::on_received(const Received& received) {
       request != nullptr && !admitted && swarm != nullptr)
     swarm->presence.on_rate_limited(*session, *request);
   if (admitted && admit_while_rejoining(step_, *session, message, *admitted))
-    dispatch(*session, message, *admitted);
+    dispatch(*session, received.message, *admitted);
 }
 
-void Router::dispatch(Session& session, const Message& message, const Admitted& admitted) {
+void Router::dispatch(Session& session, const MessagePtr& message, const Admitted& admitted) {
   const Overload handlers{
-      [&](const Submit& submit) {
+      [&](const Submit&) {
         rounds_.note_write();
         swarms_.write(session, {},
-                      [&](Swarm& swarm) { swarm.writes.on_submit(session, submit, admitted); });
+                      [&](Swarm& swarm) { swarm.writes.on_submit(session, message, admitted); });
       },
       [&](const EphemeralWrite& write) {
         swarms_.write(session, {}, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
@@ -93,9 +93,9 @@ void Router::dispatch(Session& session, const Message& message, const Admitted& 
         step_.count("ignored_wrong_direction");
         step_.send_error(
             session, {}, Code::kRejected,
-            fmt::format("a {} is sent by a coordinator, not to one", name_of(message)));
+            fmt::format("a {} is sent by a coordinator, not to one", name_of(*message)));
       }};
-  visit_alternative(handlers, message);
+  visit_alternative(handlers, *message);
 }
 
 // The services refuse an observer's writes themselves, one by one.

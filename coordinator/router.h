@@ -31,7 +31,7 @@ class Router {
   void on_malformed(const Malformed& malformed);
 
  private:
-  void dispatch(Session& session, const Message& message, const Admitted& admitted);
+  void dispatch(Session& session, const MessagePtr& message, const Admitted& admitted);
   // Calls `handle` with the session's swarm, or sends an error. Only a write creates the swarm.
   void with_swarm(const Session& session, RequestId request, bool writes,
                   const std::function<void(Swarm&)>& handle);

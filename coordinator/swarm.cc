@@ -6,13 +6,14 @@ namespace waggle::coord {
 
 Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
+      jobs(step.options()),
       filter(ledger, access),
       older_agents(ledger),
       publisher(step, ledger, filter),
       presence(step, ledger, access),
       claims(step, ledger, access, presence),
       realtime(step, access, claims.table()),
-      gate(step, ledger, claims.table()),
+      gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, rules, claims),
       proposal_rules(step, ledger, access, filter),
@@ -26,9 +27,9 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       expiry(step, ledger, gate),
       trees(step, ledger, gate, conflicts),
       ancestors(step, ledger),
-      key_writer(step, ledger, gate, conflicts, trees, ancestors),
+      key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
-      writes(step, ledger, access, filter, rules, key_writer, dry_runs),
+      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id()),
       claimants(step, ledger.id(), claims.table()) {

@@ -132,8 +132,9 @@ std::optional<Verdict> check_type(const Situation& s) {
 
 // A register's put or delete that meets a concurrent record.
 Verdict settle_register(const Situation& s, std::optional<Register> value) {
-  return settle_concurrent({s.entry.key, *s.current(), std::move(value), s.author, s.policy,
-                            s.policies, s.standing.ancestor, s.standing.alone});
+  const ConcurrentWrite write{s.entry.key, *s.current(), std::move(value),    s.author,
+                              s.policy,    s.policies,   s.standing.ancestor, s.standing.alone};
+  return s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
 }
 
 Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {

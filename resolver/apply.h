@@ -17,6 +17,7 @@
 // the conflict version_mismatch, before anything else is looked at.
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "base/ids.h"
@@ -28,6 +29,9 @@
 
 namespace waggle {
 
+struct ConcurrentWrite;
+using SettleConcurrent = std::function<Verdict(const ConcurrentWrite&)>;
+
 // What stands where a write comes in.
 struct Standing {
   const Record* record = nullptr;  // null: no record at all; may be a tombstone
@@ -37,6 +41,7 @@ struct Standing {
   // What the author had seen of the key, where its policy keeps that; null: not known.
   const Record* ancestor = nullptr;
   bool alone = true;  // the only entry of its mutation
+  const SettleConcurrent* settle = nullptr;  // if set, it is called for settle_concurrent()
 };
 
 // Not for a ClearOp or a SettleOp.

@@ -42,8 +42,21 @@ Status call_validator(const Validator& validator, const Key& key, const Value& v
 
 }  // namespace
 
+SchemaCheck check_against(const JsonSchema& schema, const Value& value) {
+  const Result<Json> document = to_document(value);
+  if (!document)
+    return {failed(Code::kRejected, document.error().text + ", so the schema cannot check it")};
+  const SchemaVerdict verdict = schema.validate(*document, size_of(value));
+  if (!verdict.violation) return {{}, verdict.steps};
+  std::string text = to_text(*verdict.violation);
+  if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
+    text +=
+        "; it was written as text, so pass a JSON value instead of a string, or use --type json";
+  return {failed(Code::kRejected, std::move(text)), verdict.steps};
+}
+
 Status ValueChecker::check(const Policy& policy, const Key& key, const Value& value,
-                           const Value* before, const Op* op) {
+                           const Value* before, const Op* op, const CheckAgainst& whole) {
   const auto* plain = std::get_if<Register>(&value);
   if (plain != nullptr && plain->content == ContentType::kSealed)
     return failed(Code::kRejected,
@@ -52,26 +65,13 @@ Status ValueChecker::check(const Policy& policy, const Key& key, const Value& va
   const bool accepted = policy.schema && before != nullptr && op != nullptr &&
                         accept_change(*policy.schema, key, value, *before, *op);
   if (!accepted || policy.validator) work_ += size_of(value);
-  if (policy.schema && !accepted)
-    if (Status valid = check_whole(*policy.schema, key, value); !valid) return valid;
-  return policy.validator ? call_validator(*policy.validator, key, value) : Status();
-}
-
-Status ValueChecker::check_whole(const JsonSchema& schema, const Key& key, const Value& value) {
-  const Result<Json> document = to_document(value);
-  if (!document)
-    return failed(Code::kRejected, document.error().text + ", so the schema cannot check it");
-  const SchemaVerdict verdict = schema.validate(*document, size_of(value));
-  work_ += verdict.steps * kWorkPerStep;
-  if (!verdict.violation) {
-    remember(key, value, verdict.steps);
-    return {};
+  if (policy.schema && !accepted) {
+    const SchemaCheck checked = whole(*policy.schema, value);
+    work_ += checked.steps * kWorkPerStep;
+    if (!checked.status) return checked.status;
+    remember(key, value, checked.steps);
   }
-  std::string text = to_text(*verdict.violation);
-  if (verdict.violation->rule.ends_with("/type") && is_json_as_text(std::get_if<Register>(&value)))
-    text +=
-        "; it was written as text, so pass a JSON value instead of a string, or use --type json";
-  return failed(Code::kRejected, std::move(text));
+  return policy.validator ? call_validator(*policy.validator, key, value) : Status();
 }
 
 bool ValueChecker::accept_change(const JsonSchema& schema, const Key& key, const Value& value,

@@ -22,6 +22,7 @@
 #include "runtime/io/sockets/zmq_context.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
+#include "runtime/io/worker_thread.h"
 #include "runtime/monitor.h"
 #include "runtime/server_keys.h"
 #include "runtime/shard/replicated_store.h"
@@ -70,6 +71,7 @@ struct CoordinatorRuntime::Parts {
     ReplicatedStore* replicated = nullptr;  // `store` of a shard; `on_disk` is then behind it
     std::unique_ptr<Coordinator> core;
     std::unique_ptr<Journal> journal;
+    std::unique_ptr<WorkerThread> worker;
     std::unique_ptr<Host> host;
   };
 
@@ -227,6 +229,7 @@ Status CoordinatorRuntime::Parts::start() {
   if (!writable) told += (told.empty() ? "" : "; ") + full;
   core.level = level = service.store->level();
   core.has_log = service.on_disk != nullptr;
+  core.has_worker = true;
   core.bump_wall_millis = clock.now().wall_millis;
   Result<CoordinatorState> state = service.store->load_coordinator();
   if (!state) return std::unexpected(std::move(state.error()));
@@ -243,7 +246,8 @@ Status CoordinatorRuntime::Parts::start() {
   if (!transport)
     if (Status opened = open_sockets(); !opened) return opened;
 
-  std::vector<PollSource*> sources = {transport.get()};
+  service.worker = std::make_unique<WorkerThread>();
+  std::vector<PollSource*> sources = {transport.get(), service.worker.get()};
   if (gate) sources.push_back(gate.get());
   if (service.on_disk == nullptr) {
     service.journal = std::make_unique<InlineJournal>(*service.store);
@@ -257,8 +261,9 @@ Status CoordinatorRuntime::Parts::start() {
   }
   Transport& admitted = gate ? static_cast<Transport&>(*gate) : *transport;
   Transport& metered = monitor.watch(admitted, *service.core);
-  service.host = std::make_unique<Host>(*service.core, metered, *service.journal, clock,
-                                        [this](const Delivery& delivery) { deliver(delivery); });
+  service.host = std::make_unique<Host>(
+      *service.core, metered, *service.journal, clock,
+      [this](const Delivery& delivery) { deliver(delivery); }, service.worker.get());
   loop.add(*service.host, std::move(sources));
   if (const std::string why = offer_snapshots(); !why.empty())
     told += (told.empty() ? "" : "; ") + why;

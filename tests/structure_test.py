@@ -49,7 +49,7 @@ COORDINATOR_ORDER = """
     state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
-    state/signed_record state/step_context state/swarm_service state/ledger
+    state/signed_record state/step_context state/swarm_service state/ledger state/write_jobs
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
     admission/claim_rights admission/older_agents admission/commit_gate
@@ -63,7 +63,7 @@ COORDINATOR_ORDER = """
     services/mail_directory services/mailboxes services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
-    services/ancestor_loader services/key_writer services/dry_run
+    services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents services/claimants
     rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers

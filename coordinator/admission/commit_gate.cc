@@ -23,12 +23,13 @@ struct OriginRules {
   bool registers_only = false;    // cannot write a key whose policy sets another type
   bool skips_vote = false;
   bool skips_class = false;
+  bool may_wait = false;  // a refusal changes nothing, so the attempt can be repeated after a job
 };
 
 // In the order of Origin. The rules about values do not apply to deletions.
 constexpr std::array<OriginRules, 9> kOriginRules = {{
-    {.name = "writes", .writes_keyspaces = true},
-    {.name = "resolutions", .writes_keyspaces = true},
+    {.name = "writes", .writes_keyspaces = true, .may_wait = true},
+    {.name = "resolutions", .writes_keyspaces = true, .may_wait = true},
     {.name = "offers"},
     {.name = "task results", .registers_only = true},
     // ProposalRules has matched the proposal's threshold and electorate to the policy.
@@ -236,7 +237,7 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
     if (Violation text = check_no_older_agent(step_, ledger_.id(), *change.key))
       return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
   if (policy.validates())
-    if (auto refusal = check_value(policy, change)) return refusal;
+    if (auto refusal = check_value(attempt.origin, policy, change)) return refusal;
   const Claim* const claim = claims_.over(key);
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
   return WriteRefusal{
@@ -263,17 +264,25 @@ Violation CommitGate::check_size(const Candidate& change) const {
 }
 
 // A deletion has no value, and an entry has none until it is resolved.
-std::optional<WriteRefusal> CommitGate::check_value(const Policy& policy,
+std::optional<WriteRefusal> CommitGate::check_value(Origin origin, const Policy& policy,
                                                     const Candidate& change) const {
+  const Key& key = *change.key;
+  const RecordPtr current = change.mergeable != nullptr ? ledger_.find(key) : nullptr;
+  const auto whole = [&](const JsonSchema& schema, const Value& value) {
+    if (!rules_of(origin).may_wait) return check_against(schema, value);
+    return jobs_.check(schema, value,
+                       {key, current ? current->version : Revision(), ledger_.state().floor()});
+  };
   Status valid;
   if (change.value != nullptr) {
-    valid = values_.check(policy, *change.key, *change.value);
+    valid = values_.check(policy, key, *change.value, nullptr, nullptr, whole);
   } else if (change.mergeable != nullptr) {
-    const RecordPtr current = ledger_.find(*change.key);
-    valid = values_.check(policy, *change.key, *change.mergeable,
-                          current && current->live() ? &*current->value : nullptr, change.applied);
+    valid = values_.check(policy, key, *change.mergeable,
+                          current && current->live() ? &*current->value : nullptr, change.applied,
+                          whole);
   }
   if (valid) return std::nullopt;
+  if (jobs_.must_wait()) return WriteRefusal{Code::kUnavailable, Reason::kNone, {}};
   step_.count("invalid_values_refused");
   return WriteRefusal{
       .code = Code::kRejected,

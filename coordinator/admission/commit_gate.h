@@ -16,6 +16,7 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "coordinator/state/write_jobs.h"
 #include "features/claims/claims.h"
 #include "resolver/validation.h"
 
@@ -94,8 +95,8 @@ class KeyspaceRules {
 
 class CommitGate {
  public:
-  CommitGate(StepContext& step, const Ledger& ledger, const Claims& claims)
-      : step_(step), ledger_(ledger), claims_(claims) {}
+  CommitGate(StepContext& step, const Ledger& ledger, const Claims& claims, WriteJobs& jobs)
+      : step_(step), ledger_(ledger), claims_(claims), jobs_(jobs) {}
 
   void add_keyspace(KeyspaceRules& rules) { keyspaces_.push_back(&rules); }
 
@@ -117,13 +118,14 @@ class CommitGate {
   [[nodiscard]] std::optional<WriteRefusal> first_refusal(const Attempt& attempt,
                                                           const Candidate& change) const;
   [[nodiscard]] Violation check_size(const Candidate& change) const;
-  [[nodiscard]] std::optional<WriteRefusal> check_value(const Policy& policy,
+  [[nodiscard]] std::optional<WriteRefusal> check_value(Origin origin, const Policy& policy,
                                                         const Candidate& change) const;
   [[nodiscard]] bool is_live(const Key& key) const;
 
   StepContext& step_;
   const Ledger& ledger_;
   const Claims& claims_;
+  WriteJobs& jobs_;
   std::vector<KeyspaceRules*> keyspaces_;
   mutable ValueChecker values_;
 };

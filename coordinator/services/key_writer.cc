@@ -54,6 +54,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const
   for (const Entry& entry : mutation.entries) {
     ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
                                     : resolve(mutation, index++, author);
+    if (jobs_.must_wait()) return {};
     const Verdict& verdict = item.verdict;
     if (verdict.kind == Verdict::Kind::kPark) return park(mutation, item, author);
     if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
@@ -153,9 +154,13 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   if (std::holds_alternative<std::monostate>(entry.expect))
     ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
-  const Standing standing{item.current.get(),    ledger_.state().floor(),
-                          ledger_.head().next(), index,
-                          item.ancestor.get(),   mutation.entries.size() == 1};
+  const Standing standing{item.current.get(),
+                          ledger_.state().floor(),
+                          ledger_.head().next(),
+                          index,
+                          item.ancestor.get(),
+                          mutation.entries.size() == 1,
+                          &settle_};
   item.verdict = objects_.resolves(entry.key)
                      ? objects_.judge(mutation, standing, author, item.ancestor)
                      : decide(entry, standing, author, step_.options().policies);
@@ -223,6 +228,7 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
             bytes, limits::kCommitBytes));
   std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, candidates_);
   if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
+  if (!prepare_deltas(resolved)) return {};
 
   Outcome outcome = ledger_.committed();
   std::vector<Change> changes;
@@ -240,6 +246,15 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
   outcome.revision = ledger_.head();
   objects_.review_deletions(*resolved.back().entry, attempt, author, outcome);
   return outcome;
+}
+
+bool KeyWriter::prepare_deltas(std::vector<ResolvedEntry>& resolved) {
+  for (ResolvedEntry& item : resolved) {
+    if (item.verdict.value)
+      item.delta = jobs_.delta(item.entry->key, item.current, *item.verdict.value, item.content);
+    if (jobs_.must_wait()) return false;
+  }
+  return true;
 }
 
 Outcome KeyWriter::refuse(const ResolvedEntry& item, const Author& author) {
@@ -289,6 +304,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
   record->metadata = item.entry->metadata;
   record->content = item.content;
   record->merge_state = item.verdict.merge_state;
+  record->prepared = item.delta;
+  if (item.delta) step_.keep_for_group(item.delta);
   if (is_overwrite(item.entry->op))
     record->metadata.erase(kSharesName);
   else if (!record->merge_state && item.current && record->live())

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,15 +22,18 @@ namespace waggle::coord {
 class KeyWriter {
  public:
   KeyWriter(StepContext& step, Ledger& ledger, const CommitGate& gate, ConflictService& conflicts,
-            ObjectResolver& objects, AncestorLoader& ancestors)
+            ObjectResolver& objects, AncestorLoader& ancestors, WriteJobs& jobs)
       : step_(step),
         ledger_(ledger),
         gate_(gate),
         conflicts_(conflicts),
         objects_(objects),
-        ancestors_(ancestors) {}
+        ancestors_(ancestors),
+        jobs_(jobs),
+        settle_([&jobs](const ConcurrentWrite& write) { return jobs.settle(write); }) {}
 
-  // Asks for a resend, and changes nothing, while an ancestor is being read from the log.
+  // Asks for a resend, and changes nothing, while an ancestor is being read from the log. Nor does
+  // it change anything if the write must wait for a job.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
                               const Author& author);
   [[nodiscard]] ObjectResolver& objects() const { return objects_; }
@@ -47,6 +51,7 @@ class KeyWriter {
     Hash128 content;
     bool renewal = false;    // the value is unchanged
     bool overtaken = false;  // it has no effect only because of changes that its author missed
+    std::shared_ptr<const PreparedDelta> delta = {};
   };
 
   [[nodiscard]] std::optional<Outcome> load_ancestors(const Session& session,
@@ -66,6 +71,8 @@ class KeyWriter {
   [[nodiscard]] bool affects_ttl(const ResolvedEntry& item) const;
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,
                                const Author& author);
+  // Returns false if the write must wait for a job.
+  [[nodiscard]] bool prepare_deltas(std::vector<ResolvedEntry>& resolved);
   // Reports a rejection or a conflict. A conflict that a rule decided leaves a receipt.
   [[nodiscard]] Outcome refuse(const ResolvedEntry& item, const Author& author);
   // Refuses a write that would have been parked.
@@ -80,6 +87,8 @@ class KeyWriter {
   ConflictService& conflicts_;
   ObjectResolver& objects_;
   AncestorLoader& ancestors_;
+  WriteJobs& jobs_;
+  const SettleConcurrent settle_;
   std::size_t scanned_bytes_ = 0;
   std::vector<Candidate> candidates_;  // of the current mutation; kept for its capacity
 };

@@ -30,6 +30,7 @@ constexpr std::size_t kSubmitWorkBytes = std::size_t{8} << 20;
 constexpr std::size_t kOutcomeTextBytes = 2'048;
 // What a swarm stores in longer notes during the time for which they are kept.
 constexpr std::size_t kLongNotesBytes = std::size_t{64} << 20;
+constexpr std::int64_t kNoRoomToWaitRetryMillis = 500;
 
 // Null unless the mutation is a note.
 const std::string* note_text(const Session& session, const Mutation& mutation) {
@@ -75,14 +76,65 @@ bool follows(const MutationResult& run, const Mutation& mutation, const Outcome&
 
 }  // namespace
 
-void WritePipeline::on_submit(Session& session, const Submit& submit, const Admitted& admitted) {
+void WritePipeline::on_submit(Session& session, const MessagePtr& message,
+                              const Admitted& admitted) {
+  if (waiting_.holds(session.id)) return waiting_.append(session.id, {message, admitted});
+  if (run(session, get_as<Submit>(*message), admitted)) return;
+  waiting_.add({session.id, std::exchange(write_, {}), {{message, admitted}}});
+  waiting_.start_job();
+}
+
+// A write waits only for lower tickets, so one pass finds all that can proceed.
+void WritePipeline::on_job_done(const JobPtr& job) {
+  if (!waiting_.finish_job(job)) return;
+  WaitingWrites::Ticket from = 0;
+  while (std::optional<WaitingWrites::Waiter> waiter = waiting_.take_ready(from)) {
+    from = waiter->write.ticket + 1;
+    resume(*std::move(waiter));
+  }
+  waiting_.start_job();
+}
+
+void WritePipeline::resume(WaitingWrites::Waiter waiter) {
+  for (; !waiter.submits.empty(); waiter.submits.pop_front()) {
+    const auto found = step_.sessions().all().find(waiter.session);
+    if (found == step_.sessions().all().end()) return;
+    const auto& [message, admitted] = waiter.submits.front();
+    write_ = std::exchange(waiter.write, {});
+    if (run(*step_.sessions().by_peer(found->second.peer), get_as<Submit>(*message), admitted))
+      continue;
+    waiter.write = std::exchange(write_, {});
+    return waiting_.add(std::move(waiter));
+  }
+}
+
+Outcome WritePipeline::hold(const Mutation& mutation) {
+  // A write whose first job has run is allowed to finish.
+  if (waiting_.full() && write_.jobs.finished.empty()) {
+    step_.count("overloaded");
+  } else {
+    write_.id = {mutation.incarnation, mutation.seq};
+    for (const Entry& entry : mutation.entries) write_.keys.push_back(entry.key);
+  }
+  Outcome outcome = make_outcome(Code::kUnavailable, Reason::kTooMany, ledger_.head(),
+                                 "too many large writes are waiting");
+  outcome.retry_millis = kNoRoomToWaitRetryMillis;
+  return outcome;
+}
+
+bool WritePipeline::run(Session& session, const Submit& submit, const Admitted& admitted) {
   ledger_.writers().confirm(session.agent, submit.confirmed, step_.rows());
   Submission submission{session, submit, admitted, step_.results_for(session),
                         step_.group_bytes() + keys_.scanned_bytes()};
   MutationReader reader(submit, buffers_);
   Incarnation incarnation;
+  const std::uint64_t start = write_.position;
   const auto take_one = [&](const Mutation& mutation) {
-    const bool first = submission.processed == 0 || incarnation != mutation.incarnation;
+    if (submission.processed < start) {
+      ++submission.processed;
+      return true;
+    }
+    const bool first = submission.processed == start || incarnation != mutation.incarnation;
     incarnation = mutation.incarnation;
     return (!first || begin(submission, incarnation)) && take(submission, mutation);
   };
@@ -94,11 +146,14 @@ void WritePipeline::on_submit(Session& session, const Submit& submit, const Admi
     if (!std::ranges::all_of(batch, take_one)) break;
   }
   if (committed_ > 0) step_.count("mutations_committed", std::exchange(committed_, 0));
+  if (!write_.keys.empty()) return false;
+  write_ = {};
   // Only a failed read leaves a bad status, so the session has not been closed.
-  if (reader.status()) return;
+  if (reader.status()) return true;
   step_.count("malformed_frames");
   if (step_.may_send_error_reply(session.peer))
     step_.send_error(session, {}, reader.status().error().code, reader.status().error().text);
+  return true;
 }
 
 bool WritePipeline::begin(Submission& submission, Incarnation incarnation) {
@@ -148,6 +203,11 @@ bool WritePipeline::take(Submission& submission, const Mutation& mutation) {
 
   const bool packed = !submit.packed.empty();
   Outcome outcome = process(submission.session, mutation, submission.confirmed, packed);
+  if (!write_.keys.empty()) {
+    write_.position = submission.processed - 1;
+    return false;
+  }
+  if (write_.ticket != WaitingWrites::kNoTicket) write_ = {};
   // After any other outcome, every later mutation would only report a gap.
   const bool proceed = outcome.final() || outcome.code == Code::kDuplicate;
   step_.add_group_bytes(wire_size(outcome));
@@ -184,7 +244,13 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
 
   ledger_.set_cause(&session, &mutation);
+  jobs_.set_write(&write_.jobs);
   Outcome outcome = apply(session, mutation, seen, confirmed, checked);
+  if (jobs_.must_wait()) {
+    WAGGLE_CHECK(ledger_.head() == head, "a write committed before it asked for a job");
+    outcome = hold(mutation);
+  }
+  jobs_.set_write(nullptr);
   ledger_.set_cause(nullptr, nullptr);
   if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable) return outcome;
   WAGGLE_CHECK(outcome.final());
@@ -356,6 +422,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
+  if (waiting_.blocks(mutation, write_.ticket)) return hold(mutation);
   if (dry_run_tally(mutation)) return dry_runs_.answer(session, mutation);
   for (const Entry& entry : mutation.entries)
     if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation.context.epoch,

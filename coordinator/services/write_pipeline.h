@@ -8,6 +8,9 @@
 //   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter. KeyWriter may ask for a
 //                resend, which does not consume the sequence number either.
 //   4. Reply     audit, redact, and store the outcome for retries.
+//
+// A mutation that needs a job, or must follow one that does, leaves stage 3 without any effect. It
+// waits in WaitingWrites, and then starts again at stage 1.
 
 #include <optional>
 #include <vector>
@@ -18,6 +21,7 @@
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
+#include "coordinator/services/waiting_writes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "protocol/packed_mutations.h"
@@ -27,18 +31,22 @@ namespace waggle::coord {
 class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
-                const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs)
+                const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs)
       : step_(step),
         ledger_(ledger),
         access_(access),
         filter_(filter),
         rules_(rules),
         keys_(keys),
-        dry_runs_(dry_runs) {}
+        dry_runs_(dry_runs),
+        jobs_(jobs),
+        waiting_(step) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
-  // May close the session.
-  void on_submit(Session& session, const Submit& submit, const Admitted& admitted);
+  // Takes a Submit. May close the session.
+  void on_submit(Session& session, const MessagePtr& message, const Admitted& admitted);
+  // Continues the writes that waited for the job. Ignores a job of another swarm.
+  void on_job_done(const JobPtr& job);
 
  private:
   // What the mutations of one submit share.
@@ -52,6 +60,12 @@ class WritePipeline {
     Seq confirmed = {};
   };
 
+  // Processes a submit from the position in `write_`. Returns false if a mutation has to wait, and
+  // `write_` then describes it.
+  [[nodiscard]] bool run(Session& session, const Submit& submit, const Admitted& admitted);
+  void resume(WaitingWrites::Waiter waiter);
+  // Makes the mutation wait. Its writer gets the returned outcome only if there is no room.
+  [[nodiscard]] Outcome hold(const Mutation& mutation);
   // Both return false if the rest of the submit is not to be processed.
   [[nodiscard]] bool begin(Submission& submission, Incarnation incarnation);
   [[nodiscard]] bool take(Submission& submission, const Mutation& mutation);
@@ -79,6 +93,9 @@ class WritePipeline {
   const WriteRules& rules_;
   KeyWriter& keys_;
   DryRuns& dry_runs_;
+  WriteJobs& jobs_;
+  WaitingWrites waiting_;
+  WaitingWrites::Write write_;  // the mutation that is being processed
   std::vector<KeyspaceHandler*> handlers_;
   MutationReader::Buffers buffers_;
   Author author_;                     // reused, like the buffers

@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/hlc.h"
@@ -72,6 +73,10 @@ class StepContext {
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
   void emit(Send action);
   void deliver(Delivery delivery);
+  void keep_for_group(std::shared_ptr<const PreparedDelta> delta) {
+    actions_->deltas.push_back(std::move(delta));
+  }
+  void start(JobPtr job) { actions_->jobs.push_back(std::move(job)); }
   void send(const PeerId& peer, MessagePtr message);
   void send_error(const Session& session, RequestId request, Code code, std::string text);
   void refuse_hello(const PeerId& peer, Code code, std::string text, std::int64_t retry_millis = 0);

@@ -33,18 +33,21 @@ class CharacterMerge(program.Case):
         head = self.json("status")["swarms"][0]["revision"]
         return self.run_agent(name, [{"op": "list", "at_least": head}, *calls], "--drain", "1m")
 
-    def test_both_agents_converge_without_a_parked_conflict(self):
-        self.serve(config=POLICIES)
-        base = "Buy mlk at the café"
-        self.out("state", "put", "doc", base)
-        self.out("tree", "create", "notes", "n", "--content", base)
-        edits = {"ada": "Buy oat milk at the café", "bob": "Buy milk at the cafés 🐝"}
+    def edit_offline(self, edits):
         for name, text in edits.items():
             self.sync(name, READS)
             self.run_agent(name, writes(text), "--coordinator", "ipc://offline", "--drain", "0s")
         for name in edits:
             settled = [event["code"] for event in self.sync(name) if event["event"] == "settled"]
             self.assertEqual(settled, ["committed"] * 2)
+
+    def test_both_agents_converge_without_a_parked_conflict(self):
+        self.serve(config=POLICIES)
+        base = "Buy mlk at the café"
+        self.out("state", "put", "doc", base)
+        self.out("tree", "create", "notes", "n", "--content", base)
+        edits = {"ada": "Buy oat milk at the café", "bob": "Buy milk at the cafés 🐝"}
+        self.edit_offline(edits)
 
         merged = "Buy oat milk at the cafés 🐝"
         self.assertEqual(self.out("state", "get", "doc"), merged)
@@ -66,19 +69,36 @@ class CharacterMerge(program.Case):
         self.assertIn('needs `strategy = "merge"`',
                       self.waggle("config", "check", "lww.toml").stderr)
 
-    def test_small_edits_of_large_texts_are_merged_in_several_steps(self):
+    def test_many_small_merges_are_done_in_several_steps(self):
         self.serve(config=POLICIES)
-        keys = [f"doc/{number}" for number in range(12)]
-        base = "word " * 20_000
-        for key in keys:
-            self.out("state", "put", key, base)
+        keys = [f"doc/{number}" for number in range(150)]
+        base = "word " * 800
+        self.out("state", "put", "start", "1")
+        self.sync("bob", [{"op": "put", "key": key, "value": base} for key in keys])
         self.sync("bob", [{"op": "get", "key": key} for key in keys])
         self.run_agent("bob", [{"op": "put", "key": key, "value": ""} for key in keys],
                        "--coordinator", "ipc://offline", "--drain", "0s")
         self.sync("ada", [{"op": "put", "key": key, "value": base + "more"} for key in keys])
         self.sync("bob")
-        self.assertEqual([self.out("state", "get", key) for key in keys], ["more"] * len(keys))
-        self.assertIn("submits_cut", self.out("status", "--json"))
+        self.assertEqual([self.out("state", "get", key) for key in keys[9::10]], ["more"] * 15)
+        counters = self.json("status")["counters"]
+        self.assertEqual(("submits_cut" in counters, "jobs" in counters), (True, False))
+
+    def test_large_texts_are_merged_by_jobs_and_survive_a_restart(self):
+        coordinator = self.serve(config=POLICIES)
+        base = "word " * 60_000
+        self.out("state", "put", "doc", "empty")
+        self.out("tree", "create", "notes", "n")
+        self.sync("ada", writes(base))
+        edits = {"ada": "first " + base, "bob": base + "last"}
+        self.edit_offline(edits)
+        # For each key: ada's delta, and bob's merge and delta.
+        self.assertEqual(self.json("status")["counters"]["jobs"], 6)
+
+        coordinator.end()
+        self.serve(config=POLICIES)
+        for read in (("state", "get", "doc"), ("tree", "get", "notes", "n")):
+            self.assertTrue(self.out(*read) == "first " + base + "last", read)
 
 
 if __name__ == "__main__":

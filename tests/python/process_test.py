@@ -129,6 +129,22 @@ class ProcessTest(Case):
                                   timeout=PATIENCE) as ada:
                     self.assertTrue(ada.put("k", 1).ok)
 
+    def test_a_fork_during_a_large_validation_disturbs_neither_process(self):
+        self.check("""
+            checked = waggle.SwarmCoordinator(schemas={"list": {"items": {"type": "integer"}}})
+            bob = waggle.Agent("bob", checked)
+            lists = [list(range(first, 120_000)) for first in range(5)]
+            writer = threading.Thread(target=lambda: [bob.put("list", one) for one in lists])
+            writer.start()
+            while not checked.client().coordinator_status()["counters"].get("jobs"):
+                time.sleep(0.005)
+            if os.fork() == 0:
+                checked.close()
+                sys.exit(0)
+            writer.join()
+            print(os.wait()[1], checked.client().get_record("list").value == lists[-1])
+            """, "0 True\n")
+
     def test_a_killed_coordinator_starts_again_while_its_forked_child_lives(self):
         for listen in ("tcp://127.0.0.1:0", f"ipc://{self.directory}/hive.sock"):
             with self.subTest(listen):

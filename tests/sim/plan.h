@@ -84,6 +84,9 @@ struct Plan {
   std::uint64_t tombstones_max = 100'000;
   std::uint32_t chunk_bytes = 0;     // 0: the coordinator's own
   std::size_t round_slice_keys = 0;  // the same
+  // If not 0, the steps of a write above `inline_work_bytes` are jobs that take up to this long.
+  std::int64_t job_millis = 0;
+  std::size_t inline_work_bytes = 0;
   bool rounds = true;
   bool clients = true;
   bool swaps = false;  // clients that read and swap registers

@@ -82,6 +82,10 @@ Policies policies_of_the_world() {
   Policy lines = under("lines/", Strategy::kMerge, Strategy::kLww);
   lines.history = 2;  // so that an ancestor is lost now and then
   lines.amend_millis = 8'000;
+  // It accepts every value, so that validation runs without changing any outcome.
+  lines.schema = JsonSchema::compile("{}").value();
+  Policy sets = under("s/", Strategy::kLww, Strategy::kKeep);
+  sets.schema = lines.schema;
   Policy plain = under("r/", Strategy::kLww, Strategy::kKeep);
   plain.amend_millis = 8'000;
   Policy aged = under("aged/", Strategy::kManual, Strategy::kKeep);
@@ -102,7 +106,7 @@ Policies policies_of_the_world() {
   for (Policy& policy : std::vector<Policy>{keep, quorum, apply, plain,
                                             under("fww/", Strategy::kFww, Strategy::kKeep),
                                             under("person/", Strategy::kManual, Strategy::kKeep),
-                                            json, lines, aged, near, brief, law, here, soon})
+                                            json, lines, sets, aged, near, brief, law, here, soon})
     WAGGLE_CHECK(policies.add(std::move(policy)).has_value());
   return policies;
 }

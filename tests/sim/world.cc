@@ -163,6 +163,9 @@ void World::start_coordinator() {
   options.tombstones_max = plan_.tombstones_max;
   if (plan_.round_slice_keys > 0) options.round_slice_keys = plan_.round_slice_keys;
   options.check_rounds = true;
+  options.has_worker = plan_.job_millis > 0;
+  options.inline_work_bytes = plan_.inline_work_bytes;
+  coordinator_machine_->set_job_millis(plan_.job_millis);
   options.version = "sim";
   options.new_epoch = new_epoch_due_;
   if (plan_.hidden) options.access = access_of_the_world();
@@ -182,6 +185,7 @@ void World::start_coordinator() {
 }
 
 void World::stop_coordinator(bool power) {
+  if (coordinator_->counters().contains("jobs")) story_.count("coordinators that died after jobs");
   story_.note(now(), 21, power, [&] { return std::string("* coordinator dies"); });
   coordinator_ = nullptr;
   coordinator_machine_->stop(power);

@@ -1,0 +1,365 @@
+// Large merges, validations and deltas run as jobs. Only the writes that must follow them wait.
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <boost/test/unit_test.hpp>
+#include <fmt/format.h>
+
+#include "coordinator/limits.h"
+#include "crdt/value_delta.h"
+#include "protocol/messages/admin.h"
+#include "protocol/packed_mutations.h"
+#include "tests/coordinator/bench_of_rounds.h"
+
+namespace waggle {
+namespace {
+
+BOOST_AUTO_TEST_SUITE(write_jobs)
+
+constexpr std::size_t kInlineBytes = 200;
+
+// A text that is too large to merge or validate inline.
+std::string large(const std::string& beginning) {
+  return beginning + std::string(kInlineBytes, '.');
+}
+
+Entry text(const std::string& key, std::string value) {
+  return {Key(key), {}, PutOp{ContentType::kText, std::move(value)}, {}};
+}
+
+// "m/" merges by character, "v/" refuses a text that begins with "bad", "mv/" does both, "mc/"
+// falls back to a custom merger, and "s/" takes sets of up to two elements.
+class JobBench : public RoundBench {
+ public:
+  JobBench() : RoundBench({"a", "b", "c"}, options()) {}
+
+  static CoordinatorOptions options() {
+    CoordinatorOptions options = defaults();
+    options.has_worker = true;
+    options.inline_work_bytes = kInlineBytes;
+    const auto add = [&](const char* prefix, Strategy strategy, const char* schema) {
+      Policy policy;
+      policy.prefix = prefix;
+      policy.strategy = strategy;
+      if (strategy == Strategy::kMerge) policy.merging.unit = TextUnit::kCharacter;
+      if (schema != nullptr) policy.schema = JsonSchema::compile(schema).value();
+      if (policy.prefix == "mc/") {
+        policy.otherwise = Strategy::kCustom;
+        policy.merger = "greatest";
+      }
+      BOOST_REQUIRE(options.policies.add(std::move(policy)).has_value());
+    };
+    const auto greatest = [](std::string_view a, std::string_view b) -> Result<std::string> {
+      return std::string(std::max(a, b));
+    };
+    BOOST_REQUIRE(options.policies.add_merger("greatest", greatest, {"x", "y"}).has_value());
+    const char* const not_bad = R"({"not":{"pattern":"^bad"}})";
+    add("m/", Strategy::kMerge, nullptr);
+    add("mc/", Strategy::kMerge, nullptr);
+    add("mv/", Strategy::kMerge, not_bad);
+    add("v/", Strategy::kLww, not_bad);
+    add("s/", Strategy::kLww, R"({"not":{"minItems":3}})");
+    return options;
+  }
+
+  Mutation mutation(const std::string& agent, std::vector<Entry> entries, std::uint64_t seen) {
+    Mutation made = put(++seqs_[agent], "k", {}, welcomes.at(agent), seen);
+    made.entries = std::move(entries);
+    return made;
+  }
+  void send(const std::string& agent, std::vector<Mutation> mutations) {
+    const Welcome& welcome = welcomes.at(agent);
+    Submit submit{welcome.session, welcome.epoch, {}, {}};
+    submit.packed = pack_mutations(mutations);
+    receive(agent, std::move(submit));
+    collect();
+  }
+  void write(const std::string& agent, Entry entry) { write(agent, std::move(entry), head()); }
+  void write(const std::string& agent, Entry entry, std::uint64_t seen) {
+    send(agent, {mutation(agent, {std::move(entry)}, seen)});
+  }
+  // Commits both texts, and returns the revision of the first.
+  std::uint64_t write_two_versions(const std::string& key, const char* first, const char* second) {
+    write("a", text(key, large(first)));
+    finish_all();
+    const std::uint64_t base = head();
+    write("a", text(key, large(second)));
+    finish_all();
+    (void)answers();
+    return base;
+  }
+
+  void finish_job() {
+    BOOST_REQUIRE(jobs.size() == 1U);
+    const JobPtr job = std::move(jobs.front());
+    jobs.pop_front();
+    job->run();
+    feed(JobDone{job});
+    collect();
+  }
+  // Returns how many jobs ran.
+  std::size_t finish_all() {
+    std::size_t count = 0;
+    for (; !jobs.empty(); ++count) finish_job();
+    return count;
+  }
+  // Since the last call, as in "a1 committed, b2 rejected".
+  std::string answers() { return std::exchange(answers_, {}); }
+
+  std::deque<JobPtr> jobs;
+  Outcome outcome;  // the last one
+
+ private:
+  void collect() {
+    close();
+    jobs.insert(jobs.end(), last.jobs.begin(), last.jobs.end());
+    for (const auto& [agent, welcome] : welcomes) {
+      const auto* reply = to<SubmitResult>(agent);
+      if (reply == nullptr) continue;
+      for (const MutationResult& result : reply->results) {
+        outcome = result.outcome;
+        for (std::uint64_t i = 0; i <= result.followers; ++i)
+          answers_ += fmt::format("{}{}{} {}", answers_.empty() ? "" : ", ", agent,
+                                  result.seq.value() + i, to_text(outcome.code));
+      }
+    }
+  }
+
+  std::map<std::string, std::uint64_t> seqs_;
+  std::string answers_;
+};
+
+BOOST_FIXTURE_TEST_CASE(small_values_need_no_job, JobBench) {
+  write("a", text("mv/k", "a b"));
+  write("a", text("mv/k", "A b"));
+  write("b", text("mv/k", "a B"), 1);
+  BOOST_TEST(jobs.empty());
+  BOOST_TEST(value("mv/k") == "A B");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_large_merge_commits_when_its_job_is_done, JobBench) {
+  const std::uint64_t base = write_two_versions("m/k", "a b", "A b");
+  write("b", text("m/k", large("a B")), base);
+  BOOST_TEST(answers() == "");
+  BOOST_TEST(last.persist.rows.empty());
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "b1 committed");
+  BOOST_TEST(value("m/k") == large("A B"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_large_invalid_value_is_handed_back, JobBench) {
+  write("a", text("v/k", large("bad")));
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "a1 rejected");
+  BOOST_TEST(outcome.returned.value_or(Register{}).bytes == large("bad"));
+  BOOST_TEST(core.counters().at("invalid_values_refused") == 1U);
+  BOOST_TEST(value("v/k") == "(absent)");
+}
+
+BOOST_FIXTURE_TEST_CASE(the_merged_value_is_validated_by_a_second_job, JobBench) {
+  const std::uint64_t base = write_two_versions("mv/k", "hat", "bat");
+  write("b", text("mv/k", large("had")), base);
+  BOOST_TEST(finish_all() == 2U);
+  BOOST_TEST(answers() == "b1 rejected");
+  BOOST_TEST(outcome.text.starts_with("invalid merged value"));
+}
+
+BOOST_FIXTURE_TEST_CASE(each_large_value_of_a_group_is_validated, JobBench) {
+  send("a", {mutation("a", {text("v/1", large("good")), text("v/2", large("bad"))}, 0)});
+  BOOST_TEST(finish_all() == 2U);
+  BOOST_TEST(answers() == "a1 rejected");
+  BOOST_TEST(value("v/1") == "(absent)");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_large_delta_is_prepared_for_its_group_and_its_base_only, JobBench) {
+  const auto record = [&] { return core.swarm(SwarmId("s"))->find(Key("k")); };
+  const std::string padding(40 * kInlineBytes, '.');
+  write("a", text("k", "first" + padding));
+  const RecordPtr first = record();
+  write("a", text("k", "second" + padding));
+  BOOST_TEST(finish_all() == 1U);
+  const RecordPtr second = record();
+  BOOST_TEST(!second->prepared.expired());
+
+  Record other;
+  other.value = Register{ContentType::kText, padding + "other"};
+  other.content = content_hash(*other.value);
+  for (const Record& base : {*first, other})
+    for (const Packing packing : {Packing::kAuto, Packing::kLz4, Packing::kNone})
+      BOOST_TEST((delta_between(base, *second, packing) ==
+                  encode_delta(*base.value, *second->value, packing)));
+  close();
+  BOOST_TEST(second->prepared.expired());
+}
+
+BOOST_FIXTURE_TEST_CASE(a_write_has_a_bounded_number_of_jobs, JobBench) {
+  std::vector<Entry> entries;
+  for (std::size_t i = 0; i < limits::kJobsPerWrite; ++i)
+    entries.push_back(text(fmt::format("v/{:02}", i), large(std::to_string(i))));
+  entries.push_back(text("v/last", large("bad")));
+  send("a", {mutation("a", entries, 0)});
+  BOOST_TEST(finish_all() == limits::kJobsPerWrite);
+  BOOST_TEST(answers() == "a1 rejected");
+}
+
+BOOST_FIXTURE_TEST_CASE(only_the_same_writer_and_the_same_key_wait, JobBench) {
+  send("a", {mutation("a", {text("before", "1")}, 0), mutation("a", {text("v/k", large("a"))}, 0),
+             mutation("a", {text("after", "1")}, 0)});
+  write("a", text("later", "1"));
+  write("c", text("other", "1"));
+  write("b", {Key("v/k"), ExpectVersion{}, PutOp{ContentType::kText, "b"}, {}});
+  BOOST_TEST(answers() == "a1 committed, c1 committed");
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "a2 committed, a3 committed, a4 committed, b1 conflict");
+  BOOST_TEST(value("v/k") == large("a"));
+}
+
+BOOST_FIXTURE_TEST_CASE(merges_of_one_key_run_in_order_and_each_only_once, JobBench) {
+  const std::uint64_t base = write_two_versions("m/k", "a b c", "A b c");
+  write("b", text("m/k", large("a B c")), base);
+  write("c", text("m/k", large("a b C")), base);
+  finish_job();
+  BOOST_TEST(answers() == "b1 committed");
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(value("m/k") == large("A B C"));
+}
+
+BOOST_FIXTURE_TEST_CASE(writers_of_large_values_take_turns, JobBench) {
+  write("a", text("v/1", large("1")));
+  write("a", text("v/2", large("2")));
+  write("b", text("v/3", large("3")));
+  for (const char* expected : {"a1 committed", "b1 committed", "a2 committed"}) {
+    finish_job();
+    BOOST_TEST(answers() == expected);
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_resend_of_a_waiting_write_is_answered_once, JobBench) {
+  const Mutation once = mutation("a", {text("v/k", large("a"))}, 0);
+  send("a", {once});
+  send("a", {once});
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "a1 committed");
+  BOOST_TEST(head() == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_merge_runs_again_if_a_round_has_changed_its_key, JobBench) {
+  const std::uint64_t base = write_two_versions("m/k", "a b c", "A b c");
+  write("b", text("m/k", large("a B c")), base);
+  const RoundId round = ask("c", 1, {"m/k"});
+  say("a", round);
+  say("b", round);
+  Answer offer = offers("m/k", large("A b C").c_str(), 9);
+  offer.offer.based_on = Revision(head());
+  answer("c", round, {offer});
+  BOOST_TEST(value("m/k") == large("A b C"));
+  BOOST_TEST(finish_all() == 2U);
+  BOOST_TEST(value("m/k") == large("A B C"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_merge_does_not_undo_a_clear, JobBench) {
+  const std::uint64_t base = write_two_versions("m/k", "a b", "A b");
+  write("b", text("m/k", large("a B")), base);
+  write("c", {Key(), {}, ClearOp{}, {}});
+  BOOST_TEST(answers() == "c1 committed");
+  finish_all();
+  BOOST_TEST(answers() == "b1 conflict");
+  BOOST_TEST(value("m/k") == "(absent)");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_claim_that_was_granted_meanwhile_refuses_the_write, JobBench) {
+  write("a", text("v/k", large("a")));
+  receive("b", takes(welcomes.at("b"), "v/k"));
+  finish_all();
+  BOOST_TEST(answers() == "a1 denied");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_set_is_validated_once_although_other_keys_commit, JobBench) {
+  const auto add = [](const char* name) {
+    return Entry{Key("s/k"), {}, SetAddOp{{large(name)}}, {}};
+  };
+  for (const char* name : {"1", "2", "3"}) {
+    write("a", add(name));
+    write("b", text("other", name));
+    BOOST_TEST(finish_all() == 1U);
+  }
+  BOOST_TEST(answers() ==
+             "b1 committed, a1 committed, b2 committed, a2 committed, b3 committed, a3 rejected");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_policy_with_a_custom_merger_stays_on_the_thread_of_the_core, JobBench) {
+  const std::uint64_t base = write_two_versions("mc/k", "a b", "A b");
+  write("b", text("mc/k", large("a B")), base);
+  BOOST_TEST(jobs.empty());
+  BOOST_TEST(value("mc/k") == large("A B"));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_write_of_an_ended_session_is_dropped_and_frees_its_key, JobBench) {
+  write("a", text("v/k", large("a")));
+  write("b", text("v/k", "b"));
+  feed(PeerLost{PeerId("a")});
+  finish_all();
+  BOOST_TEST(answers() == "b1 committed");
+  BOOST_TEST(value("v/k") == "b");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_write_that_is_resent_in_a_new_session_commits_once, JobBench) {
+  const Mutation once = mutation("a", {text("v/k", large("a"))}, 0);
+  send("a", {once});
+  welcomes["a"] = join("a");
+  send("a", {once});
+  finish_all();
+  BOOST_TEST(answers() == "a1 committed");
+  BOOST_TEST(head() == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(the_job_of_a_deleted_swarm_does_not_affect_its_successor, JobBench) {
+  write("a", text("v/k", large("good")));
+  const JobPtr orphan = std::exchange(jobs, {}).at(0);
+  receive("~client-admin", hello("~client-admin", 1, Role::kClient));
+  close();
+  DeleteSwarmRequest request;
+  request.session = to<Welcome>("~client-admin")->session;
+  request.request = RequestId(1);
+  request.force = true;
+  receive("~client-admin", request);
+  close();
+  BOOST_REQUIRE(core.swarm(SwarmId("s")) == nullptr);
+
+  welcomes["b"] = join("b");
+  write("b", text("v/k", large("bad")));
+  orphan->run();
+  feed(JobDone{orphan});
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "b1 rejected");
+  BOOST_TEST(value("v/k") == "(absent)");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_write_is_told_to_retry_while_too_much_is_waiting, JobBench) {
+  write("a", text("v/1", large("a")));
+  // These report a gap later, so that the test commits little.
+  const Mutation filler = put(9, "k", std::string(limits::kValueBytes, '.'), welcomes.at("a"));
+  for (std::size_t bytes = 0; bytes < limits::kWaitingWriteBytes; bytes += limits::kValueBytes)
+    send("a", {filler});
+  const Mutation refused = mutation("b", {text("v/2", large("b"))}, 0);
+  send("b", {refused});
+  BOOST_TEST(outcome.retry_millis > 0);
+  write("c", text("other", "c"));
+  BOOST_TEST(answers() == "b1 unavailable, c1 committed");
+  BOOST_TEST(finish_all() == 1U);
+  send("b", {refused});
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(value("v/2") == large("b"));
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle
