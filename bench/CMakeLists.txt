@@ -4,13 +4,13 @@ find_package(ZLIB REQUIRED)
 
 add_executable(waggle_bench EXCLUDE_FROM_ALL)
 target_sources(waggle_bench PRIVATE
-  measure_hops.cc
+  measure_hops.cc measure_stalls.cc
   measure_presence.cc measure_realtime.cc measure_watches.cc presence_agent.cc redis.cc
   other_servers.cc write_clients.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc
   bare.cc disk.cc main.cc measure_decisions.cc measure_delta.cc measure_disk.cc measure_flood.cc measure_footprint.cc measure_legs.cc measure_locks.cc
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc
   measure_subscriptions.cc measure_trees.cc process.cc report.cc summary.cc swarm.cc trace.cc)
-waggle_apart(measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
+waggle_apart(measure_stalls.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
 target_link_libraries(waggle_bench PRIVATE waggle_allocator
   waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd ZLIB::ZLIB RocksDB::rocksdb-shared Threads::Threads)
 

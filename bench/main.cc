@@ -94,6 +94,7 @@ int run(int argc, char** argv) {
   measure_watches(bench);
   measure_realtime(bench);
   measure_flood(bench);
+  measure_stalls(bench);
   measure_footprint(bench);
   const bool fine = report.finish();
   std::printf("\n%.0f s", (waggle::bench::now_micros() - begin) / 1e6);

@@ -49,11 +49,15 @@ std::int64_t wall_millis() {
 }  // namespace
 
 Peer::Peer(const ZmqContext& context, const std::string& endpoint, const std::string& id)
+    : Peer(context, endpoint, id, kSwarmName) {}
+
+Peer::Peer(const ZmqContext& context, const std::string& endpoint, const std::string& id,
+           const std::string& swarm)
     : dealer_(open_socket(context, zmq::socket_type::dealer)),
       incarnation_(random_seed() >> 2 | 1) {
   if (!dealer_.connect(endpoint_of(endpoint))) throw std::runtime_error("can't dial " + endpoint);
   Hello hello;
-  hello.swarm = SwarmId(kSwarmName);
+  hello.swarm = SwarmId(swarm);
   hello.agent = AgentId(id);
   hello.role = is_client_agent(hello.agent) ? Role::kClient : Role::kMember;
   hello.token.fill(static_cast<std::uint8_t>(random_seed() | 1));

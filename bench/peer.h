@@ -22,6 +22,8 @@ class Peer {
   // Says hello and waits for the welcome. An id that begins with ~client is a client. Throws
   // std::runtime_error.
   Peer(const ZmqContext& context, const std::string& endpoint, const std::string& id);
+  Peer(const ZmqContext& context, const std::string& endpoint, const std::string& id,
+       const std::string& swarm);
 
   [[nodiscard]] const Welcome& welcome() const { return welcome_; }
   [[nodiscard]] int descriptor() const { return dealer_.fd(); }

@@ -39,6 +39,7 @@ void measure_hops(Run& run);            // presence.hops
 void measure_watches(Run& run);         // presence.watch
 void measure_realtime(Run& run);        // realtime.*
 void measure_flood(Run& run);           // flood.*
+void measure_stalls(Run& run);          // stall.*
 void measure_footprint(Run& run);       // idle.*, memory.*, ready.*
 
 void measure_subscriptions(Run& run);  // subscribe.*
