@@ -92,7 +92,8 @@ Plan Plan::drawn(std::uint64_t seed) {
   plan.realtime = more.chance(1, 12);
   plan.guarantees = more.chance(1, 5);
   if (plan.partial && more.chance(1, 4)) plan.interval = draw_interval();
-  if (more.chance(1, 3)) {
+  // Not drawn, so that the seeds that CMakeLists.txt names keep their histories.
+  if (seed % 4 == 1) {
     plan.job_millis = more.chance(1, 2) ? more.between(1, 20) : more.between(100, 600);
     plan.inline_work_bytes = more.chance(1, 2) ? 0 : more.below(100);
   }
