@@ -54,7 +54,7 @@ class JobBench : public RoundBench {
         policy.otherwise = Strategy::kCustom;
         policy.merger = "greatest";
       }
-      BOOST_REQUIRE(options.policies.add(std::move(policy)).has_value());
+      BOOST_REQUIRE(options.policies.add(policy).has_value());
     };
     const auto greatest = [](std::string_view a, std::string_view b) -> Result<std::string> {
       return std::string(std::max(a, b));
@@ -74,7 +74,7 @@ class JobBench : public RoundBench {
     made.entries = std::move(entries);
     return made;
   }
-  void send(const std::string& agent, std::vector<Mutation> mutations) {
+  void send(const std::string& agent, const std::vector<Mutation>& mutations) {
     const Welcome& welcome = welcomes.at(agent);
     Submit submit{welcome.session, welcome.epoch, {}, {}};
     submit.packed = pack_mutations(mutations);
