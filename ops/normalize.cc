@@ -191,8 +191,14 @@ Json normalize_arguments(const Operation& operation, Json arguments) {
                   : convert_typed(*parameter, std::move(value));
     }
   }
-  for (const std::string& name : dropped) arguments.erase(name);
-  return arguments;
+  if (dropped.empty()) return arguments;
+  std::ranges::sort(dropped);
+  // Erasing them one by one would take quadratic time.
+  Json kept = Json::Object{};
+  for (const auto& [name, value] : arguments.members())
+    if (!std::ranges::binary_search(dropped, name))
+      kept.set(name, std::move(arguments.object()->at(name)));
+  return kept;
 }
 
 }  // namespace waggle::cli
