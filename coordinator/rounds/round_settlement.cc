@@ -121,7 +121,8 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
     settle_key(survey, asked, history, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
     const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
-    if (!moved && policies_.of(key.value()).amend_millis > 0)
+    if (!moved && round.answered < round.roster.size() &&
+        policies_.of(key.value()).amend_millis > 0)
       settlement.amendable.push_back(
           {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
   };
