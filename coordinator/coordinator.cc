@@ -73,9 +73,7 @@ void Coordinator::dispatch(const Event& event) {
       [&](const AncestorLoaded& loaded) {
         if (auto* swarm = swarms_->find(loaded.read->swarm)) swarm->ancestors.on_loaded(loaded);
       },
-      [&](const JobDone& done) {
-        for (const auto& entry : *swarms_) entry.second->writes.on_job_done(done.job);
-      },
+      [&](const JobDone& done) { router_->on_job_done(done.job); },
       [&](const Tick&) { tick(); },
       [](const auto&) {}};  // the remaining events are for agents
   std::visit(handlers, event);

@@ -36,6 +36,17 @@ void Router::on_received(const Received& received) {
     dispatch(*session, received.message, *admitted);
 }
 
+void Router::on_job_done(const JobPtr& job) {
+  std::vector<MessagePtr> answers;
+  for (const auto& entry : swarms_) entry.second->writes.on_job_done(job, answers);
+  for (const MessagePtr& message : answers) {
+    const auto& response = get_as<StateResponse>(*message);
+    const auto found = step_.sessions().all().find(response.session);
+    if (found != step_.sessions().all().end())
+      rounds_.on_state_response(*step_.sessions().by_peer(found->second.peer), response);
+  }
+}
+
 void Router::dispatch(Session& session, const MessagePtr& message, const Admitted& admitted) {
   const Overload handlers{
       [&](const Submit&) {
@@ -80,7 +91,11 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
                    });
       },
       [&](const SyncRequest& request) { rounds_.on_sync_request(session, request); },
-      [&](const StateResponse& response) { rounds_.on_state_response(session, response); },
+      [&](const StateResponse& response) {
+        Swarm* const swarm = swarms_.find(session.swarm);
+        if (swarm == nullptr || !swarm->writes.holds_answer(session, message))
+          rounds_.on_state_response(session, response);
+      },
       [&](const CompactRequest& request) { admin_.on_compact(session, request); },
       [&](const DeleteSwarmRequest& request) { admin_.on_delete(session, request); },
       [&](const AgentHeartbeat& heartbeat) { membership_.on_heartbeat(session, heartbeat); },

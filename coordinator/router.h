@@ -28,6 +28,7 @@ class Router {
         admin_(admin) {}
 
   void on_received(const Received& received);
+  void on_job_done(const JobPtr& job);
   void on_malformed(const Malformed& malformed);
 
  private:

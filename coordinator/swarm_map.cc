@@ -126,7 +126,8 @@ void SwarmMap::end_write(const PendingWrite& pending) {
   Swarm& swarm = *pending.swarm;
   const bool denied = access_.denials() > pending.denials && swarm.ledger.head() == pending.head &&
                       swarm.ephemeral.keys().at() == pending.ephemeral_head &&
-                      swarm.presence.entity_count() == 0 && swarm.realtime.unused();
+                      swarm.presence.entity_count() == 0 && swarm.realtime.unused() &&
+                      !swarm.writes.has_waiting();
   if (!denied) {
     mark_used(swarm.ledger.id());
     if (pending.created) swarm.publisher.restore();

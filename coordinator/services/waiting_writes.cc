@@ -1,18 +1,36 @@
 #include "coordinator/services/waiting_writes.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "coordinator/limits.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
 namespace {
 
-constexpr std::size_t kHeldSubmitOverheadBytes = 1'024;
+constexpr std::size_t kHeldMessageOverheadBytes = 1'024;
 
-std::size_t held_bytes(const WaitingWrites::HeldSubmit& held) {
+class EmptyJob final : public Job {
+ public:
+  void run() override {}
+};
+
+std::size_t answer_bytes(const StateResponse& response) {
+  std::size_t bytes = 0;
+  for (const Answer& answer : response.answers)
+    bytes += sizeof answer + answer.key.value().size() + answer.offer.bytes();
+  if (response.delta)
+    for (const Key& key : response.delta->removed) bytes += sizeof key + key.value().size();
+  return bytes;
+}
+
+std::size_t held_bytes(const WaitingWrites::HeldMessage& held) {
+  if (const auto* response = get_if<StateResponse>(held.message.get()))
+    return kHeldMessageOverheadBytes + answer_bytes(*response);
   const auto& submit = get_as<Submit>(*held.message);
-  std::size_t bytes = kHeldSubmitOverheadBytes + submit.packed.size();
+  std::size_t bytes = kHeldMessageOverheadBytes + submit.packed.size();
   for (const Mutation& mutation : submit.mutations) bytes += wire_size(mutation);
   return bytes;
 }
@@ -43,22 +61,24 @@ void WaitingWrites::add(Waiter waiter) {
   tickets_.emplace(waiter.session, ticket);
   for (const Key& key : waiter.write.keys) keys_.emplace(key, ticket);
   std::size_t bytes = waiter.write.jobs.bytes;
-  for (const HeldSubmit& submit : waiter.submits) bytes += held_bytes(submit);
+  for (const HeldMessage& held : waiter.messages) bytes += held_bytes(held);
   bytes_ += bytes;
   entries_.emplace(ticket, Entry{std::move(waiter), bytes});
 }
 
-void WaitingWrites::append(SessionId session, HeldSubmit submit) {
+void WaitingWrites::append(SessionId session, HeldMessage held) {
   Entry& entry = entries_.at(tickets_.at(session));
-  if (full() || first_mutation(get_as<Submit>(*submit.message)) == entry.waiter.write.id)
+  const auto* submit = get_if<Submit>(held.message.get());
+  if (full() || (submit != nullptr && first_mutation(*submit) == entry.waiter.write.id))
     return step_.count("ignored_submits_behind_jobs");
-  const std::size_t bytes = held_bytes(submit);
+  const std::size_t bytes = held_bytes(held);
   entry.bytes += bytes;
   bytes_ += bytes;
-  entry.waiter.submits.push_back(std::move(submit));
+  entry.waiter.messages.push_back(std::move(held));
 }
 
 bool WaitingWrites::finish_job(const JobPtr& job) {
+  if (job == pause_) return std::exchange(pause_, nullptr) != nullptr;
   if (running_ == nullptr || running_->waiter.write.jobs.wanted != job) return false;
   WriteJobs::Progress& jobs = std::exchange(running_, nullptr)->waiter.write.jobs;
   jobs.finished.push_back(std::exchange(jobs.wanted, nullptr));
@@ -85,8 +105,13 @@ std::optional<WaitingWrites::Waiter> WaitingWrites::take_ready(Ticket from) {
   return waiter;
 }
 
+void WaitingWrites::pause() {
+  pause_ = std::make_shared<EmptyJob>();
+  step_.start(pause_);
+}
+
 void WaitingWrites::start_job() {
-  if (running_ != nullptr) return;
+  if (running_ != nullptr || pause_ != nullptr) return;
   for (auto& [ticket, entry] : entries_) {
     if (entry.waiter.write.jobs.wanted == nullptr) continue;
     running_ = &entry;

@@ -1,8 +1,9 @@
 #pragma once
 
 // The writes of a swarm that wait for a job (state/write_jobs.h), and those that must follow them:
-// the later writes of the same session, and other writes to the same keys. Holding a submit is like
-// delaying it on the network, so nothing here is stored, and any of it may be lost.
+// the later writes and round answers of the same session, and other writes to the same keys.
+// Holding a message is like delaying it on the network, so nothing here is stored, and any of it
+// may be lost.
 //
 // Each waiting write has a ticket, and waits only for lower ones, so the oldest always proceeds.
 // A swarm has one job with the host at a time, so that swarms take turns.
@@ -35,18 +36,19 @@ class WaitingWrites {
     std::vector<Key> keys = {};  // empty unless it waits
     WriteJobs::Progress jobs = {};
   };
-  struct HeldSubmit {
+  struct HeldMessage {
     MessagePtr message;
     Admitted admitted;
   };
   struct Waiter {
     SessionId session;
     Write write;
-    std::deque<HeldSubmit> submits;  // the first contains the write
+    std::deque<HeldMessage> messages;  // the first is the submit that contains the write
   };
 
   explicit WaitingWrites(StepContext& step) : step_(step) {}
 
+  [[nodiscard]] bool empty() const { return entries_.empty(); }
   [[nodiscard]] bool full() const;
   [[nodiscard]] bool holds(SessionId session) const { return tickets_.contains(session); }
   // True if a write with a lower ticket waits for one of the mutation's keys.
@@ -54,9 +56,9 @@ class WaitingWrites {
 
   // Gives the write a ticket unless it has one.
   void add(Waiter waiter);
-  // Queues a submit behind the session's waiting write. Drops a resend of that write, and any
-  // submit while the queue is full. Writers resend what is not answered.
-  void append(SessionId session, HeldSubmit submit);
+  // Queues a Submit or StateResponse behind the session's waiting write. Drops a resend of that
+  // write, and any message while the queue is full. Agents resend what is not answered.
+  void append(SessionId session, HeldMessage held);
 
   // Returns false if the job is not this swarm's.
   [[nodiscard]] bool finish_job(const JobPtr& job);
@@ -65,6 +67,9 @@ class WaitingWrites {
   [[nodiscard]] std::optional<Waiter> take_ready(Ticket from);
   // Starts the job of the oldest write that needs one, unless a job is running.
   void start_job();
+  // Starts a job that does nothing, so that other events come before the remaining waiters.
+  // REQUIRES: no job is running.
+  void pause();
 
  private:
   struct Entry {
@@ -82,6 +87,7 @@ class WaitingWrites {
   Ticket next_ticket_ = 0;
   std::size_t bytes_ = 0;
   Entry* running_ = nullptr;  // whose job is with the host
+  JobPtr pause_;
 };
 
 }  // namespace waggle::coord

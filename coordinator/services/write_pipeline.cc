@@ -84,22 +84,35 @@ void WritePipeline::on_submit(Session& session, const MessagePtr& message,
   waiting_.start_job();
 }
 
+bool WritePipeline::holds_answer(const Session& session, const MessagePtr& message) {
+  if (!waiting_.holds(session.id)) return false;
+  waiting_.append(session.id, {message, {}});
+  return true;
+}
+
 // A write waits only for lower tickets, so one pass finds all that can proceed.
-void WritePipeline::on_job_done(const JobPtr& job) {
+void WritePipeline::on_job_done(const JobPtr& job, std::vector<MessagePtr>& answers) {
   if (!waiting_.finish_job(job)) return;
+  const auto work = [this] { return step_.group_bytes() + keys_.scanned_bytes(); };
+  const std::size_t work_max = work() + kSubmitWorkBytes;
   WaitingWrites::Ticket from = 0;
   while (std::optional<WaitingWrites::Waiter> waiter = waiting_.take_ready(from)) {
     from = waiter->write.ticket + 1;
-    resume(*std::move(waiter));
+    resume(*std::move(waiter), answers);
+    if (work() > work_max && !waiting_.empty()) return waiting_.pause();
   }
   waiting_.start_job();
 }
 
-void WritePipeline::resume(WaitingWrites::Waiter waiter) {
-  for (; !waiter.submits.empty(); waiter.submits.pop_front()) {
+void WritePipeline::resume(WaitingWrites::Waiter waiter, std::vector<MessagePtr>& answers) {
+  for (; !waiter.messages.empty(); waiter.messages.pop_front()) {
     const auto found = step_.sessions().all().find(waiter.session);
     if (found == step_.sessions().all().end()) return;
-    const auto& [message, admitted] = waiter.submits.front();
+    const auto& [message, admitted] = waiter.messages.front();
+    if (!holds_alternative<Submit>(*message)) {
+      answers.push_back(message);
+      continue;
+    }
     write_ = std::exchange(waiter.write, {});
     if (run(*step_.sessions().by_peer(found->second.peer), get_as<Submit>(*message), admitted))
       continue;
@@ -129,6 +142,7 @@ bool WritePipeline::run(Session& session, const Submit& submit, const Admitted& 
   MutationReader reader(submit, buffers_);
   Incarnation incarnation;
   const std::uint64_t start = write_.position;
+  turn_ = write_.ticket;
   const auto take_one = [&](const Mutation& mutation) {
     if (submission.processed < start) {
       ++submission.processed;
@@ -422,7 +436,7 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (auto refusal = rules_.check_submit(session, mutation)) return *std::move(refusal);
   if (auto refusal = check_purges(session, mutation)) return *std::move(refusal);
   if (auto reply = check_earlier_refusals(session, mutation, confirmed)) return *std::move(reply);
-  if (waiting_.blocks(mutation, write_.ticket)) return hold(mutation);
+  if (waiting_.blocks(mutation, turn_)) return hold(mutation);
   if (dry_run_tally(mutation)) return dry_runs_.answer(session, mutation);
   for (const Entry& entry : mutation.entries)
     if (auto refusal = check_dependencies(step_, ledger_, filter_, session, mutation.context.epoch,

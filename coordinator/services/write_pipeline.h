@@ -45,8 +45,13 @@ class WritePipeline {
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
   // Takes a Submit. May close the session.
   void on_submit(Session& session, const MessagePtr& message, const Admitted& admitted);
-  // Continues the writes that waited for the job. Ignores a job of another swarm.
-  void on_job_done(const JobPtr& job);
+  // Takes a StateResponse if earlier writes of its session wait, which its offers must not
+  // overtake.
+  [[nodiscard]] bool holds_answer(const Session& session, const MessagePtr& message);
+  // Continues the writes that waited for the job, and adds the answers behind them to `answers`.
+  // Ignores a job of another swarm.
+  void on_job_done(const JobPtr& job, std::vector<MessagePtr>& answers);
+  [[nodiscard]] bool has_waiting() const { return !waiting_.empty(); }
 
  private:
   // What the mutations of one submit share.
@@ -63,7 +68,7 @@ class WritePipeline {
   // Processes a submit from the position in `write_`. Returns false if a mutation has to wait, and
   // `write_` then describes it.
   [[nodiscard]] bool run(Session& session, const Submit& submit, const Admitted& admitted);
-  void resume(WaitingWrites::Waiter waiter);
+  void resume(WaitingWrites::Waiter waiter, std::vector<MessagePtr>& answers);
   // Makes the mutation wait. Its writer gets the returned outcome only if there is no room.
   [[nodiscard]] Outcome hold(const Mutation& mutation);
   // Both return false if the rest of the submit is not to be processed.
@@ -96,6 +101,8 @@ class WritePipeline {
   WriteJobs& jobs_;
   WaitingWrites waiting_;
   WaitingWrites::Write write_;  // the mutation that is being processed
+  // The rest of a submit keeps its place, or writers of one key would alternate write by write.
+  WaitingWrites::Ticket turn_ = WaitingWrites::kNoTicket;
   std::vector<KeyspaceHandler*> handlers_;
   MutationReader::Buffers buffers_;
   Author author_;                     // reused, like the buffers

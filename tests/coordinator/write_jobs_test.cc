@@ -154,6 +154,41 @@ BOOST_FIXTURE_TEST_CASE(a_large_merge_commits_when_its_job_is_done, JobBench) {
   BOOST_TEST(value("m/k") == large("A B"));
 }
 
+BOOST_FIXTURE_TEST_CASE(an_offer_does_not_overtake_the_waiting_write_of_its_agent, JobBench) {
+  write("a", text("v/k", large("written")));
+  const RoundId round = ask("b", 1, {"v/k"});
+  Answer offer = offers("v/k", "offered", 1'000);
+  offer.offer.based_on = Revision(1);
+  answer("a", round, {offer});
+  answer("b", round);
+  answer("c", round);
+  BOOST_TEST(value("v/k") == "(absent)");
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers() == "a1 committed");
+  BOOST_TEST(value("v/k") == "offered");
+}
+
+BOOST_FIXTURE_TEST_CASE(a_submit_that_has_waited_keeps_its_turn, JobBench) {
+  write("a", text("v/k", large("first")));
+  for (const char* agent : {"b", "c"})
+    send(agent,
+         {mutation(agent, {text("v/k", "one")}, 0), mutation(agent, {text("v/k", "two")}, 0)});
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(core.counters().at("writes_held") == 3U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_large_backlog_is_released_in_several_steps, JobBench) {
+  write("a", text("v/k", large("first")));
+  write("b", text("v/k", "second"));
+  for (int i = 0; i < 100; ++i)
+    write("b", text(fmt::format("plain/{}", i), std::string(100'000, 'x')));
+  write("c", text("v/k", "third"));
+  finish_job();
+  BOOST_TEST(!answers().contains("c1"));
+  BOOST_TEST(finish_all() == 1U);
+  BOOST_TEST(answers().starts_with("c1"));
+}
+
 BOOST_FIXTURE_TEST_CASE(a_large_invalid_value_is_handed_back, JobBench) {
   write("a", text("v/k", large("bad")));
   BOOST_TEST(finish_all() == 1U);
@@ -252,10 +287,10 @@ BOOST_FIXTURE_TEST_CASE(a_resend_of_a_waiting_write_is_answered_once, JobBench) 
 
 BOOST_FIXTURE_TEST_CASE(a_merge_runs_again_if_a_round_has_changed_its_key, JobBench) {
   const std::uint64_t base = write_two_versions("m/k", "a b c", "A b c");
-  write("b", text("m/k", large("a B c")), base);
   const RoundId round = ask("c", 1, {"m/k"});
   say("a", round);
   say("b", round);
+  write("b", text("m/k", large("a B c")), base);
   Answer offer = offers("m/k", large("A b C").c_str(), 9);
   offer.offer.based_on = Revision(head());
   answer("c", round, {offer});
