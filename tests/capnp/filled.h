@@ -159,7 +159,7 @@ inline constexpr int kFields<Writer> = 3;
 template <>
 inline constexpr int kFields<Dot> = 3;
 template <>
-inline constexpr int kFields<Record> = 13;
+inline constexpr int kFields<Record> = 14;
 template <>
 inline constexpr int kFields<Change> = 0;
 template <>
@@ -360,6 +360,8 @@ template <typename T>
                                          a);
   } else if constexpr (std::is_same_v<T, std::optional<AnswerDelta>>) {
     return a.has_value() == b.has_value() && (!a || same(*a, *b));
+  } else if constexpr (std::is_same_v<T, std::weak_ptr<const PreparedDelta>>) {
+    return a.lock() == b.lock();
   } else if constexpr (std::is_same_v<T, ReceiptRow>) {
     return a.at == b.at && a.index == b.index && a.receipt == b.receipt;
   } else if constexpr (std::is_same_v<T, RecordPtr>) {
@@ -464,6 +466,7 @@ class Filler {
     value->shares[{next_++, AgentId("a")}] = -7;
   }
   void fill(MergeStatePtr&) {}  // stored, but never sent
+  void fill(std::weak_ptr<const PreparedDelta>&) {}  // neither stored nor sent
   static void fill(DeliveryOptions& value) {
     value = {ConsistencyLevel::kTemporal, 7, Millis{10}, Millis{20}, Millis{30}, Millis{40}, 50};
   }
