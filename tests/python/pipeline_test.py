@@ -1,5 +1,6 @@
 """A pipeline gives the results and stores the values that single calls would."""
 
+import asyncio
 import enum
 import json
 
@@ -90,6 +91,38 @@ class PipelineTest(Case):
                 stored = [repr(self.ada.get(key, "absent"))
                           for key in ("single", f"plain/{number}", f"encoded/{number}")]
                 self.assertEqual(stored, stored[:1] * 3)
+
+    def test_an_interrupted_pipeline_undoes_the_answers_that_it_had(self):
+        async def interrupted():
+            async with waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob:
+                await bob.get("plan")
+                self.ada.put("plan", "south")
+                await bob.delta()
+
+                async def send():
+                    async with bob.pipeline() as batch:
+                        batch.get_record("plan")
+                        batch.claim("free")
+                        batch.claim("held", wait=PATIENCE)
+
+                sending = asyncio.create_task(send())
+                await asyncio.sleep(0)
+                while "free" not in str(await bob.claim_list()):
+                    await asyncio.sleep(0.01)
+                sending.cancel()
+                await asyncio.to_thread(self.ada.claim, "free", wait=PATIENCE)
+                with self.assertRaises(waggle.Conflict):
+                    await bob.put("plan", "north, then east", if_unchanged=True)
+
+        self.ada.put("plan", "north")
+        self.ada.claim("held")
+        asyncio.run(interrupted())
+
+    def test_an_offer_takes_its_timestamp_as_text(self):
+        offers = [waggle.Offer("k", 1, timestamp="2020-01-01T00:00:00Z")]
+        self.enterContext(waggle.Agent("bob", self.endpoint, on_state_request=lambda _: offers))
+        self.ada.sync(["k"], timeout=PATIENCE)
+        self.assertEqual(self.ada.get("k"), 1)
 
     def test_a_value_that_json_cannot_hold_sends_nothing(self):
         cycle = []

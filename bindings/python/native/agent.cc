@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <vector>
 
 #include <poll.h>
@@ -124,8 +125,8 @@ class NativeAgent : public ProcessBound {
     if (!output_.empty()) executor_->wake();
   }
 
-  // False if the results are already on their way to Python. Those of writes still follow, so that
-  // a refusal can be logged; the other results are then empty objects.
+  // False if the results are already on their way to Python. Those that exist and those of writes
+  // still follow, so that grants are released and refusals logged. The others are empty objects.
   bool abandon(std::uint64_t ticket) {
     const CallGate::Pass pass(gate_);
     if (!is_open() || !batches_.contains(ticket)) return false;
@@ -135,7 +136,13 @@ class NativeAgent : public ProcessBound {
       calls_->abandon(batch.ids[index]);
       batch.results.set(index, Json::Object{});
     }
-    if (batch.results.complete()) forget(batch);
+    const std::vector<cli::ObservedPtr> reads = std::exchange(batch.reads, {});
+    for (const cli::ObservedPtr& read : reads | std::views::reverse)
+      calls_->note_received(cli::received_reads(*read, {}));
+    if (batch.results.complete()) {
+      complete(batch);
+      executor_->wake();
+    }
     return true;
   }
 
@@ -245,7 +252,8 @@ class NativeAgent : public ProcessBound {
     std::uint64_t ticket = 0;
     BatchResults results;
     std::vector<cli::CallQueue::CallId> ids{};
-    std::vector<bool> writes{};  // see outlives_its_caller()
+    std::vector<bool> writes{};             // see outlives_its_caller()
+    std::vector<cli::ObservedPtr> reads{};  // they are taken back if the caller gives up
     std::size_t bytes = 0;
   };
 
@@ -302,9 +310,12 @@ class NativeAgent : public ProcessBound {
       const auto add_to_range = [&batch, index](const WriteSettled& settled) {
         return batch.results.add_to_range(index, settled);
       };
+      const auto note_read = [&batch](const cli::ObservedPtr& seen) {
+        if (!seen->read.empty() || seen->listing) batch.reads.push_back(seen);
+      };
       batch.bytes += json_bytes(call);
       batch.writes.push_back(outlives_its_caller(call));
-      batch.ids.push_back(calls_->add(std::move(call), on_result, amend, {}, add_to_range));
+      batch.ids.push_back(calls_->add(std::move(call), on_result, amend, note_read, add_to_range));
     }
     open_bytes_ += batch.bytes;
     if (calls.empty()) complete(batch);
