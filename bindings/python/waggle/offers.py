@@ -22,7 +22,7 @@ class Offer:
     key: str
     value: Any
     crdt: Literal["counter", "max", "min", "set", "map", "flag", "register"] | None = None
-    timestamp: datetime | None = None
+    timestamp: datetime | str | None = None  # text is RFC 3339
     vector_clock: Mapping[str, int] | None = None
     base: int | None = None  # the version that the value was derived from
 
@@ -37,6 +37,8 @@ def offers_json(offers: Offers) -> str:
     for offer in offers or ():
         if not isinstance(offer, Offer):
             raise TypeError(f"expected a dict or a list of waggle.Offer, found {offer!r}")
-        timestamp = offer.timestamp and offer.timestamp.astimezone().isoformat()
+        timestamp = offer.timestamp
+        if isinstance(timestamp, datetime):
+            timestamp = timestamp.astimezone().isoformat()
         calls.append(make_call("offer", {**vars(offer), "timestamp": timestamp}))
     return to_json(calls)
