@@ -33,7 +33,7 @@ struct KeyScan {
   template <typename Map, typename Visit>
   void for_each_candidate(const Map& map, const Visit& visit) const {
     const Key first(prefix());
-    const auto walk = [&](auto entry, auto end) {
+    const auto walk = [&](auto entry, const auto& end) {
       while (entry != end && entry->first.value().starts_with(first.value()) && visit(*entry))
         ++entry;
     };
