@@ -3,13 +3,14 @@
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import groupby
-from typing import Any
+from typing import Any, TypeVar
 
 from . import _keys
 from ._chunks import DamagedCheckpoint, Typed, join, split
 from ._connection import Connection, version_of
 from ._thread import Chunks, Draft, Known, Record, Thread, references
 
+T = TypeVar("T")
 Version = str | int | float
 
 
@@ -39,26 +40,14 @@ class Found:
 
     def metadata(self) -> Typed | None:
         """None if the checkpoint has been deleted meanwhile."""
-        try:
-            return join([self.record["metadata"]], self.thread.fetch_chunks)[0]
-        except DamagedCheckpoint:
-            if self.is_current():
-                raise
-            return None
+        return _unless_deleted(self.thread, self.key, self.version,
+                               lambda: join([self.record["metadata"]], self.thread.fetch_chunks)[0])
 
     def load(self) -> Loaded | None:
         """None if the checkpoint has been deleted or replaced meanwhile."""
-        try:
-            loaded = self._read()
-        except DamagedCheckpoint:
-            if self.is_current():
-                raise
-            return None
+        loaded = _unless_deleted(self.thread, self.key, self.version, self._read)
         # A record is deleted before its pending writes, so they were complete if it still exists.
-        return loaded if self.is_current() else None
-
-    def is_current(self) -> bool:
-        return _is_current(self.thread, self.key, self.version)
+        return loaded if loaded and _is_current(self.thread, self.key, self.version) else None
 
     def _read(self) -> Loaded:
         thread, record = self.thread, self.record
@@ -78,12 +67,8 @@ def find(thread: Thread, key: str) -> Found | None:
     existence, stored = thread.connection.read([thread.key, key])
     if not existence["exists"] or not (version := version_of(stored)):
         return None
-    try:
-        return Found(thread, key, version, thread.parse(stored))
-    except DamagedCheckpoint:
-        if _is_current(thread, key, version):
-            raise
-        return None
+    return _unless_deleted(thread, key, version,
+                           lambda: Found(thread, key, version, thread.parse(stored)))
 
 
 def newest_keys(thread: Thread, namespace: str, before: str | None, page: int) -> Iterable[str]:
@@ -163,6 +148,16 @@ def put_writes(thread: Thread, namespace: str, id: str, task: str, writes: list[
         return Draft(key, record, chunks, if_version=version)
 
     thread.write(prepare)
+
+
+def _unless_deleted(thread: Thread, key: str, version: int, read: Callable[[], T]) -> T | None:
+    """A missing chunk is damage only while the checkpoint that needs it exists."""
+    try:
+        return read()
+    except DamagedCheckpoint:
+        if _is_current(thread, key, version):
+            raise
+        return None
 
 
 def _is_current(thread: Thread, key: str, version: int) -> bool:

@@ -92,6 +92,9 @@ class Thread:
     def chunk_key(self, hashed: bytes) -> str:
         return f"{self.folder}chunk/{hashed.hex()}"
 
+    def exists(self) -> bool:
+        return self.connection.versions(self.key) != [0]
+
     def fetch_chunks(self, hashes: Iterable[bytes]) -> dict[bytes, bytes]:
         wanted = list(hashes)
         chunks = {}

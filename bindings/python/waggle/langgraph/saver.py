@@ -77,7 +77,7 @@ class WaggleSaver(BaseCheckpointSaver[int]):
                     return None
             else:
                 # Unlike a listing, this read fails without the permission.
-                if not self._connection.versions(thread.key)[0]:
+                if not thread.exists():
                     return None
                 keys = _checkpoints.newest_keys(thread, namespace, None, page=2)
                 newest = [*islice(_checkpoints.in_order(self._connection, keys, self._named), 1)]
@@ -154,8 +154,7 @@ class WaggleSaver(BaseCheckpointSaver[int]):
         target, source = self._thread(target_thread_id), self._thread(source_thread_id)
         keys = _checkpoints.sorted_keys(self._connection, source.folder)
         copies = {target.folder + key.removeprefix(source.folder) for key in keys}
-        if (self._connection.versions(target.key)[0]
-                and not copies.issuperset(target.own_keys("checkpoint/*"))):
+        if target.exists() and not copies.issuperset(target.own_keys("checkpoint/*")):
             raise Conflict(f"thread '{target.name}' has checkpoints of its own; delete it first")
         for key in reversed(keys):
             if (found := _checkpoints.find(source, key)) and (loaded := found.load()):
@@ -230,7 +229,7 @@ class WaggleSaver(BaseCheckpointSaver[int]):
         if config is None or given.get("thread_id") is None:
             keys: Any = _checkpoints.sorted_keys(self._connection,
                                                  self._connection.prefix + "data/*/")
-        elif not self._connection.versions((thread := self._thread(config)).key)[0]:
+        elif not (thread := self._thread(config)).exists():
             return
         elif namespace is None:
             keys = _checkpoints.sorted_keys(self._connection, thread.folder)
