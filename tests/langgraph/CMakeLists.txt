@@ -13,7 +13,8 @@ waggle_set_tests("_(validation|saver)$"
   FIXTURES_REQUIRED langgraph_typescript WORKING_DIRECTORY "${project}")
 set_tests_properties(langgraph_typescript_install PROPERTIES FIXTURES_SETUP langgraph_typescript)
 
-set(demo "${python}" "${PROJECT_SOURCE_DIR}/examples/langgraph/demo.py" "${PROJECT_BINARY_DIR}")
+set(demo "${python}" "${PROJECT_SOURCE_DIR}/examples/langgraph/langgraph_demo.py"
+  "${PROJECT_BINARY_DIR}")
 waggle_add_test(langgraph_typescript_demo COMMAND ${demo} --language typescript)
 # The demo installs the packages anew.
 waggle_set_tests("_typescript_" RESOURCE_LOCK langgraph_typescript)
@@ -25,7 +26,8 @@ if(TARGET waggle_python)
       COMMAND ${launcher} "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
   endforeach()
   waggle_add_test(langgraph_python_demo COMMAND ${launcher}
-    "${PROJECT_SOURCE_DIR}/examples/langgraph/demo.py" "${PROJECT_BINARY_DIR}" --language python)
+    "${PROJECT_SOURCE_DIR}/examples/langgraph/langgraph_demo.py" "${PROJECT_BINARY_DIR}"
+    --language python)
   waggle_set_tests("_python_" SKIP_RETURN_CODE 77)
 endif()
 waggle_long_tests(".")
