@@ -24,7 +24,7 @@ constexpr int kDownloadAttempts = 20;
 // One statement reads the ends of all logs, and one transaction appends a move to both of its logs.
 // So every swarm is in exactly one of the copies. Schema version 1 has no column `state`.
 constexpr std::string_view kChooseMoment = R"(
-    SELECT *, CASE id WHEN 0 THEN (
+    SELECT *, (SELECT id FROM waggle.cluster) AS cluster_id, CASE id WHEN 0 THEN (
       SELECT coalesce(jsonb_agg(to_jsonb(p) - 'used' - 'assigned' ORDER BY swarm), '[]')::text
       FROM waggle.placement p WHERE to_jsonb(p) ->> 'state' IS DISTINCT FROM 'reserved')
       END AS placements
@@ -146,6 +146,9 @@ Status ClusterDownload::choose_moment(Connection& database, std::int64_t needed_
   for (int row = 0; row < rows->size(); ++row) shards_.push_back(shard_row(*rows, row));
   if (static_cast<std::size_t>(needed_shard) >= shards_.size())
     return failed(Code::kNotFound, fmt::format("the cluster has no shard {}", needed_shard));
+  // The connection checked the id only when it was opened.
+  if (rows->text(0, "cluster_id") != manifest_.cluster)
+    return failed(Code::kUnavailable, "cannot use the database: it holds a different cluster");
   manifest_.placements = rows->text(0, "placements");
   return options_.single_database ? Status() : confirm_primary(database);
 }

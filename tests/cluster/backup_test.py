@@ -232,6 +232,17 @@ class Backup(MoveCase):
         node.wait_for_message("snapshot failed: cannot use the database: it holds a different")
         self.out("snapshot", "verify", kept)
 
+    def test_a_database_that_is_replaced_under_an_open_connection_is_not_saved(self):
+        self.stop(self.start_with_swarms())
+        # Only the statement that reads the shards sees the other cluster.
+        self.sql("ALTER TABLE waggle.cluster RENAME TO own",
+                 "ALTER TABLE waggle.own RENAME id TO own_id",
+                 "CREATE VIEW waggle.cluster AS SELECT *, CASE WHEN current_query() LIKE "
+                 "'%AS placements%' THEN 'another' ELSE own_id END AS id FROM waggle.own")
+        refused = self.expect(5, "cluster", "snapshot", "saved", *self.join)
+        self.assertIn("it holds a different cluster", refused.stderr)
+        self.assertEqual(list(self.directory.glob("saved*")), [])
+
     def test_a_rollback_that_no_node_notices_does_not_rotate_snapshots(self) -> None:
         self.stop(self.node("a"))
         self.postgres.sql(f"CREATE DATABASE earlier TEMPLATE {self.database}")
