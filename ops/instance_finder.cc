@@ -26,14 +26,18 @@ bool is_transient(Code code) {
 
 }  // namespace
 
+bool is_id_in_use(std::string_view refusal) {
+  return refusal.starts_with("id_in_use");
+}
+
 // The coordinator has no code for these two cases.
 bool reports_taken_id(const LinkChanged& link) {
-  return (link.link == Link::kLost && link.text.starts_with("id_in_use")) ||
+  return (link.link == Link::kLost && is_id_in_use(link.text)) ||
          (link.link == Link::kEnded && link.text.ends_with("took over"));
 }
 
-InstanceFinder::InstanceFinder(ClientOptions options, AgentId agent)
-    : options_(std::move(options)), agent_(std::move(agent)) {}
+InstanceFinder::InstanceFinder(ClientOptions options, AgentId agent, AgentId fallback)
+    : options_(std::move(options)), agent_(std::move(agent)), fallback_(std::move(fallback)) {}
 
 InstanceFinder::~InstanceFinder() {
   unlock();
@@ -43,7 +47,7 @@ Result<AgentId> InstanceFinder::find(std::chrono::milliseconds wait) {
   const Result<Roster> roster = options_.key.empty() ? Roster() : await_roster(wait);
   if (!roster) return std::unexpected(roster.error());
   AgentId first = agent_.empty() ? roster->key_owner : agent_;
-  if (first.empty()) first = AgentId(std::string(kDefaultMcpAgent));
+  if (first.empty()) first = fallback_;
   for (unsigned number = 1; number <= kInstancesMax; ++number) {
     Result<AgentId> id = instance_of(number == 1 ? first : owner_of_instance(first), number);
     if (!id || (!avoided_.contains(*id) && !roster->present.contains(*id) && try_lock(*id)))

@@ -18,15 +18,15 @@
 
 namespace waggle::cli {
 
-inline constexpr std::string_view kDefaultMcpAgent = "mcp";
-
+// True for the text with which a coordinator refuses an id that another process has.
+[[nodiscard]] bool is_id_in_use(std::string_view refusal);
 // True if the link failed because another process has the agent's id.
 [[nodiscard]] bool reports_taken_id(const LinkChanged& link);
 
 class InstanceFinder {
  public:
-  // An empty `agent` stands for the agent of the key, or else kDefaultMcpAgent.
-  InstanceFinder(ClientOptions options, AgentId agent);
+  // An empty `agent` stands for the agent of the key, or else for `fallback`.
+  InstanceFinder(ClientOptions options, AgentId agent, AgentId fallback = {});
   ~InstanceFinder();
   InstanceFinder(const InstanceFinder&) = delete;
   InstanceFinder& operator=(const InstanceFinder&) = delete;
@@ -52,6 +52,7 @@ class InstanceFinder {
 
   const ClientOptions options_;
   const AgentId agent_;
+  const AgentId fallback_;
   std::set<AgentId> avoided_;
   std::future<Result<Roster>> roster_;
   std::chrono::steady_clock::time_point retry_at_;

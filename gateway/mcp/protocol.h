@@ -18,6 +18,8 @@
 namespace waggle::gateway::mcp {
 
 inline constexpr std::string_view kStatelessRevision = "2026-07-28";
+// The agent of a client that names none and has no key.
+inline constexpr std::string_view kDefaultAgent = "mcp";
 
 [[nodiscard]] bool is_handshake_revision(std::string_view revision);
 // The revision in "_meta"; null for a request of a handshake revision.

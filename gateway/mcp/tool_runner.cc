@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "gateway/mcp/protocol.h"
+
 namespace waggle::gateway::mcp {
 namespace {
 
@@ -19,7 +21,7 @@ ToolRunner::ToolRunner(AgentRuntimeOptions options, std::int64_t timeout_millis,
       log_(std::move(log)),
       instances_({options_.coordinator, options_.swarm.value(), timeout_millis, options_.key,
                   options_.coordinator_key},
-                 std::exchange(options_.agent, {})) {}
+                 std::exchange(options_.agent, {}), AgentId(std::string(kDefaultAgent))) {}
 
 void ToolRunner::join() {
   if (!std::exchange(joining_, true)) open_agent(kFirstSearch);

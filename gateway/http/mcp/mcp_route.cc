@@ -7,7 +7,6 @@
 #include "base/hash.h"
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/mcp/request_headers.h"
-#include "ops/instance_finder.h"
 #include "runtime/io/polling/fiber.h"
 
 namespace waggle::gateway::http {
@@ -31,7 +30,7 @@ Result<McpOptions> mcp_url_options(const Caller& caller, const QueryString& quer
   if (!valid) return std::unexpected(valid.error());
   MemberOptions options;
   options.id = valid->arguments.text("id");
-  if (options.id.empty() && caller.who == nullptr) options.id = kDefaultMcpAgent;
+  if (options.id.empty() && caller.who == nullptr) options.id = mcp::kDefaultAgent;
   options.ttl = Millis{valid->arguments.millis("ttl")};
   if (options.ttl < kMcpTtlMin || options.ttl > kMcpTtlMax)
     return failed(Code::kRejected, R"("ttl" must be between 1s and 1h)");

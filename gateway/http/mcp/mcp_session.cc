@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "ops/call_queue.h"
-#include "ops/instance_finder.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -94,7 +93,7 @@ mcp::Client McpSession::client() const {
           fmt::format("{} {} {}", member_->secret(), stamp.purges, stamp.view),
           std::bind_front(path_below, root_),
           options.explicit_tokens ? std::optional(options.ttl) : std::nullopt,
-          member_->who() != nullptr || options.id != kDefaultMcpAgent};
+          member_->who() != nullptr || options.id != mcp::kDefaultAgent};
 }
 
 void McpSession::initialize(const mcp::RpcRequest& request) {

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
+#include "ops/instance_finder.h"
 #include "protocol/instance.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
@@ -32,10 +33,6 @@ Result<AgentId> member_name(const Caller& caller, const std::string& id) {
                                            caller.who->agent.value(), printable(id, 64)));
 }
 
-bool is_id_in_use(const Error& error) {
-  return error.text.starts_with("id_in_use");
-}
-
 std::unexpected<Error> exact_id_in_use(const AgentId& id) {
   return failed(Code::kUnavailable,
                 fmt::format("id_in_use: another member is '{}'; retry when it has left or expired",
@@ -51,7 +48,7 @@ Status await_joined(const Caller& caller, Member& member) {
     if (state.ending) return std::unexpected(*state.ending);
     if (state.joined) return {};
     const Millis left = deadline - monotonic_now();
-    if (is_id_in_use(state.offline_reason) || left <= Millis{0})
+    if (cli::is_id_in_use(state.offline_reason.text) || left <= Millis{0})
       return std::unexpected(state.offline_reason);
     changed.wait_for(std::chrono::milliseconds(left.count));
   }
@@ -106,7 +103,7 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
     // This also covers a token that was revoked before the member was added.
     if (joined && !caller.is_gone(Millis{0})) return member;
     (*member)->close();
-    if (!joined && !is_id_in_use(joined.error())) return std::unexpected(joined.error());
+    if (!joined && !cli::is_id_in_use(joined.error().text)) return std::unexpected(joined.error());
     if (!joined && options.exact_id) return exact_id_in_use(*name);
   }
   return failed(Code::kUnavailable, "the request was interrupted");
