@@ -357,7 +357,7 @@ RecordPtr Agent::view(const Key& key) const {
   return parts_->view.find(key);
 }
 std::vector<Change> Agent::view_all(std::string_view glob) const {
-  return parts_->view.list(glob);
+  return parts_->view.list({std::string(glob)});
 }
 const EphemeralCopy& Agent::ephemeral_copy() const {
   return parts_->ephemeral_keys;

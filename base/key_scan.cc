@@ -27,13 +27,20 @@ std::string unescape(std::string_view glob, const Literal& literal) {
 
 }  // namespace
 
-bool KeyScan::contains(const Key& key) const {
-  if (!after.empty() && !precedes(after, key)) return false;
-  if (glob.empty()) return true;
-  if (!escaped) return glob_match(glob, key.value());
+KeyMatcher::KeyMatcher(const KeyScan& scan)
+    : scan_(scan), unescaped_(scan.escaped ? unescape(scan.glob, as_literal) : std::string()) {}
+
+bool KeyMatcher::operator()(const Key& key) const {
+  if (!scan_.after.empty() && !scan_.precedes(scan_.after, key)) return false;
+  if (scan_.glob.empty()) return true;
+  if (!scan_.escaped) return glob_match(scan_.glob, key.value());
   std::string text = key.value();
   for (char& byte : text) byte = as_literal(byte);
-  return glob_match(unescape(glob, as_literal), text);
+  return glob_match(unescaped_, text);
+}
+
+bool KeyScan::contains(const Key& key) const {
+  return KeyMatcher(*this)(key);
 }
 
 std::string KeyScan::prefix() const {

@@ -29,7 +29,7 @@ struct KeyScan {
   [[nodiscard]] std::string bounding_glob() const;
 
   // Calls `visit` with the entries of a std::map that lie under the prefix and beyond `after`, in
-  // order, until it returns false. The caller still has to test contains().
+  // order, until it returns false. The caller still has to match their keys.
   template <typename Map, typename Visit>
   void for_each_candidate(const Map& map, const Visit& visit) const {
     const Key first(prefix());
@@ -43,6 +43,17 @@ struct KeyScan {
     const Key& bound = !after.empty() && after < beyond ? after : beyond;
     walk(std::make_reverse_iterator(map.lower_bound(bound)), map.rend());
   }
+};
+
+// KeyScan::contains() for many keys: it unescapes the glob once. The scan must outlive it.
+class KeyMatcher {
+ public:
+  explicit KeyMatcher(const KeyScan& scan);
+  [[nodiscard]] bool operator()(const Key& key) const;
+
+ private:
+  const KeyScan& scan_;
+  std::string unescaped_;  // empty unless the scan is escaped
 };
 
 // False if the escaped glob ends with a backslash that escapes nothing.

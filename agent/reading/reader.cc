@@ -65,10 +65,8 @@ void Reader::answer(const ReadCommand& command, Revision at) {
   done.at = {view_.replica().cursor().epoch, at};
   for (const Key& key : command.keys) done.changes.push_back({key, view_.find(key)});
   if (command.keys.empty()) {
-    const KeyScan scan = command.scan();
-    done.changes = view_.list(command.glob);
-    std::erase_if(done.changes, [&](const Change& change) { return !scan.contains(change.key); });
-    if (scan.reverse) std::ranges::reverse(done.changes);
+    done.changes = view_.list(command.scan());
+    if (command.reverse) std::ranges::reverse(done.changes);
     done.more = command.limit != 0 && done.changes.size() > command.limit;
     if (done.more) done.changes.resize(command.limit);
   }
@@ -84,7 +82,7 @@ void Reader::answer(const ReadCommand& command, Revision at) {
 
 bool Reader::needs_first_state(const ReadCommand& command) const {
   if (view_.replica().holds_state()) return follower_.incomplete();
-  if (command.keys.empty()) return view_.list(command.glob).empty();
+  if (command.keys.empty()) return view_.list({command.glob}).empty();
   return !std::ranges::all_of(command.keys,
                               [this](const Key& key) { return view_.known_locally(key); });
 }

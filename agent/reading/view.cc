@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "base/glob.h"
 #include "base/json/json_document.h"
 #include "protocol/work_keys.h"
 
@@ -78,10 +77,9 @@ void View::drop_unused_cache() const {
   if (outbox_.empty()) own_view_.reset();
 }
 
-std::vector<Change> View::list(std::string_view glob) const {
-  const auto wanted = [&](const Key& key) {
-    return (glob.empty() || glob_match(glob, key.value())) && follower_.covers(key);
-  };
+std::vector<Change> View::list(const KeyScan& scan) const {
+  const KeyMatcher matches(scan);
+  const auto wanted = [&](const Key& key) { return matches(key) && follower_.covers(key); };
   const std::set<Key> written = outbox_.overlaid_keys();
   auto next_written = written.begin();
   std::vector<Change> changes;
@@ -100,8 +98,8 @@ std::vector<Change> View::list(std::string_view glob) const {
   }
   while (next_written != written.end()) add_written();
 
-  std::vector<Change> ephemeral = ephemeral_.list(glob);
-  std::erase_if(ephemeral, [&](const Change& change) { return !follower_.covers(change.key); });
+  std::vector<Change> ephemeral = ephemeral_.list(scan.bounding_glob());
+  std::erase_if(ephemeral, [&](const Change& change) { return !wanted(change.key); });
   if (ephemeral.empty()) return changes;
   std::vector<Change> all;
   all.reserve(changes.size() + ephemeral.size());

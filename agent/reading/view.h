@@ -10,6 +10,7 @@
 #include "agent/ephemeral/ephemeral_copy.h"
 #include "agent/following/follower.h"
 #include "agent/writing/outbox.h"
+#include "base/key_scan.h"
 #include "resolver/own_view.h"
 
 namespace waggle::agent_core {
@@ -30,8 +31,8 @@ class View {
 
   // Null if the key is absent. A pending write does not change the record's version.
   [[nodiscard]] RecordPtr find(const Key& key) const;
-  // The live keys that match the glob, in order. An empty glob matches all.
-  [[nodiscard]] std::vector<Change> list(std::string_view glob) const;
+  // The live keys of the scan, in ascending order even if it is reversed.
+  [[nodiscard]] std::vector<Change> list(const KeyScan& scan) const;
   // The committed record with these writes applied.
   [[nodiscard]] RecordPtr with(const Key& key, const std::vector<const Pending*>& writes) const;
   // The pending put or delete that hides newer commits of the key from the view, or null.

@@ -23,7 +23,7 @@ const tree::Index& TreeViews::refresh(const std::string& name, const agent_core:
   }
   const auto [entry, added] = indexes_.try_emplace(name, name);
   if (!added) return entry->second;
-  for (Change& change : view.list(tree::key_prefix(name) + '*'))
+  for (Change& change : view.list({tree::key_prefix(name) + '*'}))
     entry->second.apply(change.key, std::move(change.record));
   // A write that was refused before the index existed will leave the view without any delivery.
   for (const Key& key : view.outbox().overlaid_keys()) {

@@ -97,10 +97,11 @@ std::optional<EphemeralKeys::News> EphemeralKeys::take_news() {
 std::vector<Change> EphemeralKeys::list(const KeyScan& scan, const std::optional<Key>& last,
                                         std::size_t most) const {
   std::vector<Change> changes;
+  const KeyMatcher matches(scan);
   scan.for_each_candidate(slots_, [&](const auto& slot) {
     const auto& [key, held] = slot;
     if (changes.size() >= most || (last && scan.precedes(*last, key))) return false;
-    if (scan.contains(key)) changes.push_back({key, held.record});
+    if (matches(key)) changes.push_back({key, held.record});
     return true;
   });
   return changes;

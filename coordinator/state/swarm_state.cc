@@ -225,10 +225,11 @@ SwarmState::Listing SwarmState::list(const KeyScan& scan, std::size_t limit, std
                                      const Shown& shown, bool keys_only) const {
   Listing listing;
   std::size_t bytes = 0;
+  const KeyMatcher matches(scan);
   scan.for_each_candidate(records_.by_key(), [&](const auto& slot) {
     const auto& [key, held] = slot;
     ++listing.looked_at;
-    if (!held.live() || !scan.contains(key) || (shown && !shown(key))) return true;
+    if (!held.live() || !matches(key) || (shown && !shown(key))) return true;
     Change change{key, keys_only ? nullptr : records_.record(held)};
     bytes += listed_bytes(change);
     listing.more =
