@@ -41,9 +41,8 @@ void Router::on_job_done(const JobPtr& job) {
   for (const auto& entry : swarms_) entry.second->writes.on_job_done(job, answers);
   for (const MessagePtr& message : answers) {
     const auto& response = get_as<StateResponse>(*message);
-    const auto found = step_.sessions().all().find(response.session);
-    if (found != step_.sessions().all().end())
-      rounds_.on_state_response(*step_.sessions().by_peer(found->second.peer), response);
+    if (const Session* session = step_.sessions().by_id(response.session))
+      rounds_.on_state_response(*session, response);
   }
 }
 

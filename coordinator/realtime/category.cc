@@ -120,12 +120,11 @@ const Session* Category::find_host() const {
   if (claim == nullptr) return nullptr;
   const auto can_host = [&](SessionId id) -> const Session* {
     const auto stream = streams_.find(id);
-    const auto found = step_.sessions().all().find(id);
-    if (stream == streams_.end() || found == step_.sessions().all().end()) return nullptr;
-    const Session& session = found->second;
-    const bool able = stream->second.timing() && holds_claim(session, *claim) &&
-                      session.rights->covers(Act::kWrite, pattern_);
-    return able ? &session : nullptr;
+    const Session* const session = step_.sessions().by_id(id);
+    if (stream == streams_.end() || session == nullptr) return nullptr;
+    const bool able = stream->second.timing() && holds_claim(*session, *claim) &&
+                      session->rights->covers(Act::kWrite, pattern_);
+    return able ? session : nullptr;
   };
   if (const Session* current = can_host(host_)) return current;
   for (const auto& [id, stream] : streams_)

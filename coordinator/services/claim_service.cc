@@ -504,9 +504,8 @@ void ClaimService::notify_waiter(const WaitingClaim& waiting, ClaimResult result
       ended_waits_.pop_front();
     ended_waits_.push_back({waiting.wanted.holder, result, step_.now() + kEndedWaitKept});
   }
-  const auto session = step_.sessions().all().find(waiting.session);
-  if (session == step_.sessions().all().end()) return;
-  step_.send(session->second.peer, make_message(std::move(result)));
+  if (const Session* session = step_.sessions().by_id(waiting.session))
+    step_.send(session->peer, make_message(std::move(result)));
 }
 
 void ClaimService::serve_waiters() {

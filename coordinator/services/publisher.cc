@@ -157,9 +157,8 @@ void Publisher::wake_interval_agents() {
       make_message(Heartbeat{ledger_.id(), step_.start_id(), last_broadcast_,
                              step_.epoch(ledger_.id()), ledger_.head(), filter_.public_digest()});
   for (const auto& [id, peer] : relay_rounds_) {
-    const auto session = step_.sessions().all().find(id);
-    if (session != step_.sessions().all().end() && requests_interval(session->second.features))
-      step_.send(peer, heartbeat);
+    const Session* const session = step_.sessions().by_id(id);
+    if (session != nullptr && requests_interval(session->features)) step_.send(peer, heartbeat);
   }
 }
 

@@ -158,9 +158,9 @@ void TaskService::serve_waiters() {
     const auto next = queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;
-    const auto worker = step_.sessions().all().find(waiting.session);
-    if (worker == step_.sessions().all().end()) continue;
-    claims_.notify_waiter(waiting, assign(worker->second, waiting, id));
+    const Session* const worker = step_.sessions().by_id(waiting.session);
+    if (worker == nullptr) continue;
+    claims_.notify_waiter(waiting, assign(*worker, waiting, id));
     claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
     unconfirmed_.insert(id);
   }

@@ -98,8 +98,8 @@ void WaitService::unwatch_task(const WaitId& id, const Wait& wait) {
 // An open task that cannot start is reported with the dead one in its metadata.
 void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
                             QueryResult& result) const {
-  const auto session = step_.sessions().all().find(wait.first);
-  if (session == step_.sessions().all().end()) return;
+  const Session* const session = step_.sessions().by_id(wait.first);
+  if (session == nullptr) return;
   std::map<std::string, std::string> known;
   std::size_t bytes = 0;
   for (const std::string& id : query.tasks) {
@@ -113,7 +113,7 @@ void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
     auto record = std::make_shared<Record>(*ledger_.find(key));
     record->metadata.clear();
     if (std::string dead = tasks_.dead_dependency(id, known); !dead.empty()) {
-      const bool readable = session->second.rights->allows(Act::kRead, task_key(dead).value());
+      const bool readable = session->rights->allows(Act::kRead, task_key(dead).value());
       record->metadata["blocked_by"] = readable ? std::move(dead) : "(hidden)";
     }
     bytes += wire_size(key, *record);
@@ -148,13 +148,13 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
 }
 
 void WaitService::send(const WaitId& id, QueryResult result) {
-  const auto session = step_.sessions().all().find(id.first);
-  if (session == step_.sessions().all().end()) return;
+  const Session* const session = step_.sessions().by_id(id.first);
+  if (session == nullptr) return;
   result.session = id.first;
   result.request = id.second;
   result.at = {step_.epoch(ledger_.id()), ledger_.head()};
   result.level = step_.options().level;
-  step_.send(session->second.peer, make_message(std::move(result)));
+  step_.send(session->peer, make_message(std::move(result)));
 }
 
 void WaitService::add(const WaitId& id, Wait wait) {

@@ -106,16 +106,15 @@ void WritePipeline::on_job_done(const JobPtr& job, std::vector<MessagePtr>& answ
 
 void WritePipeline::resume(WaitingWrites::Waiter waiter, std::vector<MessagePtr>& answers) {
   for (; !waiter.messages.empty(); waiter.messages.pop_front()) {
-    const auto found = step_.sessions().all().find(waiter.session);
-    if (found == step_.sessions().all().end()) return;
+    Session* const session = step_.sessions().by_id(waiter.session);
+    if (session == nullptr) return;
     const auto& [message, admitted] = waiter.messages.front();
     if (!holds_alternative<Submit>(*message)) {
       answers.push_back(message);
       continue;
     }
     write_ = std::exchange(waiter.write, {});
-    if (run(*step_.sessions().by_peer(found->second.peer), get_as<Submit>(*message), admitted))
-      continue;
+    if (run(*session, get_as<Submit>(*message), admitted)) continue;
     waiter.write = std::exchange(write_, {});
     return waiting_.add(std::move(waiter));
   }

@@ -84,6 +84,11 @@ std::vector<Session*> Sessions::opened_by(const Identity& who) {
   return opened;
 }
 
+Session* Sessions::by_id(SessionId id) {
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : &found->second;
+}
+
 Session* Sessions::by_peer(const PeerId& peer) {
   const auto found = by_peer_.find(peer);
   return found == by_peer_.end() ? nullptr : &by_id_.at(found->second);

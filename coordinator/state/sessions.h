@@ -105,6 +105,7 @@ class Sessions {
   // The session of a frame: named by it, of the connection it came by and of the identity that sent
   // it. Null: no such session.
   Session* of(const PeerId& peer, const IdentityPtr& who, SessionId id);
+  Session* by_id(SessionId id);
   Session* by_peer(const PeerId& peer);
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.
