@@ -439,9 +439,10 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   }
   // An offer that was replaced since waits for the next round.
   if (!pending && !replied) return;
-  if (replied && outcome.took && outcome.hlc == Hlc{})
-    bases_.note_taken(outcome.key, reply->offer.value, outcome.version);
+  // A report has the round's timestamp, which a delta answer leaves out.
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
+  if (replied && outcome.took && hlc == asked->request.hlc)
+    bases_.note_taken(outcome.key, reply->offer.value, outcome.version);
   if (offered != offers_.end() && offered->second.hlc <= hlc) withdraw(offered);
   step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,
                              outcome.text});

@@ -234,15 +234,7 @@ class Script {
                 WriteCommand{next_request(), {Entry{key, {}, std::move(op), {}}}});
   }
 
-  // With full answers, a report that created its key keeps the base 0. Strategies that read the
-  // base would tell the two runs apart after a clear.
   void clear() {
-    const auto reads_bases = [this](const Key& key) {
-      const Strategy strategy = policies_.of(key.value()).strategy;
-      return strategy != Strategy::kLww && strategy != Strategy::kFww &&
-             strategy != Strategy::kCrdt;
-    };
-    if (std::ranges::any_of(keys_, reads_bases)) return;
     world_.post(random_.below(SmallWorld::kDevices),
                 WriteCommand{next_request(), {Entry{{}, {}, ClearOp{}, {}}}});
   }
