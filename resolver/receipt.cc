@@ -48,13 +48,18 @@ ReceiptInput input_of(const AgentId& agent, Revision version, Hlc hlc,
 }
 
 ReceiptInput input_of(const Record& standing) {
+  ReceiptInput input = input_without_merge_state(standing);
+  if (standing.merge_state) input.merge_state = *standing.merge_state;
+  return input;
+}
+
+ReceiptInput input_without_merge_state(const Record& standing) {
   std::optional<Register> value;
   if (const auto* reg = register_in(&standing)) value = *reg;
   ReceiptInput input =
       input_of(standing.writer.agent, standing.version, standing.stamp(), value, true);
   if (!value && standing.live() && size_of(*standing.value) <= limits::kReceiptValueBytes)
     input.typed_value = standing.value;
-  if (standing.merge_state) input.merge_state = *standing.merge_state;
   input.content = standing.content;
   return input;
 }

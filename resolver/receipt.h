@@ -23,6 +23,7 @@ namespace waggle {
                                     const std::optional<Register>& value, bool committed);
 // What stands: the committed input.
 [[nodiscard]] ReceiptInput input_of(const Record& standing);
+[[nodiscard]] ReceiptInput input_without_merge_state(const Record& standing);
 [[nodiscard]] ReceiptInput input_of(const AgentId& agent, const Offer& offer);
 
 }  // namespace waggle

@@ -40,20 +40,21 @@ AgentId payer_of_merge(const Record* current, const AgentId& first) {
 }
 
 // A replay needs only the earlier shares of the agents that offered.
-void drop_other_shares(Receipt& receipt) {
+MergeState state_for_replay(const MergeState& state, const std::vector<ReceiptInput>& inputs) {
   std::vector<std::string_view> offering;
-  offering.reserve(receipt.inputs.size());
-  for (const ReceiptInput& input : receipt.inputs)
+  offering.reserve(inputs.size());
+  for (const ReceiptInput& input : inputs)
     if (!input.committed) offering.push_back(input.agent.value());
   if (!std::ranges::is_sorted(offering)) std::ranges::sort(offering);
   auto next = offering.begin();
-  receipt.inputs.front().merge_state->shares.erase_if([&](const auto& share) {
+  const auto has_offered = [&](const auto& share) {
     const std::string_view agent = share.first.second.value();
     if (next == offering.end() || *next != agent) next = std::ranges::lower_bound(offering, agent);
-    if (next == offering.end() || *next != agent) return true;
+    if (next == offering.end() || *next != agent) return false;
     ++next;
-    return false;
-  });
+    return true;
+  };
+  return {state.shares.filtered(has_offered), state.stamps, state.clock};
 }
 
 }  // namespace
@@ -182,7 +183,7 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   receipt.electorate = weighed.electorate;
   receipt.merged_at = weighed.merged_at;
   const bool live = current != nullptr && current->live();
-  if (current != nullptr) receipt.inputs.push_back(input_of(*current));
+  if (current != nullptr) receipt.inputs.push_back(input_without_merge_state(*current));
   if (live) receipt.inputs.front().weight += static_cast<std::uint32_t>(weighed.same);
   std::set<Revision> ancestors;
   receipt.inputs.reserve(1 + weighed.inputs.size());
@@ -203,7 +204,8 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     receipt.inputs.back().committed = false;
     receipt.inputs.back().ancestor = true;
   }
-  if (current != nullptr && current->merge_state) drop_other_shares(receipt);
+  if (current != nullptr && current->merge_state)
+    receipt.inputs.front().merge_state = state_for_replay(*current->merge_state, receipt.inputs);
   return receipt;
 }
 
