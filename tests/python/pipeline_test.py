@@ -102,6 +102,7 @@ class PipelineTest(Case):
                 async def send():
                     async with bob.pipeline() as batch:
                         batch.get_record("plan")
+                        batch.put("", "no key")
                         batch.claim("free")
                         batch.claim("held", wait=PATIENCE)
 
@@ -116,7 +117,9 @@ class PipelineTest(Case):
 
         self.ada.put("plan", "north")
         self.ada.claim("held")
-        asyncio.run(interrupted())
+        with self.assertLogs("waggle", "WARNING") as logged:
+            asyncio.run(interrupted())
+        self.assertEqual([record.reply["code"] for record in logged.records], ["rejected"])
 
     def test_an_offer_takes_its_timestamp_as_text(self):
         offers = [waggle.Offer("k", 1, timestamp="2020-01-01T00:00:00Z")]

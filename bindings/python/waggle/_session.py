@@ -25,6 +25,7 @@ Results: TypeAlias = list[dict[str, Any]]
 DRAIN_SECONDS = 5.0
 _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
                 "claim_handover": "given back"}
+_REFUSALS = ("rejected", "denied", "conflict", "overloaded", "unsupported")
 log = logging.getLogger("waggle")
 # True within on_state_request, whose calls must not wait for the round.
 in_handler = contextvars.ContextVar("in_handler", default=False)
@@ -115,10 +116,12 @@ class Session:
         self.native.abandon(ticket)
 
     def discard(self, results: Results) -> None:
-        """Handles the results of a caller that gave up: releases claims, logs refused writes."""
+        """Handles the results of a caller that gave up: releases claims, logs refusals."""
         for result in results:
             if result.get("ok") is False and "seq" in result:
                 self.log_failure("a queued write", result)
+            elif result.get("ok") is False and result["code"] in _REFUSALS:
+                self.log_failure("a call", result)
             if result.get("granted"):
                 release = dict(op="claim_release", pattern=result["pattern"], token=result["token"])
                 if "value" in result.get("checkpoint", ()):  # a release without it would discard it

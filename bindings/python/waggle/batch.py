@@ -31,7 +31,7 @@ class Batch(Operations[None]):
         return self._calls
 
     def _finish(self, results: Results, session: Session) -> None:
-        """Raises the first failure, and logs the writes that were refused after it."""
+        """Raises the first failure, and logs the calls that were refused after it."""
         self._results = results
         vars(self).pop("results", None)  # it may have been read within the block
         failures = [result for result in results if result.get("ok") is False]
