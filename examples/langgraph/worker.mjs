@@ -1,4 +1,4 @@
-// A LangGraph agent whose thread outlives its process. demo.py runs two of these.
+// A LangGraph agent whose thread outlives its process. langgraph_demo.py runs two of these.
 
 import { createInterface } from "node:readline";
 
