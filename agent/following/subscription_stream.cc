@@ -106,7 +106,10 @@ std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number,
   poll.received = exchange_.received;
   poll.immediate = urgency == Urgency::kImmediate;
   poll.eager = eager_;
-  poll.retry = retry;
+  // A retry is answered at once, and the answer leads to the next poll. If a refusal caused a
+  // retry, that cycle would use up the rate limit for ever.
+  poll.retry = std::exchange(exchange_.last_was_refused, false) ? exchange_.last_was_retry : retry;
+  exchange_.last_was_retry = poll.retry;
   if (poll.received == 0) {
     poll.since = exchange_.since;
     poll.patterns = subscription_.patterns;
@@ -126,8 +129,9 @@ Instant SubscriptionStream::next_wake() const {
 }
 
 void SubscriptionStream::retry_at(RequestId poll, Instant at) {
-  if (poll == exchange_.last_poll && exchange_.outstanding != Urgency::kNoPoll)
-    exchange_.retry_at = at;
+  if (poll != exchange_.last_poll || exchange_.outstanding == Urgency::kNoPoll) return;
+  exchange_.retry_at = at;
+  exchange_.last_was_refused = true;
 }
 
 void SubscriptionStream::on_update(const SubscriptionUpdate& update, Instant now) {
@@ -137,6 +141,7 @@ void SubscriptionStream::on_update(const SubscriptionUpdate& update, Instant now
     exchange_.retry_delay = patience_after(now - exchange_.polled_at, kFirstRetry);
   }
   exchange_.retry_at = Instant::never();
+  exchange_.last_was_refused = false;
   std::vector<Change> changes = std::move(exchange_.batch.changes);
   changes.insert(changes.end(), update.changes.begin(), update.changes.end());
   if (update.last) exchange_.batch = update;

@@ -88,6 +88,8 @@ class SubscriptionStream {
     SubscriptionUpdate batch;
     Urgency outstanding = Urgency::kNoPoll;
     RequestId last_poll;
+    bool last_was_retry = false;
+    bool last_was_refused = false;  // by a rate limit
     Instant polled_at;
     Instant retry_at = Instant::never();
     Millis retry_delay = kFirstRetry;
