@@ -334,6 +334,7 @@ void Agent::finish(const Now& now, Actions& actions) {
   parts_->claims.advance();
   if (parts_->writes.release_writes()) parts_->follower->exchange();
   parts_->step.notify(&Component::finish);
+  parts_->claims.send_chained();
   parts_->step.end(parts_->next_wake());
 }
 

@@ -508,6 +508,7 @@ struct ClaimRequest {
   outlivesSession @13 :Bool;
   keepsCheckpoint @14 :Bool;
   paths @15 :List(Text);
+  after @16 :OwnThrough;  # null: none
 }
 
 struct ClaimResult {

@@ -13,7 +13,7 @@
 namespace waggle {
 
 struct CommandFamily {
-  static constexpr std::size_t kBytes = 304;
+  static constexpr std::size_t kBytes = 320;
 };
 using Command = OpenVariant<CommandFamily>;
 using CommandKind = VariantKind<CommandFamily>;

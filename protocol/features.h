@@ -46,6 +46,8 @@ inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
 inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
 inline constexpr std::uint64_t kFeaturePathLists = std::uint64_t{1} << 59;  // ClaimRequest::paths
+// ClaimRequest::after.
+inline constexpr std::uint64_t kFeatureChainedTakes = std::uint64_t{1} << 60;
 // Presence payloads with time zones; see features/presence/codec.h.
 inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
 // ListQuery::reverse, escaped and keys_only.
@@ -57,6 +59,6 @@ inline constexpr std::uint64_t kFeatures =
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
-    kFeatureLocalTime | kFeatureListOptions;
+    kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
 
 }  // namespace waggle

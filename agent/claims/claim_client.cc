@@ -57,6 +57,11 @@ bool covers_any(const std::string& pattern, const std::vector<Entry>& entries) {
       entries, [&](const Entry& entry) { return claim_covers(pattern, entry.key.value()); });
 }
 
+bool is_task_report(const Pending& write) {
+  return write.mutation.fence && !write.remake &&
+         is_task_key(write.mutation.entries.front().key.value());
+}
+
 }  // namespace
 
 bool ClaimClient::Call::takes_any_task() const {
@@ -134,6 +139,25 @@ bool ClaimClient::awaits_write(Call& call) const {
   return false;
 }
 
+const Pending* ClaimClient::report_before(const Call& call) const {
+  if (!call.after_write || !call.takes_any_task() || !link_.attached() ||
+      !link_.supports(kFeatureChainedTakes))
+    return nullptr;
+  const auto is_earlier = [&](const Pending& write) { return write.call <= *call.after_write; };
+  // Any other write may be retried or rebuilt after the coordinator has decided it.
+  const auto is_obstacle = [&](const Pending& write) {
+    return is_earlier(write) && !(write.sent && is_task_report(write));
+  };
+  return outbox_.last_unanswered(is_obstacle) ? nullptr : outbox_.last_unanswered(is_earlier);
+}
+
+void ClaimClient::send_chained() {
+  const auto can_chain = [this](const Call& call) { return !call.started && report_before(call); };
+  if (std::ranges::none_of(calls_, can_chain)) return;
+  advance();
+  finish();
+}
+
 bool ClaimClient::precedes(const std::vector<Entry>& entries, std::uint64_t call) const {
   return std::ranges::any_of(calls_, [&](const Call& one) {
     const ClaimCommand& command = one.command;
@@ -146,6 +170,9 @@ bool ClaimClient::precedes(const std::vector<Entry>& entries, std::uint64_t call
 }
 
 void ClaimClient::advance() {
+  for (Call& call : calls_)
+    if (call.chained && !awaits_write(call))
+      own_.unchain(std::exchange(call.chained, {}), step_.now());
   if (calls_.size() == started_.size()) return;
   Patterns unanswered;
   std::map<std::string_view, std::string_view> wanted;  // the caller that has asked for a pattern
@@ -154,7 +181,8 @@ void ClaimClient::advance() {
   for (auto call = calls_.begin(); call != calls_.end();) {
     const ClaimCommand& command = call->command;
     const bool its_turn = !call->started && !unanswered.overlaps(command.pattern) &&
-                          !awaits_write(*call) && !own_.gives_back(command.pattern);
+                          (!awaits_write(*call) || report_before(*call)) &&
+                          !own_.gives_back(command.pattern);
     if (its_turn) {
       const std::string* const holder = holder_of(command.pattern);
       const auto asker = wanted.find(command.pattern);
@@ -180,7 +208,14 @@ bool ClaimClient::start_call(Call& call) {
       pattern = std::move(other);
   ClaimCommand command = call.command;
   command.wait_millis = std::max<std::int64_t>((call.wait_until - step_.now()).count, 0);
-  if (Status asked = own_.ask(command, new_id(), step_.now()); !asked) {
+  command.after = {};
+  const RequestId number = new_id();
+  if (const Pending* report = report_before(call)) {
+    command.after = {report->mutation.incarnation, report->mutation.seq};
+    call.chained = number;
+    step_.count("takes_chained");
+  }
+  if (Status asked = own_.ask(command, number, step_.now()); !asked) {
     step_.fail(command.request, std::move(asked.error()));
     return false;
   }
@@ -247,7 +282,12 @@ void ClaimClient::on_take_result(const ClaimResult& result, Instant arrived) {
   const bool held_before = holder_of(result.pattern) != nullptr;
   if (!held_before && would_share_token(result)) return own_.decline(result, new_id(), step_.now());
   // The take is repeated until it is answered, and then gets the same grant.
-  if (has_doomed_write(result)) return follower_.sync_soon();
+  if (has_doomed_write(result)) {
+    // A failed task can be granted again before the report on it is answered.
+    if (std::ranges::count(calls_, result.request, &Call::chained) > 0)
+      own_.come_back(result.request, step_.now());
+    return follower_.sync_soon();
+  }
   std::vector<Delivery> deliveries = own_.on_result(result, arrived, step_.now());
   if (!held_before && own_.held().contains(result.pattern)) holders_.erase(result.pattern);
   report(std::move(deliveries));

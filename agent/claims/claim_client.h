@@ -3,7 +3,8 @@
 // Runs the application's claim requests, and keeps two promises that the coordinator cannot keep:
 //
 // - Order. Requests can be lost and repeated, and writes take another path. So a request is sent
-//   only after earlier requests and writes on the same keys have been answered.
+//   only after earlier requests and writes on the same keys have been answered. A request
+//   for the next task need not wait for reports: it is chained to them with ClaimRequest::after.
 // - One holder. The coordinator grants a claim to the whole agent, so callers that share the agent
 //   wait for each other here.
 //
@@ -38,6 +39,8 @@ class ClaimClient final : public Component {
   void handle(const ClaimResult& result);
   // Starts the requests whose turn has come. Call it before the other components finish.
   void advance();
+  // Sends the requests that can be chained to a report. Call it after the writes have been sent.
+  void send_chained();
   // True if a request made before write number `call` concerns these keys and has no answer.
   [[nodiscard]] bool precedes(const std::vector<Entry>& entries, std::uint64_t call) const;
   // True if the agent holds one of the write's keys under a later token.
@@ -60,6 +63,7 @@ class ClaimClient final : public Component {
     // The number of the last write that must be answered first. 0: all of earlier processes.
     std::optional<std::uint64_t> after_write;
     Instant wait_until;
+    RequestId chained;     // its number in OwnClaims, while the report before it has no answer
     bool started = false;  // passed to OwnClaims
     bool waits = false;    // for another holder, so later calls need not wait for this one
 
@@ -76,6 +80,8 @@ class ClaimClient final : public Component {
   [[nodiscard]] bool has_room_for(const std::optional<Register>& checkpoint) const;
   [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
   [[nodiscard]] bool awaits_write(Call& call) const;
+  // The last write that the call awaits, if it can be chained to that. Otherwise null.
+  [[nodiscard]] const Pending* report_before(const Call& call) const;
   // These return false if the call is over.
   bool start_call(Call& call);
   bool wait_for_caller(Call& call);

@@ -150,7 +150,8 @@ std::vector<Delivery> OwnClaims::on_revoked(const ClaimResult& notice) {
 std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
   std::vector<ClaimRequest> requests;
   for (auto& [number, asking] : asking_) {
-    if (now < asking.resend_at) continue;
+    if (now < asking.resend_at || asking.paused) continue;
+    asking.paused = asking.request.after != OwnThrough{};
     asking.sent.push_back(now);
     asking.resend_at = now + kResend;
     requests.push_back(asking.request);
@@ -167,6 +168,14 @@ void OwnClaims::come_back(RequestId request, Instant at) {
   if (asking == asking_.end()) return;
   asking->second.resend_at = at;
   if (!asking->second.sent.empty()) asking->second.sent.pop_front();
+}
+
+void OwnClaims::unchain(RequestId request, Instant now) {
+  const auto asking = asking_.find(request);
+  if (asking == asking_.end()) return;
+  asking->second.paused = false;
+  asking->second.request.after = {};
+  asking->second.deadline = std::max(asking->second.deadline, now + kClaimAnswerTime);
 }
 
 void OwnClaims::ask_again(Instant now) {
@@ -292,6 +301,11 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
   if (!asking.sent.empty()) {
     sent = asking.sent.front();
     asking.sent.pop_front();
+  }
+  // The request reached the coordinator before the preceding write was decided.
+  if (result.code == Code::kGap) {
+    asking.resend_at = now;
+    return told;
   }
   if (result.place > 0) {
     if (!std::exchange(asking.waited, true))
@@ -559,7 +573,7 @@ Instant OwnClaims::next_wake(bool attached) const {
   Instant wake = Instant::never();
   for (const auto& [number, asking] : asking_) {
     wake = std::min(wake, asking.deadline);
-    if (attached) wake = std::min(wake, asking.resend_at);
+    if (attached && !asking.paused) wake = std::min(wake, asking.resend_at);
   }
   for (const auto& [pattern, own] : held_) {
     wake = std::min({wake, own.lasts_until, own.deadline});

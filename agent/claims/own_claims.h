@@ -56,6 +56,9 @@ class OwnClaims {
   [[nodiscard]] std::vector<ClaimRequest> to_send(Instant now);
   // That one is not taken before, and is sent again then.
   void come_back(RequestId request, Instant at);
+  // A request with `after` is not repeated until this is called. Call it when that write has been
+  // answered.
+  void unchain(RequestId request, Instant now);
   // The link is up again: all that was asked is sent again.
   void ask_again(Instant now);
   [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
@@ -114,6 +117,7 @@ class OwnClaims {
     bool renews = false;
     bool keeps_place = false;
     bool waited = false;
+    bool paused = false;  // see unchain()
     std::string trouble;  // why it can't be done at present
     FenceToken granted;   // by its record; an answer of before is of no use any more
     Change record;        // that one

@@ -98,7 +98,7 @@ void ClaimService::on_request(const Session& session, const ClaimRequest& reques
       return on_request(session, renamed);
     }
   ClaimResult result = decide(session, request);
-  if (result.code != Code::kCommitted) {
+  if (result.code != Code::kCommitted && result.code != Code::kGap) {
     step_.count("claims_refused");
     result.revision = ledger_.head();
   }
@@ -110,6 +110,8 @@ void ClaimService::on_request(const Session& session, const ClaimRequest& reques
 }
 
 ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& request) {
+  if (request.after.seq && !ledger_.writers().has_consumed(session.agent, request.after))
+    return claim_refusal(Code::kGap, Reason::kNone, "the preceding write has not been decided");
   if (const Status shape = check_claim_pattern(request.pattern); !shape)
     return claim_refusal(Code::kRejected, Reason::kInvalid, shape.error().text);
   if (const Status paths = check_claimed_paths(request); !paths)

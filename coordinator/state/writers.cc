@@ -137,6 +137,11 @@ Writers::Answer Writers::turn_of(const AgentId& agent, Incarnation incarnation, 
   return {Turn::kNext, {}, nullptr};
 }
 
+bool Writers::has_consumed(const AgentId& agent, const OwnThrough& write) const {
+  const Line* const line = find(agent, write.incarnation);
+  return line != nullptr && write.seq <= line->through;
+}
+
 void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
                       const Outcome& outcome, Revision heard, std::int64_t wall_millis) {
   Lines& lines = lines_[agent];

@@ -81,6 +81,7 @@ class Writers {
   [[nodiscard]] Answer turn_of(const AgentId& agent, Incarnation incarnation, Seq seq,
                                Seq confirmed, Revision heard, const SwarmRow& marks) const;
 
+  [[nodiscard]] bool has_consumed(const AgentId& agent, const OwnThrough& write) const;
   // REQUIRES: turn_of said kNext. Its rows come with take_advanced().
   void consume(const AgentId& agent, Incarnation incarnation, Seq seq, const Outcome& outcome,
                Revision heard, std::int64_t wall_millis);

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "crdt/rules/author.h"
 #include "crdt/rules/reason.h"
 #include "crdt/small_types.h"
 #include "protocol/message.h"
@@ -44,6 +45,9 @@ struct ClaimRequest {
   // To take files, if `pattern` does not say all: the paths of a list, or one path with the file
   // mark. See features/claims/path_list.h.
   std::vector<std::string> paths{};
+  // A write of the sender that must be decided first, or the answer is kGap. Seq 0: none. It lets a
+  // worker send its report and its request for the next task together.
+  OwnThrough after{};
 };
 // With `request` 0, it tells a holder that its claim was revoked.
 struct ClaimResult {

@@ -26,7 +26,10 @@ BOOST_AUTO_TEST_SUITE(own_claims)
 constexpr std::int64_t kTtl = 9'000;
 
 struct Holder : BoundsBench {
-  Holder() { attach(); }
+  explicit Holder(std::uint64_t supported = kFeatures) {
+    features = supported;
+    attach();
+  }
 
   // The process of this agent, as its hello names it.
   [[nodiscard]] Claimant self() const { return {AgentId("a"), core.outbox().incarnation()}; }
@@ -713,6 +716,65 @@ BOOST_AUTO_TEST_CASE(the_place_of_a_cancelled_task_is_renewed_on_request_until_i
     bench.answer(*bench.up<ClaimRequest>(), Code::kCommitted, 5);
     bench.wait(kTtl / 3);
     BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+  }
+}
+
+// Has sent a report that is not answered, and asked for the next task.
+struct Reporter : Holder {
+  Reporter() {
+    hold("~task/t", 5);
+    put({"~task/t"});
+    ask(ClaimVerb::kTake, "~task/*");
+    BOOST_REQUIRE(up<ClaimRequest>() != nullptr);
+    take = *up<ClaimRequest>();
+  }
+  ClaimRequest take;
+};
+
+BOOST_AUTO_TEST_CASE(a_request_for_the_next_task_is_chained_to_an_unanswered_report) {
+  Reporter bench;
+  BOOST_TEST((bench.take.after == OwnThrough{bench.core.outbox().incarnation(), Seq(1)}));
+  bench.refuse_writes();
+  BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+  bench.take.pattern = "~task/next";
+  bench.answer(bench.take, Code::kCommitted, 6);
+  BOOST_REQUIRE(bench.told<ClaimDone>() != nullptr);
+  BOOST_TEST(bench.told<ClaimDone>()->result.pattern == "~task/next");
+}
+
+BOOST_AUTO_TEST_CASE(a_premature_chained_request_is_repeated_as_soon_as_the_report_is_answered) {
+  for (const Code code : {Code::kGap, Code::kCommitted}) {
+    Reporter bench;
+    bench.take.pattern = "~task/t";
+    bench.answer(bench.take, code, 6);
+    BOOST_TEST(bench.told<ClaimDone>() == nullptr);
+    BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+    bench.refuse_writes();
+    BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
+    BOOST_TEST((bench.up<ClaimRequest>()->request == bench.take.request));
+    BOOST_TEST((bench.up<ClaimRequest>()->after == OwnThrough{}));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_chained_request_has_its_whole_time_after_a_slow_report) {
+  Reporter bench;
+  bench.answer(bench.take, Code::kGap);
+  bench.wait(7'000);
+  bench.refuse_writes();
+  bench.wait(4'000);
+  BOOST_TEST(!bench.core.claims().idle());
+}
+
+BOOST_AUTO_TEST_CASE(a_request_for_a_task_waits_for_other_writes_and_at_an_older_coordinator) {
+  for (const bool older : {false, true}) {
+    Holder bench(older ? kFeatures & ~kFeatureChainedTakes : kFeatures);
+    bench.hold("~task/t", 5);
+    if (!older) bench.put({"plain"});
+    bench.put({"~task/t"});
+    bench.ask(ClaimVerb::kTake, "~task/*");
+    BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+    bench.refuse_writes();
+    BOOST_TEST(bench.up<ClaimRequest>() != nullptr);
   }
 }
 

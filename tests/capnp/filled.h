@@ -137,7 +137,7 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 16;
+inline constexpr int kFields<ClaimRequest> = 17;
 template <>
 inline constexpr int kFields<ClaimResult> = 14;
 template <>
@@ -465,7 +465,7 @@ class Filler {
     value = {{}, {{next_++, make<Hlc>()}}, make<VectorClock>()};
     value->shares[{next_++, AgentId("a")}] = -7;
   }
-  void fill(MergeStatePtr&) {}  // stored, but never sent
+  void fill(MergeStatePtr&) {}                       // stored, but never sent
   void fill(std::weak_ptr<const PreparedDelta>&) {}  // neither stored nor sent
   static void fill(DeliveryOptions& value) {
     value = {ConsistencyLevel::kTemporal, 7, Millis{10}, Millis{20}, Millis{30}, Millis{40}, 50};

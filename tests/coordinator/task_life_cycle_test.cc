@@ -277,6 +277,22 @@ BOOST_AUTO_TEST_CASE(a_task_names_the_token_of_its_last_report_but_not_of_an_exp
   BOOST_TEST((bench.task("t").attempts == 2 && bench.task("t").reported_under == first.token));
 }
 
+BOOST_AUTO_TEST_CASE(a_chained_request_takes_no_task_before_its_report_is_decided) {
+  TaskBench bench;
+  bench.add("first");
+  bench.add("minor");
+  bench.add("urgent", R"(,"after":["first"],"priority":9)");
+  const ClaimResult first = bench.take("b", "~task/*");
+  ClaimRequest next;
+  next.pattern = "~task/*";
+  next.ttl_millis = ClaimBench::kTtl;
+  next.after = {Incarnation(77), Seq(1)};
+  BOOST_TEST((bench.ask("b", next).code == Code::kGap));
+  BOOST_TEST(!bench.held("~task/minor").has_value());
+  BOOST_REQUIRE(bench.report("b", first, R"({"state":"done"})").changed);
+  BOOST_TEST(bench.ask("b", next).pattern == "~task/urgent");
+}
+
 BOOST_AUTO_TEST_CASE(only_the_last_failure_keeps_its_output) {
   TaskBench bench;
   bench.add("t", R"(,"backoff_ms":0)");

@@ -26,11 +26,11 @@ EXCLUSIONS = [
      "A client cannot read while offline."),
     ({"front_end": CLIENTS, "workload": {"merged_puts"}},
      "A client's put has no base version to merge against."),
-    ({"front_end": CLIENTS, "workload": {"call_order", "one_holder"}},
+    ({"front_end": CLIENTS, "workload": {"call_order", "next_task", "one_holder"}},
      "Each call is a separate client, so calls share no agent and have no order."),
     ({"front_end": {"commands"}, "workload": {"transfers"}},
      "No command writes a group."),
-    ({"front_end": {"cpp"}, "workload": {"call_order"}},
+    ({"front_end": {"cpp"}, "workload": {"call_order", "next_task"}},
      "Claim calls block in C++, so a caller cannot pipeline them."),
     ({"front_end": {"cpp"}, "workload": {"mailbox"}},
      "A C++ agent opens only its own mailbox, and the workload names another."),
@@ -46,7 +46,7 @@ EXCLUSIONS = [
      "A member over HTTP cannot read while offline."),
     ({"front_end": HOSTED, "workload": {"merged_puts"}},
      "A member's put has a base version only for the keys that it subscribes to."),
-    ({"front_end": {"http_member", "mcp_http"}, "workload": {"call_order"}},
+    ({"front_end": {"http_member", "mcp_http"}, "workload": {"call_order", "next_task"}},
      "Concurrent HTTP requests have no order. The TypeScript package adds one."),
 ]
 

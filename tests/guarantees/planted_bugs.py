@@ -59,6 +59,13 @@ def conditional_puts_conflict(exchange, calls, caller):
     return exchange(calls, caller)
 
 
+def claims_overtake_reports(exchange, calls, caller):
+    if calls[0]["op"] == "task_done":
+        taken = exchange(calls[1:], caller)
+        return [*exchange(calls[:1], caller), *taken]
+    return exchange(calls, caller)
+
+
 def groups_are_torn(exchange, calls, caller):
     if calls[0]["op"] == "group":
         calls = [{"op": "group", "entries": calls[0]["entries"][:1]}]

@@ -87,6 +87,7 @@ struct Plan {
   // If not 0, the steps of a write above `inline_work_bytes` are jobs that take up to this long.
   std::int64_t job_millis = 0;
   std::size_t inline_work_bytes = 0;
+  bool chains_takes = false;  // a request for a task follows each write to a task at once
   bool rounds = true;
   bool clients = true;
   bool swaps = false;  // clients that read and swap registers

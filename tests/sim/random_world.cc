@@ -8,6 +8,7 @@
 
 #include "protocol/calls/waits.h"
 #include "protocol/tree_keys.h"
+#include "protocol/work_keys.h"
 #include "tests/sim/apps/applications.h"
 #include "tests/sim/partial_replicas.h"
 #include "tests/sim/workload.h"
@@ -101,7 +102,11 @@ class Chaos {
     const auto* claim = get_if<ClaimCommand>(&command);
     const bool withdraws =
         claim != nullptr && claim->verb == ClaimVerb::kTake && random_.chance(1, 4);
+    const auto* write = get_if<WriteCommand>(&command);
+    const bool chains = plan_.chains_takes && write != nullptr && !write->entries.empty() &&
+                        is_task_key(write->entries.front().key.value());
     const RequestId request = world_.command(n, std::move(command));
+    if (chains && world_.agent_runs(n)) call(n, workload_.take_task());
     if (!withdraws) return;
     const std::int64_t longest = random_.chance(1, 2) ? 20 : 3'000;
     world_.timeline().after(random_.between(0, longest), [this, n, request] {

@@ -413,26 +413,28 @@ Command Workload::work_on(const std::string& key) {
   return command;
 }
 
+ClaimCommand Workload::take_task() {
+  ClaimCommand command;
+  command.pattern = random_.chance(1, 10)
+                        ? task_key(fmt::format("t{}", random_.below(values_ + 1))).value()
+                        : fmt::format("{}{}", kTaskKeys, random_.chance(1, 5) ? "*1*" : "*");
+  const std::int64_t longest = random_.chance(1, 4) ? 20'000 : 3'000;
+  command.ttl_millis = random_.between(200, longest);
+  command.wait_millis = random_.chance(2, 3) ? random_.between(100, 8'000) : 0;
+  command.renews = random_.chance(2, 3);
+  command.keeps_place = random_.chance(1, 2);
+  for (const char* name : {"x", "y"})
+    if (random_.chance(2, 3)) command.can.emplace_back(name);
+  return command;
+}
+
 Command Workload::task(const Agent& agent) {
   std::vector<std::string> held;
   for (const auto& [pattern, own] : agent.claims().held())
     if (is_task_key(pattern)) held.push_back(pattern);
   if (!held.empty() && random_.chance(2, 3)) return work_on(held[random_.below(held.size())]);
   const std::vector<Change> seen = agent.view_all(fmt::format("{}*", kTaskKeys));
-  if (random_.chance(1, 2)) {
-    ClaimCommand command;
-    command.pattern = random_.chance(1, 10)
-                          ? task_key(fmt::format("t{}", random_.below(values_ + 1))).value()
-                          : fmt::format("{}{}", kTaskKeys, random_.chance(1, 5) ? "*1*" : "*");
-    const std::int64_t longest = random_.chance(1, 4) ? 20'000 : 3'000;
-    command.ttl_millis = random_.between(200, longest);
-    command.wait_millis = random_.chance(2, 3) ? random_.between(100, 8'000) : 0;
-    command.renews = random_.chance(2, 3);
-    command.keeps_place = random_.chance(1, 2);
-    for (const char* name : {"x", "y"})
-      if (random_.chance(2, 3)) command.can.emplace_back(name);
-    return command;
-  }
+  if (random_.chance(1, 2)) return take_task();
   WriteCommand write;
   if (!seen.empty() && random_.chance(1, 4)) {
     const Key& key = seen[random_.below(seen.size())].key;

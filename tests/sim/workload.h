@@ -37,6 +37,7 @@ class Workload {
 
   // Writes still lack their request and their id. An observer's are to be refused.
   [[nodiscard]] Command next(const Agent& agent, const AgentId& id, bool observes);
+  [[nodiscard]] ClaimCommand take_task();
   [[nodiscard]] std::vector<Entry> client_entries();
   [[nodiscard]] Entry put_on(const Agent& agent, const Key& key);
   // By whoever comes to it. REQUIRES: one waits.

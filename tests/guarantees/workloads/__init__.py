@@ -4,6 +4,7 @@ from .call_order import CallOrder
 from .get_think_put import ConditionalPuts, MergedPuts
 from .locked_counter import LockedCounter
 from .mailbox import Mailbox
+from .next_task import NextTask
 from .one_holder import OneHolder
 from .own_writes import OfflineRestart, OwnWrites
 from .private_zone import PrivateZone
@@ -23,6 +24,7 @@ WORKLOADS = {
     "offline_restart": OfflineRestart,
     "round_then_read": RoundThenRead,
     "call_order": CallOrder,
+    "next_task": NextTask,
     "one_holder": OneHolder,
     "mailbox": Mailbox,
     "private_zone": PrivateZone,
