@@ -2,6 +2,7 @@
 
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 import program
 from move_case import MoveCase
@@ -25,6 +26,16 @@ CUT_ONCE = """
 CREATE SEQUENCE cuts;
 CREATE FUNCTION cut() RETURNS boolean LANGUAGE sql AS $$
   SELECT nextval('cuts') > 1 OR pg_terminate_backend(pg_backend_pid()) AND pg_sleep(9) IS NULL $$"""
+PLACEMENT_LOCKS = "SELECT 1 FROM pg_locks WHERE relation = 'waggle.placement'::regclass"
+# Changes the cluster's id when a snapshot has connected and is about to read the shards.
+REPLACE_DURING_SNAPSHOT = f"""DO $$ BEGIN
+  LOCK waggle.placement;
+  FOR turn IN 1..3000 LOOP
+    EXIT WHEN EXISTS ({PLACEMENT_LOCKS} AND NOT granted);
+    PERFORM pg_sleep(0.02);
+  END LOOP;
+  UPDATE waggle.cluster SET id = 'another';
+END $$"""
 
 
 class Backup(MoveCase):
@@ -234,12 +245,12 @@ class Backup(MoveCase):
 
     def test_a_database_that_is_replaced_under_an_open_connection_is_not_saved(self):
         self.stop(self.start_with_swarms())
-        # Only the statement that reads the shards sees the other cluster.
-        self.sql("ALTER TABLE waggle.cluster RENAME TO own",
-                 "ALTER TABLE waggle.own RENAME id TO own_id",
-                 "CREATE VIEW waggle.cluster AS SELECT *, CASE WHEN current_query() LIKE "
-                 "'%AS placements%' THEN 'another' ELSE own_id END AS id FROM waggle.own")
-        refused = self.expect(5, "cluster", "snapshot", "saved", *self.join)
+        with ThreadPoolExecutor() as background:
+            replaced = background.submit(self.sql, REPLACE_DURING_SNAPSHOT)
+            self.until(lambda: self.sql(f"{PLACEMENT_LOCKS} AND mode = 'AccessExclusiveLock'"),
+                       "the lock")
+            refused = self.expect(5, "cluster", "snapshot", "saved", *self.join)
+            replaced.result()
         self.assertIn("it holds a different cluster", refused.stderr)
         self.assertEqual(list(self.directory.glob("saved*")), [])
 
