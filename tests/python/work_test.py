@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import program
 import waggle
@@ -53,6 +54,36 @@ class Work(program.Case):
                                  workers=3)
         self.assertEqual(outcomes, {"done": 4})
         self.assertEqual(self.ada.task_show("sum").result, 6)
+
+    def test_the_next_task_is_requested_before_a_report_is_answered(self) -> None:
+        def work(task: waggle.Task) -> None:
+            started.append(task.id)
+            if task.id == "first":
+                self.server.signal(signal.SIGSTOP)
+
+        def sent() -> list[str]:
+            return [call.args[0][0]["op"] for call in submit.call_args_list]
+
+        started: list[str] = []
+        self.add("first", "minor")
+        self.ada.task_add("urgent", task_id="urgent", after=["first"], priority=9)
+        session = self.ada._session
+        submit = self.enterContext(mock.patch.object(session, "submit", wraps=session.submit))
+        outcomes = self.background.submit(self.ada.work, work)
+        try:
+            self.until(lambda: sent() == ["task_claim", "task_done", "task_claim"], "the request")
+        finally:
+            self.server.signal(signal.SIGCONT)
+        self.assertEqual(outcomes.result(PATIENCE), {"done": 3})
+        self.assertEqual(started, ["first", "urgent", "minor"])
+
+    def test_a_refused_result_fails_its_task_but_not_the_next(self) -> None:
+        self.add("a", "b")
+        self.out("claim", "take", "a", "--ttl", "10m")
+        with self.assertLogs("waggle", "WARNING"):
+            outcomes = self.ada.work(lambda task: task.writes.update({task.id: 1}))
+        self.assertEqual(outcomes, {"failed": 1, "done": 1})
+        self.assertEqual([self.state("a"), self.state("b")], [("dead", 1), ("done", 0)])
 
     def test_asyncio_workers_keep_to_their_number_and_the_count(self) -> None:
         async def run() -> None:
@@ -221,6 +252,15 @@ class Work(program.Case):
 
         self.ada.claim("k")
         asyncio.run(run())
+
+
+class RateLimited(program.Case):
+    def test_the_polls_of_a_partial_replica_leave_room_for_its_work(self) -> None:
+        self.serve(config="[limits]\nmessages_per_second = 15\n")
+        with waggle.Agent("ada", self.endpoint, subscribe=["plan"], timeout=PATIENCE) as ada:
+            for _ in range(20):
+                ada.task_add("job")
+            self.assertEqual(ada.work(lambda task: None, count=5), {"done": 5})
 
 
 if __name__ == "__main__":

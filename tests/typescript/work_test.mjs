@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
+import { runPool } from "../../bindings/typescript/dist/worker_pool.js";
 import { aborted, PATIENCE, scenario, until } from "./fixture.mjs";
 
 const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
@@ -26,6 +27,24 @@ await scenario("workers run at once, and wait for what they make ready", async (
   assert.equal(swarm.errors.splice(0).length, 1);
   for (const wrong of [{ workers: 0 }, { count: 1.5 }, { ttl: 0 }])
     await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
+});
+
+await scenario("a pool takes one task ahead of an unanswered report, and no more", async () => {
+  const [waits, answers] = [[], []];
+  const attempt = async (_, completing) => {
+    await sleep(0);
+    completing();
+    return new Promise((resolve) => answers.push(resolve));
+  };
+  const limits = { workers: 1, count: 3, wait: 5000 };
+  const stop = new AbortController().signal;
+  const outcomes = runPool(async (wait) => waits.push(wait), attempt, limits, stop);
+  await until(() => answers.length === 2);
+  assert.deepEqual(waits.slice(1), [0]);
+  answers[0]("done");
+  await until(() => answers.length === 3);
+  for (const answer of answers) answer("done");
+  assert.deepEqual(await outcomes, { done: 3 });
 });
 
 await scenario(
@@ -95,6 +114,23 @@ await scenario("a refused write fails only the attempt", async (swarm) => {
   await assert.rejects(ada.nextTask(work), waggle.WaggleError);
   assert.equal((await ada.taskShow("a")).stage, "later");
 });
+
+await scenario(
+  "closing after a cut connection returns a task whose grant was lost",
+  async (swarm) => {
+    const [ada, client] = [await swarm.agent("ada"), swarm.client({ url: swarm.directUrl })];
+    await ada.taskAdd("job", { task_id: "a", retries: 0 });
+    swarm.loseAnswerTo("task_claim", () => swarm.disconnect());
+    const outcomes = ada.work(assert.fail, { ttl: "1h" });
+    await until(() => swarm.offline && ada.membership.trouble);
+    const closed = ada.close();
+    await outcomes;
+    await sleep(20);
+    swarm.offline = false;
+    await closed;
+    await until(async () => (await client.taskShow("a")).stage === "ready");
+  },
+);
 
 await scenario("an aborted wait leaves the queue", async (swarm) => {
   const ada = await swarm.agent("ada");

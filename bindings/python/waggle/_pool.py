@@ -48,7 +48,7 @@ class Pool:
         self._running: dict[Task, Ending | None] = {}
         self._outcomes: collections.Counter[str] = collections.Counter()
         self._claim: tuple[int, Future[Results]] | None = None
-        self._claim_is_last = False
+        self._claim_is_last = self._completed_since_claim = False
         self._idle_since = self._claim_at = time.monotonic()
         self._stopping = self._announced_stop = self._announced_outage = False
         self._error: BaseException | None = None
@@ -83,9 +83,11 @@ class Pool:
             self._wind_down()
             return None
         task = self._take_answer()
-        if (self._claims_left and not self._claim and len(self._running) < self._workers
-                and time.monotonic() >= self._claim_at):
-            self._ask()
+        if self._claims_left and not self._claim and time.monotonic() >= self._claim_at:
+            if len(self._running) < self._workers:
+                self._ask(self._next_wait())
+            elif self._can_ask_ahead():
+                self._ask(0)
         return task
 
     @contextlib.contextmanager
@@ -108,6 +110,9 @@ class Pool:
         if task in self._running and not self._running[task]:
             self._running[task] = ending = Ending(task, error)
             ending.outcome.add_done_callback(lambda _: self._wake())
+            if error is None:
+                self._completed_since_claim = True
+                self._wake()
 
     def close(self) -> None:
         """Asks the work that still runs to stop, and gives up the wait for a task."""
@@ -144,11 +149,19 @@ class Pool:
                 log.warning("stopping; waiting for the tasks %s",
                             ", ".join(task.id for task in self._running))
 
-    def _ask(self) -> None:
+    def _can_ask_ahead(self) -> bool:
+        """A request that follows an unanswered report shares its round trip."""
+        working = list(self._running.values()).count(None)
+        return (self._completed_since_claim and self._session.connected
+                and working < self._workers and len(self._running) < 2 * self._workers)
+
+    def _next_wait(self) -> float:
         if self._running:
-            wait = max(self._wait, _BUSY_WAIT_SECONDS)
-        else:
-            wait = max(self._idle_since + self._wait - time.monotonic(), 0)
+            return max(self._wait, _BUSY_WAIT_SECONDS)
+        return max(self._idle_since + self._wait - time.monotonic(), 0)
+
+    def _ask(self, wait: float) -> None:
+        self._completed_since_claim = False
         self._claim_is_last = not self._running and wait <= _LONGEST_WAIT_SECONDS
         answer: Future[Results] = Future()
         answer.add_done_callback(lambda _: self._wake())

@@ -4,7 +4,7 @@ import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { Closed, isTemporary, Rejected } from "./errors.js";
+import { Closed, isTemporary, NotFound, Rejected } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
 import type { CallOptions } from "./generated/operations.js";
@@ -82,7 +82,7 @@ export class Agent extends Client {
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
-  private hasRequestedTask = false;
+  private mayHaveMissedTask = false;
   private closing: Promise<void> | undefined;
 
   private constructor(private readonly options: AgentOptions) {
@@ -194,8 +194,8 @@ export class Agent extends Client {
     const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
     const stop = new Scope(signal, this.claiming.signal);
     const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
-    const attempt = async (lease: TaskLease) => {
-      const ending = await this.attempt(lease, work, { interrupted: stop.signal });
+    const attempt = async (lease: TaskLease, completing: () => void) => {
+      const ending = await this.attempt(lease, work, { interrupted: stop.signal, completing });
       if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
       return ending.outcome;
     };
@@ -252,7 +252,7 @@ export class Agent extends Client {
     this.claiming.abort(new Closed("the client is closed"));
     await pause(0); // lets the tasks that were just granted register
     // Its reply shows that the server has learned of the aborted requests.
-    if (this.hasRequestedTask && !this.membership.trouble) this.status().catch(ignore);
+    if (this.mayHaveMissedTask) this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
     await this.returnTasks(tasks, this.membership.latest!.headers);
@@ -319,9 +319,11 @@ export class Agent extends Client {
     const scope = new Scope(options.signal, this.claiming.signal);
     const requestedAt = performance.now();
     const wanted = { ...options, renew: false, survive_rejoin: true, signal: scope.signal };
-    this.hasRequestedTask = true;
     try {
       return this.lease(await this.taskClaim(wanted), requestedAt, true);
+    } catch (error) {
+      this.mayHaveMissedTask ||= !(error instanceof NotFound);
+      throw error;
     } finally {
       scope.detach();
     }

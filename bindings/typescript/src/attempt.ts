@@ -13,6 +13,8 @@ export type Outcome =
 export type Ending<T> = { outcome: Outcome } & ({ result: T } | { error: unknown });
 
 export interface AttemptOptions {
+  /** Called when the work has succeeded and its report is on the way. */
+  completing?: () => void;
   /** Aborts the work, which counts as an attempt. */
   cancelled?: AbortSignal | undefined;
   /** Aborts the work, which does not count. Until then, a report is retried without a limit. */
@@ -108,7 +110,9 @@ export class Attempt {
     try {
       const writes = keyedValues(task.writes);
       const report = { token, result: result ?? undefined, ...(writes.length > 0 && { writes }) };
-      await this.persist(() => this.agent.taskDone(id, report));
+      const reported = this.persist(() => this.agent.taskDone(id, report));
+      this.options.completing?.();
+      await reported;
       return { outcome: "done", result };
     } catch (error) {
       if (isTemporary(error)) return { outcome: "unknown", error };

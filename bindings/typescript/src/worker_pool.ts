@@ -18,7 +18,7 @@ const LONGEST_WAIT = 3_600_000;
 
 export async function runPool<Grant>(
   claim: (wait: number) => Promise<Grant>,
-  attempt: (grant: Grant) => Promise<Outcome>,
+  attempt: (grant: Grant, completing: () => void) => Promise<Outcome>,
   { workers, count, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
 ): Promise<Outcomes> {
@@ -27,12 +27,21 @@ export async function runPool<Grant>(
       throw new Rejected(`${name} must be a whole number above 0, not ${number}`);
   const outcomes: Outcomes = {};
   const running = new Set<Promise<void>>();
+  const working = new Set<Grant>(); // without those whose result is being reported
+  let completedSinceClaim = false;
   let idleSince = performance.now();
   let wake: (() => void) | undefined;
   const start = (grant: Grant) => {
-    const ended: Promise<void> = attempt(grant).then((outcome) => {
+    working.add(grant);
+    const completing = () => {
+      working.delete(grant);
+      completedSinceClaim = true;
+      wake?.();
+    };
+    const ended: Promise<void> = attempt(grant, completing).then((outcome) => {
       outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
       idleSince = performance.now();
+      working.delete(grant);
       running.delete(ended);
       wake?.();
     });
@@ -40,15 +49,19 @@ export async function runPool<Grant>(
   };
   try {
     for (let started = 0, failures = 0; started < count && !stop.aborted;) {
-      if (running.size >= workers) {
+      const full = running.size >= workers;
+      // A request that follows an unanswered report shares its round trip.
+      const asksAhead = completedSinceClaim && working.size < workers && running.size < 2 * workers;
+      if (full && !asksAhead) {
         await new Promise<void>((resolve) => (wake = resolve));
         continue;
       }
+      completedSinceClaim = false;
       const idle = running.size === 0;
       const idleLeft = Math.max(idleSince + idleLimit - performance.now(), 0);
       const wait = idle ? idleLeft : Math.max(idleLimit, BUSY_WAIT);
       try {
-        start(await claim(Math.min(wait, LONGEST_WAIT)));
+        start(await claim(full ? 0 : Math.min(wait, LONGEST_WAIT)));
         started++;
         failures = 0;
       } catch (error) {
