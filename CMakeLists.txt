@@ -19,6 +19,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME waggle_program)
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
 include(WaggleBuild)
 include(WaggleFastBuild)
+include(WaggleProfile)
 
 find_package(Threads REQUIRED)
 find_package(cppzmq 4.9 REQUIRED)
@@ -79,6 +80,8 @@ endif()
 list(TRANSFORM waggle_layers PREPEND waggle_ OUTPUT_VARIABLE waggle_libraries)
 set_target_properties(${waggle_libraries} waggle_api waggle_cli_parts PROPERTIES UNITY_BUILD_MODE GROUP)
 waggle_use_precompiled(waggle_pch ${waggle_libraries} waggle_api waggle_cli_parts)
+list(REMOVE_ITEM waggle_libraries waggle_gateway)  # which the training does not run
+waggle_use_profile(${waggle_libraries})
 
 # -Og compiles about a quarter faster than -O1, and no test spends much time in the front ends.
 if(WAGGLE_FAST_BUILD AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
