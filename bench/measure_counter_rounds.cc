@@ -142,11 +142,11 @@ void measure_changed_totals(Run& run) {
          .unit = "us",
          .baseline = all.cpu_micros,
          .ratio = some.cpu_micros / all.cpu_micros,
-         .goal = one ? "0.2 of the CPU, 0.1 written, 0.05 received"
-                     : "0.05 of the CPU, nothing written",
-         .reached = one ? 5 * some.cpu_micros <= all.cpu_micros &&
+         .goal = one ? "0.15 of the CPU, 0.1 written, 0.05 received"
+                     : "0.03 of the CPU, nothing written",
+         .reached = one ? some.cpu_micros <= 0.15 * all.cpu_micros &&
                               10 * some.written <= all.written && 20 * some.received <= all.received
-                        : 20 * some.cpu_micros <= all.cpu_micros && some.written < kKeys * 10,
+                        : some.cpu_micros <= 0.03 * all.cpu_micros && some.written < kKeys * 10,
          .parts = {{"written", share(some.written, all.written, "B")},
                    {"received", share(some.received, all.received, "B")}}});
   }
@@ -185,8 +185,8 @@ void measure_large_answer(Run& run, std::size_t keys) {
        .unit = "us",
        .baseline = usual,
        .ratio = during / usual,
-       .goal = "p99 under 5x",
-       .reached = during < 5 * usual,
+       .goal = "p99 under 3x",
+       .reached = during < 3 * usual,
        .parts = {{"CPU an offer", with_unit(alone.cpu_micros / static_cast<double>(keys), "us")}}});
 }
 

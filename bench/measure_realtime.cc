@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <atomic>
 #include <cmath>
+#include <ctime>
+#include <deque>
 #include <future>
+#include <map>
 #include <stdexcept>
 #include <thread>
 
@@ -11,10 +14,13 @@
 #include <waggle/agent.h>
 #include <waggle/realtime.h>
 
+#include "bench/peer.h"
 #include "bench/rows.h"
 #include "bench/swarm.h"
 #include "features/realtime/delta.h"
+#include "features/realtime/packets.h"
 #include "features/realtime/store.h"
+#include "protocol/messages/realtime.h"
 
 namespace waggle::bench {
 namespace {
@@ -56,10 +62,42 @@ struct Player {
   Realtime world;
 };
 
-Row p99_row(const std::string& name, Samples micros, int goal_millis) {
+// Causes the coordinator the work of a player, but does not apply the frames that it receives.
+class BarePlayer {
+ public:
+  BarePlayer(const ZmqContext& context, const std::string& endpoint, const std::string& id,
+             const std::string& category)
+      : peer_(context, endpoint, id),
+        packet_{.category = category, .rate = realtime::kTicksPerSecond} {}
+
+  void send(realtime::Update update) {
+    while (const MessagePtr message = peer_.receive(0))
+      if (const auto* down = get_if<RealtimePacket>(message.get()))
+        acknowledge(realtime::decode_down(down->payload).value());
+    packet_.updates = {{++packet_.number, std::move(update)}};
+    peer_.send(
+        RealtimePacket{peer_.welcome().session, RequestId(packet_.number), 1, encode(packet_)});
+  }
+
+ private:
+  void acknowledge(const realtime::DownPacket& down) {
+    if (down.frame) packet_.frame = down.frame->tick;
+    if (down.probe != 0) packet_.probe = down.probe;
+    if (!down.replies.empty()) packet_.settled = down.replies.rbegin()->first;
+  }
+
+  Peer peer_;
+  realtime::UpPacket packet_;
+};
+
+double p99_of(Samples micros) {
   if (micros.empty()) throw std::runtime_error("nothing was measured");
   std::ranges::sort(micros);
-  const double p99 = micros[micros.size() * 99 / 100];
+  return micros[micros.size() * 99 / 100];
+}
+
+Row p99_row(const std::string& name, const Samples& micros, int goal_millis) {
+  const double p99 = p99_of(micros);
   return {.name = name,
           .value = summarise(micros),
           .unit = "us",
@@ -98,26 +136,48 @@ struct MatchTimes {
                     const auto updates = static_cast<int>(entity->clock.at(entity->writer));
                     for (int& frame = seen[player]; frame < updates; ++frame)
                       visible.push_back(now - scheduled(player, frame));
+                    for (int& frame = seen_by_any[player]; frame < updates; ++frame)
+                      visible_to_first.push_back(now - scheduled(player, frame));
                   }
+                  note_frame(change.tick);
                   visible_count = visible.size();
                 }};
+  }
+
+  // All players share this thread, so each waits while the earlier ones apply the frame.
+  void note_frame(std::uint64_t tick) {
+    timespec used{};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    const double cpu =
+        static_cast<double>(used.tv_sec) * 1e6 + static_cast<double>(used.tv_nsec) / 1e3;
+    behind_others.push_back(cpu - first_cpu_by_tick.try_emplace(tick, cpu).first->second);
   }
 
   double start = 0;
   Samples answered;
   Samples visible;
+  Samples visible_to_first;  // mostly the wait for the next frame
+  Samples behind_others;
+  std::vector<int> seen_by_any = std::vector<int>(kPlayers);
+  std::map<std::uint64_t, double> first_cpu_by_tick;
   std::atomic<std::size_t> visible_count = 0;
 };
 
+// `Agents` of the players are agents, whose delays are measured. The others are bare.
+template <int Agents>
 void measure_match(Run& run, const std::string& name, const std::string& endpoint) {
   const int frames = run.quick ? 30 : 600;
   const auto updates = static_cast<std::size_t>(frames) * kPlayers;
   MatchTimes times;
-  times.visible.reserve(updates * kPlayers);
+  times.visible.reserve(updates * Agents);
   const auto host = std::make_shared<SwarmHost>();
   std::vector<Player> players;
-  for (int i = 0; i < kPlayers; ++i)
+  for (int i = 0; i < Agents; ++i)
     players.emplace_back(endpoint, fmt::format("player-{}", i), name, host, times.watcher());
+  const ZmqContext context;
+  std::deque<BarePlayer> others;
+  for (int i = Agents; i < kPlayers; ++i)
+    others.emplace_back(context, endpoint, fmt::format("bare-{}", i), name);
   const auto writer = required(SwarmAgent::open({endpoint, kSwarmName, "writer"}));
   required(writer->wait_attached(kPatience));
 
@@ -128,23 +188,32 @@ void measure_match(Run& run, const std::string& name, const std::string& endpoin
     for (int i = 0; i < kPlayers; ++i) {
       const double due = times.scheduled(i, frame);
       std::this_thread::sleep_for(std::chrono::duration<double, std::micro>(due - now_micros()));
+      if (i >= Agents) {
+        others[i - Agents].send(player_update(i, frame));
+        continue;
+      }
       required(players[i].world.send(player_update(i, frame), [&times, due](const auto& answer) {
         if (answer && answer->ok()) times.answered.push_back(now_micros() - due);
       }));
     }
   }
   const auto deadline = std::chrono::steady_clock::now() + kPatience;
-  while (times.visible_count < updates * kPlayers) {
+  while (times.visible_count < updates * Agents) {
     if (std::chrono::steady_clock::now() > deadline)
       throw std::runtime_error("not every update reached every player");
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }
   for (Player& player : players) required(player.agent->leave());
   players.clear();
-  Row answered = p99_row(name + ".answer", std::move(times.answered), 20);
+  Row answered = p99_row(name + ".answer", times.answered, 20);
   answered.parts.emplace_back("durable writes", std::to_string(durable.get()));
   run.report.add(std::move(answered));
-  run.report.add(p99_row(name + ".visible", std::move(times.visible), 20));
+  Row visible = p99_row(name + ".visible", times.visible, 20);
+  visible.parts.emplace_back("to the first player",
+                             with_unit(p99_of(times.visible_to_first), "us"));
+  visible.parts.emplace_back("in the players' thread",
+                             with_unit(p99_of(times.behind_others), "us"));
+  run.report.add(std::move(visible));
 }
 
 // Sends one update at a time.
@@ -221,7 +290,8 @@ void measure_frame_sizes(Run& run, const std::string& name, const std::string& /
 
 void measure_realtime(Run& run) {
   bool announced = false;
-  for (const auto& [name, measure] : {std::pair("realtime.players", &measure_match),
+  for (const auto& [name, measure] : {std::pair("realtime.players", &measure_match<kPlayers>),
+                                      std::pair("realtime.sampled", &measure_match<4>),
                                       std::pair("realtime.updates", &measure_one_player),
                                       std::pair("realtime.conflict", &measure_merges),
                                       std::pair("realtime.delta", &measure_frame_sizes)}) {

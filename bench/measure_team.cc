@@ -100,15 +100,58 @@ Summary message_rate(const Run& run, std::size_t backlog) {
   return items_a_second(run, kMessageBatch, [&] { exchange.turn(); });
 }
 
-Summary task_rate(const Run& run) {
+class TaskWorker {
+ public:
+  TaskWorker(const ZmqContext& context, const std::string& endpoint, const std::string& id)
+      : peer_(context, endpoint, id) {}
+
+  OwnThrough report() {
+    Mutation done = peer_.put(held_.pattern, R"({"state":"done"})");
+    done.fence = std::exchange(held_.token, {});
+    const OwnThrough id{done.incarnation, done.seq};
+    peer_.send(peer_.submit({std::move(done)}));
+    ++unanswered_;
+    return id;
+  }
+
+  // First reports the task that it holds, if any.
+  void ask_for_task() {
+    ClaimRequest take = claim_request(peer_, ClaimVerb::kTake, std::string(kTaskKeys) + "*");
+    if (held_.token) take.after = report();
+    peer_.send(take);
+    ++unanswered_;
+  }
+
+  void await_answers() {
+    while (unanswered_ > 0) {
+      const MessagePtr message = peer_.receive(kAnswerMillis);
+      if (!message) throw std::runtime_error("the coordinator does not answer");
+      if (const auto* reported = get_if<SubmitResult>(message.get())) {
+        unanswered_ -= peer_.acknowledge(*reported);
+      } else if (const auto* taken = get_if<ClaimResult>(message.get())) {
+        if (!taken->task) throw std::runtime_error("no task was granted: " + taken->text);
+        held_ = *taken;
+        --unanswered_;
+      }
+    }
+  }
+
+ private:
+  Peer peer_;
+  ClaimResult held_;
+  std::size_t unanswered_ = 0;
+};
+
+// With `chained`, a worker sends its report and its request for the next task together.
+Summary task_rate(const Run& run, bool chained) {
   const ScratchDirectory scratch;
   Coordinator coordinator(scratch.path("store"), 0);
   ZmqContext context;
   Peer adder(context, coordinator.endpoint(), "adder");
-  std::vector<std::unique_ptr<Peer>> workers;
+  std::vector<std::unique_ptr<TaskWorker>> workers;
   for (std::size_t i = 0; i < kTaskWorkers; ++i)
     workers.push_back(
-        std::make_unique<Peer>(context, coordinator.endpoint(), fmt::format("worker-{}", i)));
+        std::make_unique<TaskWorker>(context, coordinator.endpoint(), fmt::format("worker-{}", i)));
   const std::string task = fmt::format(R"({{"title":"bench","body":{}}})", team_body());
   std::uint64_t number = 0;
   return items_a_second(run, kTaskWorkers, [&] {
@@ -116,17 +159,12 @@ Summary task_rate(const Run& run) {
     while (batch.size() < kTaskWorkers)
       batch.push_back(adder.put(task_key(fmt::format("t{}", ++number)).value(), task));
     commit_all(adder, std::move(batch));
-    for (const auto& worker : workers)
-      worker->send(claim_request(*worker, ClaimVerb::kTake, std::string(kTaskKeys) + "*"));
+    for (const auto& worker : workers) worker->ask_for_task();
     for (const auto& worker : workers) {
-      const ClaimResult taken = claim_granted(*worker);
-      Mutation report = worker->put(taken.pattern, R"({"state":"done"})");
-      report.fence = taken.token;
-      worker->send(worker->submit({std::move(report)}));
+      worker->await_answers();
+      if (!chained) worker->report();
     }
-    for (const auto& worker : workers)
-      if (worker->acknowledge(next_of<SubmitResult>(*worker)) != 1)
-        throw std::runtime_error("a report was not answered");
+    for (const auto& worker : workers) worker->await_answers();
   });
 }
 
@@ -157,7 +195,8 @@ void send_redis(Connection& connection, const std::vector<std::string>& words,
 }
 
 // The same turn as Waggle's: add a batch, then each reader reads its share and acknowledges it.
-Summary streams_rate(const Run& run, std::size_t readers, std::size_t share) {
+// With `chained`, an acknowledgement is pipelined with the next read.
+Summary streams_rate(const Run& run, std::size_t readers, std::size_t share, bool chained) {
   const OtherServer server(OtherServer::Kind::kRedis);
   Connection adder(server);
   std::vector<std::unique_ptr<Connection>> group;
@@ -165,29 +204,38 @@ Summary streams_rate(const Run& run, std::size_t readers, std::size_t share) {
   send_redis(adder, {"XGROUP", "CREATE", "s", "g", "$", "MKSTREAM"});
   (void)redis_replies(adder);
   const std::string body = team_body();
+  std::vector<std::string> unsent(readers);
+  std::size_t replies = 1;
   return items_a_second(run, readers * share, [&] {
     send_redis(adder, {"XADD", "s", "*", "body", body}, readers * share);
     (void)redis_replies(adder, readers * share);
-    for (std::size_t i = 0; i < readers; ++i)
-      send_redis(*group[i], {"XREADGROUP", "GROUP", "g", fmt::format("c{}", i), "COUNT",
-                             fmt::to_string(share), "STREAMS", "s", ">"});
-    for (const auto& reader : group) {
+    for (std::size_t i = 0; i < readers; ++i) {
+      append_redis_command(unsent[i], {"XREADGROUP", "GROUP", "g", fmt::format("c{}", i), "COUNT",
+                                       fmt::to_string(share), "STREAMS", "s", ">"});
+      group[i]->send(std::exchange(unsent[i], {}));
+    }
+    for (std::size_t i = 0; i < readers; ++i) {
       // The stream's name, then the id, the field and the value of each entry.
-      const std::vector<std::string> strings = redis_replies(*reader);
+      const std::vector<std::string> strings = redis_replies(*group[i], replies);
       if (strings.size() != 1 + 3 * share) throw std::runtime_error("entries are missing");
       std::vector<std::string> acknowledge = {"XACK", "s", "g"};
-      for (std::size_t i = 1; i < strings.size(); i += 3) acknowledge.push_back(strings[i]);
-      send_redis(*reader, acknowledge);
+      for (std::size_t at = 1; at < strings.size(); at += 3) acknowledge.push_back(strings[at]);
+      append_redis_command(unsent[i], acknowledge);
+      if (!chained) group[i]->send(std::exchange(unsent[i], {}));
     }
-    for (const auto& reader : group) (void)redis_replies(*reader);
+    if (chained)
+      replies = 2;
+    else
+      for (const auto& reader : group) (void)redis_replies(*reader);
   });
 }
 
-void compare_with_streams(Run& run, Row row, std::size_t readers, std::size_t share) {
+void compare_with_streams(Run& run, Row row, std::size_t readers, std::size_t share,
+                          bool chained = false) {
   row.unit = "/s";
   row.goal = fmt::format("{:.1f}x Redis Streams", kStreamsGoal);
   if (OtherServer::installed(OtherServer::Kind::kRedis)) {
-    row.baseline = streams_rate(run, readers, share).median;
+    row.baseline = streams_rate(run, readers, share, chained).median;
     row.ratio = row.value.median / *row.baseline;
     row.reached = *row.ratio >= kStreamsGoal;
   }
@@ -202,13 +250,16 @@ void measure_team(Run& run) {
       "messages and tasks of 256 B, beside Redis Streams; both servers sync before they reply",
       fmt::format("  team.messages: send {0}, receive them, acknowledge them.\n"
                   "  team.tasks: add {1}, then each of {1} workers claims and completes one.\n"
+                  "  team.tasks.chained: a completion is sent with the next claim, also to Redis.\n"
                   "  team.mailbox: team.messages with 100,000 waiting. The baseline has 1,000.",
                   kMessageBatch, kTaskWorkers));
   if (run.wanted("team.messages"))
     compare_with_streams(run, {.name = "team.messages", .value = message_rate(run, 0)}, 1,
                          kMessageBatch);
-  if (run.wanted("team.tasks"))
-    compare_with_streams(run, {.name = "team.tasks", .value = task_rate(run)}, kTaskWorkers, 1);
+  for (const bool chained : {false, true})
+    if (const char* name = chained ? "team.tasks.chained" : "team.tasks"; run.wanted(name))
+      compare_with_streams(run, {.name = name, .value = task_rate(run, chained)}, kTaskWorkers, 1,
+                           chained);
   if (!run.wanted("team.mailbox")) return;
   Row row{.name = "team.mailbox", .value = message_rate(run, 100'000), .unit = "/s"};
   row.baseline = message_rate(run, 1'000).median;
