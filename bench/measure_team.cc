@@ -132,6 +132,8 @@ class TaskWorker {
         if (!taken->task) throw std::runtime_error("no task was granted: " + taken->text);
         held_ = *taken;
         --unanswered_;
+      } else if (const auto* error = get_if<ErrorReply>(message.get())) {
+        throw std::runtime_error(error->text);
       }
     }
   }
