@@ -152,6 +152,7 @@ const Pending* ClaimClient::report_before(const Call& call) const {
 }
 
 void ClaimClient::send_chained() {
+  if (calls_.size() == started_.size()) return;
   const auto can_chain = [this](const Call& call) { return !call.started && report_before(call); };
   if (std::ranges::none_of(calls_, can_chain)) return;
   advance();
@@ -213,7 +214,6 @@ bool ClaimClient::start_call(Call& call) {
   if (const Pending* report = report_before(call)) {
     command.after = {report->mutation.incarnation, report->mutation.seq};
     call.chained = number;
-    step_.count("takes_chained");
   }
   if (Status asked = own_.ask(command, number, step_.now()); !asked) {
     step_.fail(command.request, std::move(asked.error()));
