@@ -54,6 +54,7 @@ export class Swarm {
   #clients = [];
   #traps = new Map();
   #lateRequests = new Map();
+  #seenCalls = new Set();
   #streams = new Set();
   #trapped = false; // a member's stream must not bring the answer either
   #proxy = createServer((incoming, outgoing) => this.#forward(incoming, outgoing));
@@ -97,12 +98,12 @@ export class Swarm {
     return execFileSync(PROGRAM, args, { env, encoding: "utf8" }).trim();
   }
 
-  /** Runs `action` when the next such operation has been answered, and then drops the answer. */
+  /** Runs `action` when the next new call of `operation` has been answered, and drops the answer. */
   loseAnswerTo(operation, action = () => {}) {
     this.#traps.set(operation, action);
   }
 
-  /** Holds the next request with that operation. Resolves to a function that delivers it. */
+  /** Holds the next new call of `operation`. Resolves to a function that delivers it. */
   delay(operation) {
     return new Promise((resolve) => this.#lateRequests.set(operation, resolve));
   }
@@ -162,9 +163,10 @@ export class Swarm {
     this.requests.push({ method, headers, url, operations });
     const send = (onAnswer) =>
       request(this.directUrl + url, { method, headers }, onAnswer).end(body);
-    const late = takeFor(operations, this.#lateRequests);
+    const fresh = this.#withoutRetries(operations, headers, lines);
+    const late = takeFor(fresh, this.#lateRequests);
     if (late) return late(() => new Promise(send).then(text));
-    const trap = takeFor(operations, this.#traps);
+    const trap = takeFor(fresh, this.#traps);
     if (trap && lines.length > 0) {
       this.#trapped = true;
       this.stallStreams();
@@ -183,6 +185,16 @@ export class Swarm {
     await trap();
     this.#trapped = false;
     outgoing.destroy();
+  }
+
+  /** A retry can arrive after its call has returned, and must not get the next call's fault. */
+  #withoutRetries(operations, headers, lines) {
+    const { seq } = JSON.parse(lines[0] ?? "{}");
+    const lineIds = lines.map((_, index) => `${headers["waggle-member"]} ${seq + index - 1}`);
+    const ids = [headers["idempotency-key"], ...lineIds];
+    const fresh = operations.filter((_, index) => !this.#seenCalls.has(ids[index]));
+    for (const id of ids.filter(Boolean)) this.#seenCalls.add(id);
+    return fresh;
   }
 
   #relay(answer, outgoing) {
