@@ -16,14 +16,10 @@ void TrafficMeter::attach(Transport& transport, const Coordinator& core) {
   core_ = &core;
 }
 
-const Session* TrafficMeter::find_session(SessionId id) const {
-  const auto& sessions = core_->sessions().all();
-  const auto found = sessions.find(id);
-  return found == sessions.end() ? nullptr : &found->second;
-}
-
 void TrafficMeter::forget_ended_sessions() {
-  const auto ended = [this](const auto& entry) { return find_session(entry.first) == nullptr; };
+  const auto ended = [this](const auto& entry) {
+    return core_->sessions().by_id(entry.first) == nullptr;
+  };
   std::erase_if(writes_, ended);
   std::erase_if(catch_ups_, ended);
 }
@@ -47,7 +43,7 @@ void TrafficMeter::on_request(const Message& message) {
       writes_.try_emplace(submit->session,
                           TimedWrite{Time::clock::now(), first->incarnation, first->seq});
   } else if (const auto* pull = get_if<DeltaRequest>(&message)) {
-    const Session* session = find_session(pull->session);
+    const Session* session = core_->sessions().by_id(pull->session);
     if (session == nullptr || session->role == Role::kClient) return;
     catch_ups_.try_emplace(pull->session,
                            TimedCatchUp{Time::clock::now(), pull->cursor.revision != Revision()});
@@ -85,7 +81,7 @@ void TrafficMeter::on_chunk(const DeltaChunk& chunk) {
 
   totals_.catch_ups.observe(micros_since(catch_up.start));
   totals_.delta_sent_bytes += catch_up.bytes;
-  const Session* session = find_session(chunk.session);
+  const Session* session = core_->sessions().by_id(chunk.session);
   const SwarmState* state = session == nullptr ? nullptr : core_->swarm(session->swarm);
   if (catch_up.from_cursor && state != nullptr && state->bytes() > catch_up.bytes)
     totals_.delta_saved_bytes += state->bytes() - catch_up.bytes;

@@ -48,7 +48,6 @@ class TrafficMeter final : public Transport {
     std::uint64_t bytes = 0;
   };
 
-  [[nodiscard]] const Session* find_session(SessionId id) const;
   void on_request(const Message& message);
   void on_reply(const Message& message);
   void on_results(const SubmitResult& reply);

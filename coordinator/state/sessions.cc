@@ -89,6 +89,11 @@ Session* Sessions::by_id(SessionId id) {
   return found == by_id_.end() ? nullptr : &found->second;
 }
 
+const Session* Sessions::by_id(SessionId id) const {
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : &found->second;
+}
+
 Session* Sessions::by_peer(const PeerId& peer) {
   const auto found = by_peer_.find(peer);
   return found == by_peer_.end() ? nullptr : &by_id_.at(found->second);

@@ -106,6 +106,7 @@ class Sessions {
   // it. Null: no such session.
   Session* of(const PeerId& peer, const IdentityPtr& who, SessionId id);
   Session* by_id(SessionId id);
+  [[nodiscard]] const Session* by_id(SessionId id) const;
   Session* by_peer(const PeerId& peer);
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.

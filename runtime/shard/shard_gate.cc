@@ -92,11 +92,10 @@ const SwarmId* ShardGate::swarm_of(const Received& received) const {
     return received.who == nullptr || received.who->enters(hello->swarm) ? &hello->swarm : nullptr;
   }
   if (holds_alternative<Bye>(*received.message)) return nullptr;
-  const auto& sessions = core_.sessions().all();
-  const auto found = sessions.find(session_of(*received.message));
+  const Session* const session = core_.sessions().by_id(session_of(*received.message));
   // Only the session of a client can exist without its swarm.
-  if (found == sessions.end() || found->second.role != Role::kClient) return nullptr;
-  return found->second.peer == received.peer ? &found->second.swarm : nullptr;
+  if (session == nullptr || session->role != Role::kClient) return nullptr;
+  return session->peer == received.peer ? &session->swarm : nullptr;
 }
 
 void ShardGate::hold(const Received& received, const SwarmId& swarm) {
