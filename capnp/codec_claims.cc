@@ -62,24 +62,23 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
 }
 
 ClaimRequest read(wire::ClaimRequest::Reader from) {
-  return {
-      .session = SessionId(from.getSession()),
-      .request = RequestId(from.getRequest()),
-      .verb = read_enum<ClaimVerb>(from.getVerb()),
-      .pattern = read_text(from.getPattern(), "pattern"),
-      .label = read_text(from.getLabel(), "label", limits::kIdBytes),
-      .token = FenceToken(read_number(from.getToken(), "token")),
-      .ttl_millis = read_duration(from.getTtlMillis(), "time to live"),
-      .wait_millis = read_duration(from.getWaitMillis(), "wait"),
-      .to = read_optional_agent(from.getTo()),
-      .can = read_capabilities(from.getCan()),
-      .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
-      .order = from.getOrder(),
-      .attended = from.getAttended(),
-      .outlives_session = from.getOutlivesSession(),
-      .keeps_checkpoint = from.getKeepsCheckpoint(),
-      .paths = read_claimed_paths(from.getPaths()),
-      .after = {Incarnation(from.getAfter().getIncarnation()), read_seq(from.getAfter().getSeq())}};
+  return {.session = SessionId(from.getSession()),
+          .request = RequestId(from.getRequest()),
+          .verb = read_enum<ClaimVerb>(from.getVerb()),
+          .pattern = read_text(from.getPattern(), "pattern"),
+          .label = read_text(from.getLabel(), "label", limits::kIdBytes),
+          .token = FenceToken(read_number(from.getToken(), "token")),
+          .ttl_millis = read_duration(from.getTtlMillis(), "time to live"),
+          .wait_millis = read_duration(from.getWaitMillis(), "wait"),
+          .to = read_optional_agent(from.getTo()),
+          .can = read_capabilities(from.getCan()),
+          .checkpoint = read_register(from.hasCheckpoint(), from.getCheckpoint(), "checkpoint"),
+          .order = from.getOrder(),
+          .attended = from.getAttended(),
+          .outlives_session = from.getOutlivesSession(),
+          .keeps_checkpoint = from.getKeepsCheckpoint(),
+          .paths = read_claimed_paths(from.getPaths()),
+          .after = read(from.getAfter())};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {

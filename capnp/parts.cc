@@ -254,11 +254,13 @@ void write(wire::OwnThrough::Builder to, const OwnThrough& own) {
   to.setSeq(own.seq.value());
 }
 
+OwnThrough read(wire::OwnThrough::Reader from) {
+  return {Incarnation(from.getIncarnation()), read_seq(from.getSeq())};
+}
+
 std::vector<OwnThrough> read_own(capnp::List<wire::OwnThrough>::Reader list, std::string_view what,
                                  std::size_t max) {
-  return read_list(list, max, what, [](wire::OwnThrough::Reader own) {
-    return OwnThrough{Incarnation(own.getIncarnation()), read_seq(own.getSeq())};
-  });
+  return read_list(list, max, what, [](wire::OwnThrough::Reader own) { return read(own); });
 }
 
 void write(wire::EpochEnd::Builder to, const EpochEnd& end) {

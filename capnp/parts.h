@@ -252,6 +252,7 @@ void write_incarnations(const std::vector<Incarnation>& incarnations, const Init
 // ---- parts -------------------------------------------------------------------------------------
 
 void write(wire::OwnThrough::Builder to, const OwnThrough& own);
+[[nodiscard]] OwnThrough read(wire::OwnThrough::Reader from);
 void write(wire::EpochEnd::Builder to, const EpochEnd& end);
 void write(wire::Pair::Builder to, const std::pair<const std::string, std::string>& pair);
 
