@@ -19,7 +19,9 @@
 namespace waggle::bench {
 namespace {
 
-constexpr double kGoalMillis = 1.5;
+// Times the latency of the baseline.
+constexpr double kGoal = 1.5;
+constexpr double kConflictGoal = 1.4;
 
 struct Size {
   std::size_t agents = 0;
@@ -87,13 +89,13 @@ struct Blocks {
     waggle.insert(waggle.end(), of_waggle.begin(), of_waggle.end());
     ratios.push_back(median(of_waggle) / (median(of_bare) + median(of_disk)));
   }
-  [[nodiscard]] Row row(std::string name) const {
+  [[nodiscard]] Row row(std::string name, double goal = kGoal) const {
     const double ratio = median(ratios);
     Row row{.name = std::move(name), .value = summarise(waggle), .unit = "us"};
     row.baseline = median(bare) + median(disk);
     row.ratio = ratio;
-    row.goal = fmt::format("at most {}", kGoalMillis);
-    row.reached = ratio <= kGoalMillis;
+    row.goal = fmt::format("at most {}", goal);
+    row.reached = ratio <= goal;
     row.parts.emplace_back("bare legs", with_unit(median(bare), "us"));
     if (!disk.empty()) row.parts.emplace_back("one WAL sync", with_unit(median(disk), "us"));
     return row;
@@ -135,7 +137,7 @@ class Bench {
     Blocks blocks;
     for (std::size_t i = 0; i < blocks_; ++i)
       blocks.add(bare(legs, each_), disk(each_), swarm_.rounds(each_, true));
-    return blocks.row(fmt::format("round.conflict.{}", agents_));
+    return blocks.row(fmt::format("round.conflict.{}", agents_), kConflictGoal);
   }
 
   Row visible() {

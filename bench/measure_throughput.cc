@@ -219,8 +219,8 @@ void measure_throughput(Run& run) {
           "  writes.map: 32 B fields of one map of {}. The baseline is Redis. The first column is "
           "the mean.",
           kWriters, kWindow, kKeys));
-  for (const Workload& work :
-       {Workload{"writes.0"}, Workload{"writes.10", 10}, Workload{"writes.map", 0, true, 0.5}}) {
+  for (const Workload& work : {Workload{"writes.0", 0, false, 0.9}, Workload{"writes.10", 10},
+                               Workload{"writes.map", 0, true, 0.6}}) {
     if (!run.wanted(work.name)) continue;
     try {
       compare(run, work);
