@@ -161,8 +161,7 @@ double write_p99(Peer& writer, const std::function<bool()>& running) {
     micros.push_back(now_micros() - begin);
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   } while (running());
-  std::ranges::sort(micros);
-  return micros[micros.size() * 99 / 100];
+  return p99_of(std::move(micros));
 }
 
 void measure_large_answer(Run& run, std::size_t keys) {

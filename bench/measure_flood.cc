@@ -109,13 +109,6 @@ class Members {
   Samples samples_;
 };
 
-double quantile(Samples samples, double part) {
-  if (samples.empty()) throw std::runtime_error("nothing was measured");
-  const auto at = static_cast<std::size_t>(part * static_cast<double>(samples.size() - 1));
-  std::ranges::nth_element(samples, samples.begin() + static_cast<std::ptrdiff_t>(at));
-  return samples[at];
-}
-
 // By a new client each time: the session of a silent one does not outlast a full run.
 std::uint64_t counter(const ZmqContext& context, const std::string& endpoint,
                       std::string_view name) {
@@ -180,7 +173,7 @@ void measure(Run& run, const std::string& name, bool questions,
     frames += rate / blocks;
     committed += taken / blocks;
     ratios.push_back(median(flooded) / median(calm));
-    ratios_99.push_back(quantile(flooded, 0.99) / quantile(calm, 0.99));
+    ratios_99.push_back(p99_of(flooded) / p99_of(calm));
     without.insert(without.end(), calm.begin(), calm.end());
     with.insert(with.end(), flooded.begin(), flooded.end());
   }
@@ -196,8 +189,8 @@ void measure(Run& run, const std::string& name, bool questions,
     row.goal = "2";
     row.reached = *row.ratio <= kGoal && median(ratios_99) <= kGoal;
   }
-  row.parts.emplace_back("99th percentile without", with_unit(quantile(without, 0.99), "us"));
-  row.parts.emplace_back("with", with_unit(quantile(with, 0.99), "us"));
+  row.parts.emplace_back("99th percentile without", with_unit(p99_of(without), "us"));
+  row.parts.emplace_back("with", with_unit(p99_of(with), "us"));
   row.parts.emplace_back("ratio of the 99th", fmt::format("{:.2f}", median(ratios_99)));
   row.parts.emplace_back("flood", with_unit(frames, "/s"));
   row.parts.emplace_back(questions ? "of it answered" : "of it committed",

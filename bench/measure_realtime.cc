@@ -1,6 +1,5 @@
 // realtime.*: players use the public API against a coordinator with a store on disk.
 
-#include <algorithm>
 #include <atomic>
 #include <cmath>
 #include <ctime>
@@ -89,12 +88,6 @@ class BarePlayer {
   Peer peer_;
   realtime::UpPacket packet_;
 };
-
-double p99_of(Samples micros) {
-  if (micros.empty()) throw std::runtime_error("nothing was measured");
-  std::ranges::sort(micros);
-  return micros[micros.size() * 99 / 100];
-}
 
 Row p99_row(const std::string& name, const Samples& micros, int goal_millis) {
   const double p99 = p99_of(micros);

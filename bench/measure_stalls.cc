@@ -116,8 +116,7 @@ class TwoSwarms {
 
   double usual_p99() {
     const double until = now_micros() + 2e6;
-    const Samples micros = other_latencies([&] { return now_micros() < until; });
-    return micros[micros.size() * 99 / 100];
+    return p99_of(other_latencies([&] { return now_micros() < until; }));
   }
 
   // Each returns the other swarm's longest write during one large write.
@@ -141,7 +140,7 @@ class TwoSwarms {
  private:
   std::string next_key(const std::string& prefix) { return prefix + std::to_string(++keys_); }
 
-  // Sorted, of one write a millisecond.
+  // Writes once a millisecond.
   Samples other_latencies(const std::function<bool()>& running) {
     Samples micros;
     while (micros.empty() || running()) {
@@ -150,7 +149,6 @@ class TwoSwarms {
       micros.push_back(now_micros() - begin);
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
-    std::ranges::sort(micros);
     return micros;
   }
 
@@ -160,7 +158,7 @@ class TwoSwarms {
     const Samples micros = other_latencies(
         [&] { return done.wait_for(std::chrono::seconds(0)) != std::future_status::ready; });
     (void)done.get();
-    return micros.back();
+    return std::ranges::max(micros);
   }
 
   RunningCoordinator coordinator_;

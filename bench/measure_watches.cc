@@ -1,10 +1,9 @@
 // presence.watch: the time from an entity's scheduled update until a watcher's callback has it.
 
-#include <algorithm>
 #include <chrono>
 #include <cmath>
 #include <deque>
-#include <stdexcept>
+#include <exception>
 #include <thread>
 
 #include <fmt/format.h>
@@ -88,10 +87,8 @@ void measure_watches(Run& run) {
       "10,000 entities at 20 Hz, a tenth of them every 5 ms. 100 agents each watch 1% of\n  the "
       "field. From the scheduled time of an update to the watcher's callback.");
   try {
-    Samples latencies = watch_latencies(run.quick ? 100 : 2'000);
-    if (latencies.empty()) throw std::runtime_error("no events arrived");
-    std::ranges::sort(latencies);
-    const double p99 = latencies[latencies.size() * 99 / 100];
+    const Samples latencies = watch_latencies(run.quick ? 100 : 2'000);
+    const double p99 = p99_of(latencies);
     run.report.add(
         {.name = name,
          .value = summarise(latencies),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <stdexcept>
 
 namespace waggle::bench {
 namespace {
@@ -24,6 +25,12 @@ Summary summarise(Samples samples) {
 
 double median(Samples samples) {
   return summarise(std::move(samples)).median;
+}
+
+double p99_of(Samples samples) {
+  if (samples.empty()) throw std::runtime_error("nothing was measured");
+  std::ranges::sort(samples);
+  return samples[samples.size() * 99 / 100];
 }
 
 }  // namespace waggle::bench

@@ -20,6 +20,8 @@ struct Summary {
 
 [[nodiscard]] Summary summarise(Samples samples);
 [[nodiscard]] double median(Samples samples);
+// Throws if there are no samples, which would otherwise meet every latency goal.
+[[nodiscard]] double p99_of(Samples samples);
 
 // Microseconds of the monotonic clock, the same in all processes of a machine.
 [[nodiscard]] inline double now_micros() {
