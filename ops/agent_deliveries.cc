@@ -267,7 +267,7 @@ void AgentExecutor::on(const WriteOverruled& overruled) {
 }
 
 void AgentExecutor::on(const WritesLost& lost) {
-  notice(lost.text);
+  if (!options_.interval) notice(lost.text);  // in interval mode, a recovery step has this text
   Json::Array writes;
   for (const OwnThrough& one : lost.writes)
     writes.push_back(

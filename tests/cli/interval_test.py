@@ -56,6 +56,20 @@ class Interval(IntervalCase):
         agent.wait_for("recovery", stage="recovered")
         agent.wait_for("settled", again=True, ok=True)
 
+    def test_the_warning_about_writes_that_a_restore_lost_is_printed_once(self):
+        coordinator = self.serve()
+        agent = self.idle_agent("ada", "--sync-every", "100ms")
+        self.out("snapshot", "save", "saved", "--store", "coordinator", coordinator=False)
+        self.assertTrue(agent.ask(**puts(1)[0])["ok"])
+        coordinator.end()
+        self.out("snapshot", "restore", "saved", "--store", "restored", coordinator=False)
+        self.serve("--data", "restored", listen=self.endpoint)
+        text = agent.wait_for("writes_lost")["text"]
+        agent.wait_for("recovery", again=True, stage="manual", text=text)
+        agent.close_input()
+        agent.wait()
+        self.assertEqual(agent.messages.count(text), 1)
+
     def test_a_replica_behind_the_floor_is_reconciled_and_keeps_its_edits(self):
         self.serve("--memory")
         text = random.Random(1).randbytes(2000).hex()
