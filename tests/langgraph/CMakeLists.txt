@@ -21,8 +21,10 @@ waggle_set_tests("_typescript_" RESOURCE_LOCK langgraph_typescript)
 
 if(TARGET waggle_python)
   set(launcher "${CMAKE_CURRENT_SOURCE_DIR}/with_langgraph.sh" "${PROJECT_BINARY_DIR}")
-  foreach(name IN ITEMS equivalence saver store)
-    waggle_add_test(langgraph_python_${name} ENVIRONMENT "PYTHONPATH=${python_path}"
+  set(cluster_helpers "${PROJECT_SOURCE_DIR}/tests/cluster:${PROJECT_SOURCE_DIR}/tests/integration")
+  foreach(name IN ITEMS equivalence failover saver store)
+    waggle_add_test(langgraph_python_${name}
+      ENVIRONMENT "PYTHONPATH=${python_path}:${cluster_helpers}"
       COMMAND ${launcher} "${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py")
   endforeach()
   waggle_add_test(langgraph_python_demo COMMAND ${launcher}
