@@ -192,6 +192,20 @@ scenario("interrupted deletions, prunes and puts are swept", async ({ open, keys
   assert.deepEqual(keys(), []);
 });
 
+scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {
+  const stalled = open();
+  const { client } = stalled.connection;
+  const group = client.group.bind(client);
+  client.group = async (...args) => {
+    client.group = group;
+    await put(open(), "1", "deleted");
+    await assert.rejects(dyingAfter(open(), 1).deleteThread("t"), /killed/);
+    return group(...args);
+  };
+  await put(stalled, "0", "new");
+  assert.deepEqual(await listed(open(), CONFIG), ["0"]);
+});
+
 scenario("a writer sends again the chunks that another has pruned", async ({ open }) => {
   const saver = open();
   for (const id of [1, 2]) await put(saver, `${id}`, noise(id));

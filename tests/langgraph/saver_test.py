@@ -79,6 +79,18 @@ def dying_after(saver, commits):
     return mock.patch.object(saver._connection, "_call", guarded)
 
 
+def stalling_after(saver, requests, meanwhile):
+    """Runs `meanwhile` between two requests, as if the saver's process were paused there."""
+    call, counter = saver._connection._call, itertools.count()
+
+    def stalled(*arguments):
+        if next(counter) == requests:
+            meanwhile()
+        return call(*arguments)
+
+    return mock.patch.object(saver._connection, "_call", stalled)
+
+
 class SaverCase(Case):
     config = ""
 
@@ -352,6 +364,26 @@ class CleanUpTest(SaverCase):
                           for one in self.saver.list(CONFIG)], [("0", [])])
         self.assertEqual(self.keys("*/chunk/*"), [])
 
+    def test_a_stalled_call_does_not_revive_a_thread_that_was_deleted_meanwhile(self):
+        def write_and_begin_to_delete(id):
+            put(self.saver, id, "deleted")
+            with dying_after(self.saver, 1):
+                self.assertRaises(Killed, self.saver.delete_thread, "t")
+
+        stalled = self.opened()
+        for call in (lambda: put(stalled, "0", "new"), lambda: stalled.delete_thread("t"),
+                     stalled.sweep):
+            for requests in itertools.count():
+                write_and_begin_to_delete("1")
+                meanwhile = mock.Mock(side_effect=lambda: write_and_begin_to_delete("2"))
+                with stalling_after(stalled, requests, meanwhile):
+                    call()
+                put(stalled, "0", "new")
+                self.assertEqual([one.checkpoint["id"] for one in self.saver.list(CONFIG)], ["0"])
+                if not meanwhile.called:
+                    break
+            self.assertGreater(requests, 2)
+
     def test_an_interrupted_prune_leaves_whole_checkpoints_and_is_finished_later(self):
         self.fill()
         self.saver.prune(["t"])
@@ -437,7 +469,7 @@ class CleanUpTest(SaverCase):
         with dying_after(self.saver, 1):
             self.assertRaises(Killed, self.saver.delete_for_runs, ["run"])
         self.saver.delete_for_runs(["run"])
-        self.assertEqual(self.keys("langgraph/data/*"), [])
+        self.assertEqual(self.keys("langgraph/data/*"), ["langgraph/data/t/not_cleared"])
 
     def test_pruning_keeps_the_ancestors_of_a_delta_channel(self):
         delta = {"counters_since_delta_snapshot": {"c": [1, 1]}}

@@ -1,6 +1,7 @@
 """The keys of one thread. docs/internals/storage.md explains the layout and why it is safe."""
 
 import contextlib
+import itertools
 import json
 import os
 import re
@@ -77,6 +78,7 @@ class Thread:
         self.key = f"{connection.prefix}thread/{name}"  # exists while the thread does
         self.folder = f"{connection.prefix}data/{name}/"
         self.generation_key = self.folder + "generation"
+        self._marker_key = self.folder + "not_cleared"  # exists while the folder may have keys
         self._cache = cache
         self._token_of = token_of
 
@@ -140,11 +142,15 @@ class Thread:
 
     def clear(self) -> None:
         """Frees the keys of a deleted thread. A writer that creates it again does this first."""
+        version, marker = self.connection.versions(self.key, self._marker_key)
+        if version:
+            return
+        keys = itertools.chain(self.own_keys("*"), [self._marker_key] if marker else [])
         with contextlib.suppress(Conflict):
-            self.delete_keys(([key] for key in self.own_keys("*")), {self.key: 0})
+            self.delete_keys(([key] for key in keys), {self.key: 0, self._marker_key: marker})
 
     def own_keys(self, glob: str) -> Iterable[str]:
-        """The keys in the folder that a saver has written, and no others."""
+        """The keys in the folder that a saver has written, except for the marker."""
         return (key for key in self.connection.keys(self.folder + glob)
                 if _OWN_KEY.fullmatch(key, len(self.folder)))
 
@@ -171,11 +177,13 @@ class Thread:
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
         version, generation = self.connection.versions(self.key, self.generation_key)
-        if not version:
-            self.clear()
         if not version or not generation:
-            entry = {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}
-            version = generation = self._commit([self._touch(version), entry], {})["revision"]
+            entries = [self._touch(version),
+                       {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
+            if not version:
+                self.clear()
+                entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
+            version = generation = self._commit(entries, {})["revision"]
         known.chunks = {bytes.fromhex(key.rpartition("/")[2]) for key in self.own_keys("chunk/*")}
         known.version, known.generation, known.last_checkpoint = version, generation, None
 

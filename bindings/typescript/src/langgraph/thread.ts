@@ -70,6 +70,8 @@ export class Thread {
   readonly key: string;
   readonly folder: string;
   readonly generationKey: string;
+  /** It exists while the folder may have keys. */
+  private readonly markerKey: string;
 
   constructor(
     readonly connection: Connection,
@@ -80,6 +82,7 @@ export class Thread {
     this.key = `${connection.prefix}thread/${name}`;
     this.folder = `${connection.prefix}data/${name}/`;
     this.generationKey = `${this.folder}generation`;
+    this.markerKey = `${this.folder}not_cleared`;
   }
 
   checkpointsFolder(namespace: string): string {
@@ -152,10 +155,18 @@ export class Thread {
 
   /** Frees the keys of a deleted thread. A writer that creates it again does this first. */
   async clear(): Promise<void> {
-    await this.deleteKeys(this.ownKeys("*"), { [this.key]: 0 }).catch(ignoreConflict);
+    const [version, marker = 0] = await this.connection.versions(this.key, this.markerKey);
+    if (version) return;
+    const dependsOn = { [this.key]: 0, [this.markerKey]: marker };
+    try {
+      await this.deleteKeys(this.ownKeys("*"), dependsOn);
+      if (marker) await this.deleteKeys([this.markerKey], dependsOn);
+    } catch (error) {
+      ignoreConflict(error);
+    }
   }
 
-  /** The keys in the folder that a saver has written, and no others. */
+  /** The keys in the folder that a saver has written, except for the marker. */
   async *ownKeys(glob: string): AsyncGenerator<string> {
     for await (const key of this.connection.keys(this.folder + glob))
       if (OWN_KEY.test(key.slice(this.folder.length))) yield key;
@@ -183,10 +194,14 @@ export class Thread {
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
   private async survey(known: Known): Promise<void> {
     let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
-    if (!version) await this.clear();
     if (!version || !generation) {
-      const entry = { op: "put", key: this.generationKey, value: randomUUID() };
-      version = generation = await this.commit([this.touch(version), entry]);
+      const entries = [this.touch(version)];
+      entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
+      if (!version) {
+        await this.clear();
+        entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
+      }
+      version = generation = await this.commit(entries);
     }
     const chunks = new Set<string>();
     for await (const key of this.ownKeys("chunk/*"))
