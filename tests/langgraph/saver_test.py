@@ -165,6 +165,15 @@ class GraphTest(SaverCase):
         self.assertEqual([graph.get_state(fork).values["messages"] for fork in forks],
                          [["root", "a"], ["root", "b"]])
 
+    def test_a_sealed_thread_needs_its_group_key_and_is_deleted_whole(self):
+        self.out("keys", "group", "team.group", "--for", "langgraph/*", coordinator=False)
+        saver = self.opened(group_keys=[self.directory / "team.group"])
+        put(saver, "1", noise(1))
+        self.assertEqual(latest(saver), noise(1))
+        self.assertRaisesRegex(waggle.Denied, "group_keys", latest, self.saver)
+        saver.delete_thread("t")
+        self.assertEqual(self.keys(), [])
+
     def test_a_thread_is_copied_and_a_run_is_deleted(self):
         first = put(self.saver, "1", noise(1), metadata={"run_id": "one"})
         self.saver.put_writes(first, [("c", noise(2))], "task")
