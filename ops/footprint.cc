@@ -91,6 +91,8 @@ void describe_command(Footprint& touched, const ClaimCommand& claim) {
     return;
   }
   add_key_or_glob(touched, claim_key(claim.pattern).value());
+  // A report on any task can make the requested one ready.
+  if (claim.verb == ClaimVerb::kTake && is_task_key(claim.pattern)) touched.add_prefix(kTaskKeys);
   // A plain renewal does not affect the keys, and a delay could cost the claim.
   if (claim.verb != ClaimVerb::kRenew || claim.checkpoint) add_key_or_glob(touched, claim.pattern);
 }

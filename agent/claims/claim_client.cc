@@ -57,8 +57,9 @@ bool covers_any(const std::string& pattern, const std::vector<Entry>& entries) {
       entries, [&](const Entry& entry) { return claim_covers(pattern, entry.key.value()); });
 }
 
+// A write that awaits a claim gets its token later.
 bool is_task_report(const Pending& write) {
-  return write.mutation.fence && !write.remake &&
+  return (write.mutation.fence || write.awaits_claim) &&
          is_task_key(write.mutation.entries.front().key.value());
 }
 
@@ -122,8 +123,11 @@ std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) co
   const std::string& pattern = call.command.pattern;
   const auto held = own_.held().find(pattern);
   const FenceToken token = held != own_.held().end() ? held->second.token : call.command.token;
+  const bool takes_task = call.takes() && is_task_key(pattern);
   const Pending* const last = outbox_.last_unanswered([&](const Pending& write) {
     if (token && write.mutation.fence == token) return true;
+    // A report can make any other task ready.
+    if (takes_task && is_task_report(write)) return true;
     return covers_any(pattern, write.mutation.entries);
   });
   return last != nullptr ? std::optional(last->call) : std::nullopt;
@@ -146,7 +150,7 @@ const Pending* ClaimClient::report_before(const Call& call) const {
   const auto is_earlier = [&](const Pending& write) { return write.call <= *call.after_write; };
   // Any other write may be retried or rebuilt after the coordinator has decided it.
   const auto is_obstacle = [&](const Pending& write) {
-    return is_earlier(write) && !(write.sent && is_task_report(write));
+    return is_earlier(write) && !(write.sent && !write.remake && is_task_report(write));
   };
   return outbox_.last_unanswered(is_obstacle) ? nullptr : outbox_.last_unanswered(is_earlier);
 }

@@ -721,10 +721,10 @@ BOOST_AUTO_TEST_CASE(the_place_of_a_cancelled_task_is_renewed_on_request_until_i
 
 // Has sent a report that is not answered, and asked for the next task.
 struct Reporter : Holder {
-  Reporter() {
+  explicit Reporter(const std::string& wanted = "~task/*") {
     hold("~task/t", 5);
     put({"~task/t"});
-    ask(ClaimVerb::kTake, "~task/*");
+    ask(ClaimVerb::kTake, wanted);
     BOOST_REQUIRE(up<ClaimRequest>() != nullptr);
     take = *up<ClaimRequest>();
   }
@@ -740,6 +740,25 @@ BOOST_AUTO_TEST_CASE(a_request_for_the_next_task_is_chained_to_an_unanswered_rep
   bench.answer(bench.take, Code::kCommitted, 6);
   BOOST_REQUIRE(bench.told<ClaimDone>() != nullptr);
   BOOST_TEST(bench.told<ClaimDone>()->result.pattern == "~task/next");
+}
+
+BOOST_AUTO_TEST_CASE(a_request_is_chained_even_if_its_glob_excludes_the_reported_task) {
+  Reporter bench("~task/next-*");
+  BOOST_TEST((bench.take.after == OwnThrough{bench.core.outbox().incarnation(), Seq(1)}));
+}
+
+BOOST_AUTO_TEST_CASE(a_request_for_one_task_waits_for_reports_but_not_for_other_new_tasks) {
+  Holder bench;
+  bench.hold("~task/t", 5);
+  bench.put({"~task/new"});
+  bench.ask(ClaimVerb::kTake, "~task/other");
+  BOOST_TEST(bench.up<ClaimRequest>() != nullptr);
+  bench.put({"~task/t"});
+  bench.ask(ClaimVerb::kTake, "~task/next");
+  BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+  bench.refuse_writes();
+  BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
+  BOOST_TEST(bench.up<ClaimRequest>()->pattern == "~task/next");
 }
 
 BOOST_AUTO_TEST_CASE(a_premature_chained_request_is_repeated_as_soon_as_the_report_is_answered) {

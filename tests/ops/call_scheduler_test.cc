@@ -136,6 +136,16 @@ BOOST_FIXTURE_TEST_CASE(a_round_of_all_keys_does_not_hold_up_tasks_or_messages, 
   BOOST_TEST(news() == "1 2 3 4");
 }
 
+BOOST_FIXTURE_TEST_CASE(a_held_report_holds_up_requests_for_other_tasks, Scheduled) {
+  call(kSyncK);
+  call(R"({"op":"task_done","task_id":"t","writes":[{"key":"k","value":1}]})");
+  call(R"({"op":"task_claim","of":"next-*"})");
+  call(R"({"op":"task_claim","task_id":"other"})");
+  BOOST_TEST(news() == "1");
+  finish(1);
+  BOOST_TEST(news() == "2 3 4");
+}
+
 BOOST_FIXTURE_TEST_CASE(offers_pass_a_waiting_round_and_the_calls_behind_it, Scheduled) {
   call(R"({"op":"sync","keys":["k"],"min_offers":2})");
   call(kGetK);
