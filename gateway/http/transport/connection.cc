@@ -23,7 +23,7 @@ Connection::Connection(int fd, std::string peer, const TlsContext& tls, const Se
       peer_(std::move(peer)),
       settings_(settings),
       bytes_held_(bytes_held),
-      idle_since_(monotonic_now()) {}
+      idle_since_(monotonic_now() + kFirstRequestGrace) {}
 
 void Connection::serve(Handler& handler) {
   bool open = true;

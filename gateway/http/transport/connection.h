@@ -28,13 +28,17 @@ class Handler {
 
 class Connection {
  public:
+  // A new connection is not idle for this long, because its request may be unread or in transit.
+  static constexpr Millis kFirstRequestGrace{1'000};
+
   // Borrows the descriptor, the settings, and the count of request bytes that all connections hold.
   Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings,
              std::atomic<std::uint64_t>& bytes_held);
   ~Connection() { release_request(); }
 
   void serve(Handler& handler);
-  // Instant::never() while a request is being handled. Thread-safe.
+  // Instant::never() while a request is being handled, and in the future during
+  // kFirstRequestGrace. Thread-safe.
   [[nodiscard]] Instant idle_since() const { return idle_since_; }
 
   // For the handler.

@@ -22,6 +22,7 @@ namespace {
 
 constexpr std::chrono::seconds kFinishWait{1};
 constexpr std::chrono::milliseconds kAcceptBackoff{50};
+constexpr std::chrono::milliseconds kIdlePoll{10};
 constexpr unsigned kLoopsMin = 4;  // a request that computes for long delays the others of its loop
 constexpr unsigned kLoopsMax = 16;
 constexpr std::int64_t kReservedFiles = 1'024;
@@ -186,11 +187,19 @@ void Listener::admit(OpenFile socket, std::string peer) {
 
 bool Listener::make_room(std::unique_lock<std::mutex>& lock) {
   const auto has_room = [this] { return clients_.size() < settings_.connections; };
-  if (has_room()) return true;
   const auto idle_since = [](const auto& client) { return client->connection.idle_since(); };
-  const auto& oldest = *std::ranges::min_element(clients_, {}, idle_since);
-  if (idle_since(oldest) != Instant::never()) oldest->interrupt(SHUT_RDWR);
-  return client_finished_.wait_for(lock, kFinishWait, has_room);
+  const Instant deadline = monotonic_now() + Connection::kFirstRequestGrace;
+  while (!has_room()) {
+    const auto& oldest = *std::ranges::min_element(clients_, {}, idle_since);
+    const Instant now = monotonic_now();
+    if (idle_since(oldest) <= now) {
+      oldest->interrupt(SHUT_RDWR);
+      return client_finished_.wait_for(lock, kFinishWait, has_room);
+    }
+    if (now >= deadline) return false;
+    client_finished_.wait_for(lock, kIdlePoll);
+  }
+  return true;
 }
 
 void Listener::serve(Client& client) {

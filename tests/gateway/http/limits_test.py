@@ -3,6 +3,7 @@
 import re
 import select
 import socket
+import time
 
 import program
 from http_case import HttpCase
@@ -106,6 +107,15 @@ class Limits(HttpCase):
         for _ in range(20):
             self.connect().connect()
         self.put("k")
+
+    def test_a_new_connection_has_a_second_before_it_is_closed_to_make_room(self):
+        self.serve_http("--memory", config='[http]\nconnections = 8\nio_timeout = "1h"\n')
+        connections = [self.connect() for _ in range(9)]
+        started = time.monotonic()
+        for connection in connections:
+            connection.connect()
+        self.assertEqual(connections[0].sock.recv(1), b"")
+        self.assertGreater(time.monotonic() - started, 0.99)
 
     def test_streams_and_waiters_leave_room_for_short_requests_and_those_for_probes(self):
         self.serve_http("--memory", config='[http]\nconnections = 12\nio_timeout = "1h"\n')
