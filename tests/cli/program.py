@@ -4,6 +4,7 @@ Every wait is bounded, every process is ended by its own pid, everything lies in
 own. Coordinators listen on port 0 and say where in their ready line.
 """
 
+import contextlib
 import io
 import json
 import os
@@ -11,6 +12,7 @@ import pathlib
 import queue
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import threading
@@ -91,6 +93,7 @@ class Process:
         self.out = Stream(self.process.stdout)
         self.err = Stream(self.process.stderr or io.StringIO())
         self.events = []
+        self.on_exit = contextlib.ExitStack()  # closed by wait() and end()
         self._at = 0
 
     def next_event(self, deadline):
@@ -147,6 +150,7 @@ class Process:
 
     def wait(self):
         code = self.process.wait(timeout=PATIENCE)
+        self.on_exit.close()
         for line in self.out.rest():
             pass
         self.events = [json.loads(line) for line in self.out.lines]
@@ -158,6 +162,7 @@ class Process:
             self.process.send_signal(signal.SIGCONT)
             self.process.kill()
             self.process.wait(timeout=PATIENCE)
+        self.on_exit.close()
         if self.process.stdin and not self.process.stdin.closed:
             try:
                 self.process.stdin.close()
@@ -196,7 +201,20 @@ class Case(unittest.TestCase):
                              **options)
         process.ready = process.wait_for("ready")
         self.endpoint = process.ready["endpoint"]
+        for address in (self.endpoint, process.ready.get("http") or ""):
+            if port := address.partition("://127.0.0.1:")[2]:
+                process.on_exit.callback(self.reserve_port, int(port))
         return process
+
+    def reserve_port(self, port):
+        """Keeps the kernel from giving a stopped server's port to a parallel test.
+
+        The port still refuses connections, and a restarted server can listen on it.
+        """
+        holder = self.enterContext(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        with contextlib.suppress(OSError):  # a restarted server already listens
+            holder.bind(("127.0.0.1", port))
 
     def agent(self, name, *arguments, **options):
         options.setdefault("env", environment(WAGGLE_TIMEOUT=REQUEST_TIMEOUT))
