@@ -8,9 +8,8 @@ endif()
 
 waggle_sources(sources)
 add_library(waggle_resolver STATIC ${sources})
-waggle_apart(schema/json_schema.cc)
 target_link_libraries(waggle_resolver
   PUBLIC waggle_consensus
   # RE2's -pthread would keep the precompiled header from being used.
-  PRIVATE valijson "$<LINK_ONLY:${re2}>")
+  PRIVATE "$<LINK_ONLY:${re2}>")
 target_include_directories(waggle_resolver SYSTEM PRIVATE ${re2_INCLUDE_DIRS})

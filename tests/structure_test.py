@@ -110,9 +110,9 @@ def third_party_fault(folder, path, header):
             return "RocksDB belongs to memory/rocksdb_*"
     if header.startswith(("capnp/", "kj/", "waggle_schema/")) and folder != "capnp":
         return "Cap'n Proto and the generated schemas belong to capnp/"
-    if header.startswith(("valijson/", "re2/")):
+    if header.startswith("re2/"):
         if folder != "resolver" or not path.startswith("schema/"):
-            return "valijson and RE2 belong to resolver/schema/"
+            return "RE2 belongs to resolver/schema/"
     if header.startswith("cctz/") and pathlib.PurePath(path).name != "time_zone.cc":
         return "CCTZ belongs to features/presence/time_zone.cc"
     if header.startswith("libpq") and folder != "cluster":
@@ -265,7 +265,7 @@ PLANTED = [
     ("memory/c.cc", "#include <waggle_schema/records.capnp.h>"),
     ("runtime/io/b.cc", "#include <kj/common.h>"),
     ("cli/a.cc", "#include <zmq.h>"),
-    ("resolver/b.cc", "#include <valijson/validator.hpp>"),
+    ("resolver/b.cc", "#include <re2/re2.h>"),
     ("bindings/cpp/a.cc", "#include <zmq.hpp>"),
     ("include/waggle/a.h", "#include <fmt/format.h>"),
     ("include/waggle/b.h", '#include "base/a.h"'),

@@ -1,34 +1,25 @@
-// The only file that compiles valijson, which evaluates the keywords for types, structure and
-// logic. It knows draft 7, so the keywords of draft 2020-12 are translated into its constraints.
-//
-// Its constraints are built here instead of by its parser, which recurses forever on a cycle of
-// references. Each of its subschemas only calls back into the Evaluation, which therefore sees
-// every step and can enforce its limits.
+// Compiles a schema into rules. This file has the keywords for types, structure and logic, and
+// value_rules.cc has the others. A rule applies its subschemas through the Evaluation, which
+// therefore sees every step and can enforce its limits.
 
 #include "resolver/schema/json_schema.h"
 
 #include <algorithm>
-#include <deque>
 #include <span>
-#include <type_traits>
-#include <unordered_map>
 #include <vector>
 
 #include <fmt/format.h>
-#include <valijson/validation_visitor.hpp>
 
+#include "base/json/json_number.h"
 #include "base/text.h"
 #include "resolver/schema/evaluation.h"
 #include "resolver/schema/excerpt.h"
 #include "resolver/schema/schema_document.h"
 #include "resolver/schema/tagged_union.h"
-#include "resolver/schema/valijson_adapter.h"
 #include "resolver/schema/value_rules.h"
 
 namespace waggle::schema {
 namespace {
-
-namespace constraints = valijson::constraints;
 
 // The limit on the steps of one validation grows with the value.
 constexpr std::uint64_t kStepsMin = 250'000;
@@ -39,17 +30,6 @@ std::uint64_t step_limit(std::size_t bytes) {
   return std::min(kStepsMax, kStepsMin + kStepsPerByte * bytes);
 }
 
-template <typename Constraint>
-constexpr Needs needs_of() {
-  // A change that removes a field has no excerpt.
-  if (std::is_same_v<Constraint, constraints::RequiredConstraint>) return Needs::kNothing;
-  const bool by_parts = std::is_same_v<Constraint, constraints::TypeConstraint> ||
-                        std::is_same_v<Constraint, constraints::PropertiesConstraint> ||
-                        std::is_same_v<Constraint, constraints::SingularItemsConstraint> ||
-                        std::is_same_v<Constraint, constraints::AllOfConstraint>;
-  return by_parts ? Needs::kExcerpt : Needs::kWholeValue;
-}
-
 // Generators write an optional value as a union with null. Returns its other alternative, if any.
 const Json* alternative_to_null(const Json::Array& alternatives) {
   if (alternatives.size() != 2) return nullptr;
@@ -58,32 +38,13 @@ const Json* alternative_to_null(const Json::Array& alternatives) {
   return alternatives.back() == null ? &alternatives.front() : nullptr;
 }
 
-class ApplyRuleSet final : public constraints::PolyConstraint {
- public:
-  explicit ApplyRuleSet(std::size_t set) : set_(set) {}
-
-  bool validate(const valijson::adapters::Adapter& target,
-                const std::vector<std::string>& /*context*/,
-                valijson::ValidationResults* /*results*/) const override {
-    const auto& adapter = dynamic_cast<const ValueAdapter&>(target);
-    return adapter.evaluation().satisfies(set_, adapter.value());
-  }
-
- private:
-  Constraint* cloneInto(void* memory) const override { return new (memory) ApplyRuleSet(set_); }
-  [[nodiscard]] std::size_t sizeOf() const override { return sizeof(ApplyRuleSet); }
-
-  std::size_t set_;
-};
-
-Test test_of(std::shared_ptr<const constraints::Constraint> constraint) {
-  return [constraint = std::move(constraint)](const Json& value, Evaluation& evaluation) {
-    std::unordered_map<std::string, std::regex> no_patterns;
-    valijson::ValidationVisitor<ValueAdapter> visitor({value, &evaluation}, {},
-                                                      /*strictTypes=*/true,
-                                                      /*results=*/nullptr, no_patterns);
-    return constraint->accept(visitor);
-  };
+bool has_type(const Json& value, std::string_view type) {
+  if (value.object() != nullptr) return type == "object";
+  if (value.array() != nullptr) return type == "array";
+  if (value.text() != nullptr) return type == "string";
+  if (const Json::Number* number = value.number())
+    return type == "number" || (type == "integer" && is_integral_json_number(number->text));
+  return type == (value.is_null() ? "null" : "boolean");
 }
 
 std::string quoted_name(const std::string& name) {
@@ -94,20 +55,33 @@ std::uint64_t steps_for_name(const std::string& name) {
   return 1 + name.size() / kBytesPerStep;
 }
 
-std::uint64_t steps_for_names(const Json::Object& members) {
-  std::uint64_t steps = 0;
-  for (const auto& [name, member] : members) steps += steps_for_name(name);
-  return steps;
+// The indexes of subschemas.
+using Sets = std::vector<std::size_t>;
+
+Test matches_all(Sets sets) {
+  return [sets = std::move(sets)](const Json& value, Evaluation& evaluation) {
+    return std::ranges::all_of(sets, [&](auto set) { return evaluation.satisfies(set, value); });
+  };
+}
+
+Test matches_any(Sets sets) {
+  return [sets = std::move(sets)](const Json& value, Evaluation& evaluation) {
+    return std::ranges::any_of(sets, [&](auto set) { return evaluation.satisfies(set, value); });
+  };
+}
+
+Test matches_one(Sets sets) {
+  return [sets = std::move(sets)](const Json& value, Evaluation& evaluation) {
+    const auto matches = [&](auto set) { return evaluation.satisfies(set, value); };
+    return std::ranges::count_if(sets, matches) == 1;
+  };
 }
 
 // Compiles the keywords of one subschema. Their order decides which violation is reported.
 class RuleBuilder {
  public:
-  // `callbacks` has an entry for each subschema of the document, and then one that accepts
-  // anything.
-  RuleBuilder(const SchemaDocument& document, const std::deque<valijson::Subschema>& callbacks,
-              const Json::Object& keywords)
-      : document_(document), callbacks_(callbacks), keywords_(keywords) {}
+  RuleBuilder(const SchemaDocument& document, const Json::Object& keywords)
+      : document_(document), keywords_(keywords) {}
 
   std::vector<Rule> build() {
     add_type();
@@ -117,15 +91,14 @@ class RuleBuilder {
       add_dependencies(keyword);
     add_property_names();
     add_properties();
-    add_pattern_properties();
+    add_other_properties();
     add_items();
     add_contains();
-    if (const Json* excluded = find("not"))
-      add<constraints::NotConstraint>("not", "must not match the excluded schema")
-          .setSubschema(callback(excluded));
-    add_list<constraints::AllOfConstraint>("allOf", "");
-    add_union<constraints::AnyOfConstraint>("anyOf", "must match at least one alternative");
-    add_union<constraints::OneOfConstraint>("oneOf", "must match exactly one alternative");
+    add_not();
+    if (const Json* operand = find("allOf"))
+      rules_.push_back({"allOf", "", matches_all(sets_of(*operand)), Needs::kExcerpt});
+    add_union("anyOf", "must match at least one alternative", matches_any);
+    add_union("oneOf", "must match exactly one alternative", matches_one);
     add_conditional();
     return std::move(rules_);
   }
@@ -136,30 +109,33 @@ class RuleBuilder {
     return found == keywords_.end() ? nullptr : &found->second;
   }
 
-  // An absent subschema accepts anything.
-  [[nodiscard]] const valijson::Subschema* callback(const Json* subschema) const {
-    return subschema != nullptr ? &callbacks_[document_.index_of.at(subschema)]
-                                : &callbacks_.back();
+  // The subschema that is the operand of `keyword`, if there is one.
+  [[nodiscard]] std::optional<std::size_t> set_of(const char* keyword) const {
+    const Json* const operand = find(keyword);
+    return operand != nullptr ? std::optional(document_.index_of.at(operand)) : std::nullopt;
   }
 
-  template <typename Constraint>
-  Constraint& add(std::string_view keyword, std::string requirement, std::uint64_t steps = 1) {
-    const auto constraint = std::make_shared<Constraint>();
-    rules_.push_back(
-        {keyword, std::move(requirement), test_of(constraint), needs_of<Constraint>(), steps});
-    return *constraint;
+  [[nodiscard]] Sets sets_of(const Json& list) const {
+    Sets sets;
+    for (const Json& item : *list.array()) sets.push_back(document_.index_of.at(&item));
+    return sets;
   }
 
   void add_type() {
     const Json* const operand = find("type");
     if (operand == nullptr) return;
-    auto& constraint = add<constraints::TypeConstraint>("type", "");
-    std::string& requirement = rules_.back().requirement;
+    std::vector<std::string_view> types;
+    std::string requirement;
     for (const Json& type :
          operand->array() != nullptr ? std::span(*operand->array()) : std::span(operand, 1)) {
-      constraint.addNamedType(constraints::TypeConstraint::jsonTypeFromString(*type.text()));
+      if (std::ranges::find(types, *type.text()) != types.end()) continue;
+      types.emplace_back(*type.text());
       requirement += (requirement.empty() ? "must have type " : " or ") + *type.text();
     }
+    const auto test = [types](const Json& value, Evaluation&) {
+      return std::ranges::any_of(types, [&](auto type) { return has_type(value, type); });
+    };
+    rules_.push_back({"type", std::move(requirement), test, Needs::kExcerpt});
   }
 
   // One rule for each name, so that the message can say which is missing.
@@ -168,9 +144,12 @@ class RuleBuilder {
     if (operand == nullptr) return;
     for (const Json& item : *operand->array()) {
       const std::string& name = *item.text();
-      add<constraints::RequiredConstraint>(
-          "required", "must have the property " + quoted_name(name), steps_for_name(name))
-          .addRequiredProperty(name);
+      const auto test = [&name](const Json& value, Evaluation&) {
+        return value.object() == nullptr || value.object()->contains(name);
+      };
+      // A change that removes a field has no excerpt.
+      rules_.push_back({"required", "must have the property " + quoted_name(name), test,
+                        Needs::kNothing, steps_for_name(name)});
     }
   }
 
@@ -179,21 +158,26 @@ class RuleBuilder {
     if (operand == nullptr) return;
     for (const auto& [name, needs] : *operand->object()) {
       if (needs.array() == nullptr) {
-        add<constraints::DependenciesConstraint>(keyword, "", steps_for_name(name))
-            .addSchemaDependency(name, callback(&needs));
+        const auto test = [&name, set = document_.index_of.at(&needs)](const Json& value,
+                                                                       Evaluation& evaluation) {
+          return value.find(name) == nullptr || evaluation.satisfies(set, value);
+        };
+        rules_.push_back({keyword, "", test, Needs::kWholeValue, steps_for_name(name)});
         continue;
       }
-      for (const Json& needed : *needs.array())
-        add<constraints::DependenciesConstraint>(
-            keyword,
-            fmt::format("must have the property {} because it has {}", quoted_name(*needed.text()),
-                        quoted_name(name)),
-            steps_for_name(name) + steps_for_name(*needed.text()))
-            .addPropertyDependency(name, *needed.text());
+      for (const Json& item : *needs.array()) {
+        const std::string& needed = *item.text();
+        const auto test = [&name, &needed](const Json& value, Evaluation&) {
+          return value.find(name) == nullptr || value.find(needed) != nullptr;
+        };
+        rules_.push_back({keyword,
+                          fmt::format("must have the property {} because it has {}",
+                                      quoted_name(needed), quoted_name(name)),
+                          test, Needs::kWholeValue, steps_for_name(name) + steps_for_name(needed)});
+      }
     }
   }
 
-  // valijson would pass the names through an adapter of its own, which has no evaluation.
   void add_property_names() {
     const Json* const operand = find("propertyNames");
     if (operand == nullptr) return;
@@ -212,34 +196,31 @@ class RuleBuilder {
   }
 
   void add_properties() {
-    const Json* const named = find("properties");
-    const Json* const others =
-        find("patternProperties") == nullptr ? find("additionalProperties") : nullptr;
-    if (named == nullptr && others == nullptr) return;
-    auto& constraint = add<constraints::PropertiesConstraint>(
-        "properties", "", named != nullptr ? 1 + steps_for_names(*named->object()) : 1);
-    constraint.setAdditionalPropertiesSubschema(callback(others));
-    if (named != nullptr)
-      for (const auto& [name, subschema] : *named->object())
-        constraint.addPropertySubschema(name, callback(&subschema));
-    // valijson copies the name of every member several times.
-    Test& test = rules_.back().test;
-    test = [inner = std::move(test)](const Json& value, Evaluation& evaluation) {
-      return value.object() == nullptr ||
-             (evaluation.spend(3 * steps_for_names(*value.object())) && inner(value, evaluation));
+    const Json* const operand = find("properties");
+    if (operand == nullptr) return;
+    std::vector<std::pair<const std::string*, std::size_t>> properties;
+    std::uint64_t steps = 0;
+    for (const auto& [name, subschema] : *operand->object()) {
+      properties.emplace_back(&name, document_.index_of.at(&subschema));
+      steps += steps_for_name(name);
+    }
+    const auto test = [properties](const Json& value, Evaluation& evaluation) {
+      return std::ranges::all_of(properties, [&](const auto& property) {
+        const Json* const member = value.find(*property.first);
+        return member == nullptr || evaluation.satisfies(property.second, *member);
+      });
     };
+    rules_.push_back({"properties", "", test, Needs::kExcerpt, steps});
   }
 
-  // Includes "additionalProperties", which depends on the matches. valijson would use std::regex.
-  void add_pattern_properties() {
-    const Json* const operand = find("patternProperties");
-    if (operand == nullptr) return;
+  // One rule, because "additionalProperties" depends on which patterns match.
+  void add_other_properties() {
     std::vector<std::pair<const Pattern*, std::size_t>> patterns;
-    for (const auto& [source, subschema] : *operand->object())
-      patterns.emplace_back(&document_.patterns.at(source), document_.index_of.at(&subschema));
-    std::optional<std::size_t> others;
-    if (const Json* additional = find("additionalProperties"))
-      others = document_.index_of.at(additional);
+    if (const Json* operand = find("patternProperties"))
+      for (const auto& [source, subschema] : *operand->object())
+        patterns.emplace_back(&document_.patterns.at(source), document_.index_of.at(&subschema));
+    const std::optional<std::size_t> others = set_of("additionalProperties");
+    if (patterns.empty() && !others) return;
     const auto test = [patterns, others, named = find("properties")](const Json& value,
                                                                      Evaluation& evaluation) {
       if (value.object() == nullptr) return true;
@@ -262,24 +243,19 @@ class RuleBuilder {
     const Json* const prefix = find("prefixItems");
     const Json* const operand = prefix != nullptr ? prefix : find("items");
     if (operand == nullptr) return;
-    if (operand->array() == nullptr) {
-      add<constraints::SingularItemsConstraint>("items", "").setItemsSubschema(callback(operand));
-      return;
-    }
-    auto& constraint = add<constraints::LinearItemsConstraint>("items", "");
-    for (const Json& item : *operand->array()) constraint.addItemSubschema(callback(&item));
-    const Json* const others = find(prefix != nullptr ? "items" : "additionalItems");
-    constraint.setAdditionalItemsSubschema(callback(others));
-    if (others != nullptr) return;
-    // valijson visits the remaining items although no subschema counts them.
-    Test& test = rules_.back().test;
-    test = [inner = std::move(test)](const Json& value, Evaluation& evaluation) {
-      return value.array() == nullptr ||
-             (evaluation.spend(value.array()->size()) && inner(value, evaluation));
+    const bool is_tuple = operand->array() != nullptr;
+    const auto test = [first = is_tuple ? sets_of(*operand) : Sets(),
+                       rest = set_of(is_tuple && prefix == nullptr ? "additionalItems" : "items")](
+                          const Json& value, Evaluation& evaluation) {
+      if (value.array() == nullptr) return true;
+      const Json::Array& items = *value.array();
+      for (std::size_t i = 0; i < items.size() && (rest || i < first.size()); ++i)
+        if (!evaluation.satisfies(i < first.size() ? first[i] : *rest, items[i])) return false;
+      return true;
     };
+    rules_.push_back({"items", "", test, is_tuple ? Needs::kWholeValue : Needs::kExcerpt});
   }
 
-  // valijson cannot count the matches.
   void add_contains() {
     const Json* const operand = find("contains");
     if (operand == nullptr) return;
@@ -306,19 +282,19 @@ class RuleBuilder {
                         has_matches(count_in(*high) + 1, false)});
   }
 
-  template <typename Constraint>
-  void add_list(const char* keyword, const char* requirement) {
-    const Json* const operand = find(keyword);
-    if (operand == nullptr) return;
-    auto& constraint = add<Constraint>(keyword, requirement);
-    for (const Json& item : *operand->array()) constraint.addSubschema(callback(&item));
+  void add_not() {
+    const std::optional<std::size_t> excluded = set_of("not");
+    if (!excluded) return;
+    const auto test = [set = *excluded](const Json& value, Evaluation& evaluation) {
+      return !evaluation.satisfies(set, value);
+    };
+    rules_.push_back({"not", "must not match the excluded schema", test});
   }
 
-  template <typename Constraint>
-  void add_union(const char* keyword, const char* requirement) {
+  void add_union(const char* keyword, const char* requirement, Test (*matches)(Sets)) {
     const Json* const operand = find(keyword);
     if (operand == nullptr) return;
-    add_list<Constraint>(keyword, requirement);
+    rules_.push_back({keyword, requirement, matches(sets_of(*operand))});
     if (const Json* other = alternative_to_null(*operand->array())) {
       rules_.back().needs = Needs::kExcerpt;
       narrow_union([set = document_.index_of.at(other)](const Json& value) {
@@ -345,34 +321,31 @@ class RuleBuilder {
   }
 
   void add_conditional() {
-    if (find("if") == nullptr) return;
-    auto& constraint = add<constraints::ConditionalConstraint>("if", "");
-    constraint.setIfSubschema(callback(find("if")));
-    constraint.setThenSubschema(callback(find("then")));
-    constraint.setElseSubschema(callback(find("else")));
+    const std::optional<std::size_t> condition = set_of("if");
+    if (!condition) return;
+    const auto test = [set = *condition, then = set_of("then"), otherwise = set_of("else")](
+                          const Json& value, Evaluation& evaluation) {
+      const std::optional<std::size_t> branch = evaluation.satisfies(set, value) ? then : otherwise;
+      return !branch || evaluation.satisfies(*branch, value);
+    };
+    rules_.push_back({"if", "", test});
   }
 
   const SchemaDocument& document_;
-  const std::deque<valijson::Subschema>& callbacks_;
   const Json::Object& keywords_;
   std::vector<Rule> rules_;
 };
 
-std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& document,
-                           const std::deque<valijson::Subschema>& callbacks) {
+std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& document) {
   if (const bool* allows = subschema.source->boolean()) {
     if (*allows) return {};
     return {{"", "is not allowed", [](const Json&, Evaluation&) { return false; }}};
   }
   std::vector<Rule> rules;
   if (!subschema.target || !document.ignores_beside_ref)
-    rules = RuleBuilder(document, callbacks, *subschema.source->object()).build();
-  if (subschema.target) {
-    const auto test = [set = *subschema.target](const Json& value, Evaluation& evaluation) {
-      return evaluation.satisfies(set, value);
-    };
-    rules.insert(rules.begin(), {"$ref", "", test, Needs::kExcerpt});
-  }
+    rules = RuleBuilder(document, *subschema.source->object()).build();
+  if (subschema.target)
+    rules.insert(rules.begin(), {"$ref", "", matches_all({*subschema.target}), Needs::kExcerpt});
   return rules;
 }
 
@@ -381,11 +354,10 @@ std::vector<Rule> rules_of(const Subschema& subschema, const SchemaDocument& doc
 
 namespace waggle {
 
-// The rules point into the document and the callbacks.
+// The rules point into the document.
 struct JsonSchema::Compiled {
   std::string text;
   schema::SchemaDocument document;
-  std::deque<valijson::Subschema> callbacks;
   std::vector<schema::RuleSet> sets;
 };
 
@@ -400,15 +372,12 @@ Result<JsonSchema> JsonSchema::compile(std::string_view text, bool check_formats
   Result<schema::SchemaDocument> parsed = schema::parse_schema_document(text);
   if (!parsed) return failed(Code::kRejected, "invalid schema: " + parsed.error().text);
   const auto compiled = std::make_shared<Compiled>();
-  auto& [source, document, callbacks, sets] = *compiled;
+  auto& [source, document, sets] = *compiled;
   source = text;
   document = *std::move(parsed);
   document.checks_formats = check_formats;
-  for (std::size_t i = 0; i < document.subschemas.size(); ++i)
-    callbacks.emplace_back().addConstraint(schema::ApplyRuleSet(i));
-  callbacks.emplace_back();
   for (const schema::Subschema& subschema : document.subschemas)
-    sets.push_back({subschema.location, schema::rules_of(subschema, document, callbacks)});
+    sets.push_back({subschema.location, schema::rules_of(subschema, document)});
   return JsonSchema(compiled);
 }
 

@@ -140,9 +140,8 @@ bool is_type_name(const Json& value) {
   return value.text() != nullptr && std::ranges::find(kTypes, *value.text()) != kTypes.end();
 }
 
-// valijson would cut a name at a NUL.
 bool is_property_name(const Json& value) {
-  return value.text() != nullptr && !value.text()->contains('\0');
+  return value.text() != nullptr;
 }
 
 bool is_list_of(const Json& value, bool (*is_item)(const Json&)) {
@@ -317,9 +316,8 @@ class SchemaReader {
                   Applier applier) {
     for (const auto& [name, member] : members) {
       const std::string below = json_pointer_below(location, name);
-      if (name.contains('\0') || name.size() > kLocationBytes)
-        return invalid_at(
-            below, fmt::format("a name cannot contain NUL or exceed {} bytes", kLocationBytes));
+      if (name.size() > kLocationBytes)
+        return invalid_at(below, fmt::format("a name cannot exceed {} bytes", kLocationBytes));
       const bool lists_names = form == Operand::kNamesMap ||
                                (form == Operand::kDependencies && member.array() != nullptr);
       Status valid =

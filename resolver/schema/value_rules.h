@@ -1,8 +1,6 @@
 #pragma once
 
-// The keywords that compare numbers, strings, sizes and whole values. valijson is not used for
-// these: it rounds numbers to doubles, cuts strings at a NUL, matches with std::regex, which
-// overflows its stack, and needs quadratic time for "uniqueItems".
+// The keywords that compare numbers, strings, sizes and whole values.
 
 #include <vector>
 

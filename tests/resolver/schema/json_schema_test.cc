@@ -1,4 +1,4 @@
-// Messages, limits, and the cases in which valijson alone crashes, stalls or answers wrongly.
+// Messages, limits, and the inputs on which a naive validator crashes, stalls or answers wrongly.
 // schema_suite.cc checks conformance.
 
 #include "resolver/schema/json_schema.h"
@@ -83,7 +83,7 @@ BOOST_AUTO_TEST_CASE(an_invalid_schema_is_refused_with_its_location_and_cause) {
       {R"({"requierd":["a"]})", "1", "#/requierd: not a keyword"},
       {R"({"minLength":-1})", "1", "a whole number of 0 or more"},
       {R"({"multipleOf":0})", "1", "a number above 0"},
-      {R"({"required":["a\u0000b"]})", "1", "property names"},
+      {R"({"required":[1]})", "1", "property names"},
       {R"({"$schema":"https://json-schema.org/draft/2019-09/schema"})", "1", "2020-12"},
       {R"({"unevaluatedProperties":false})", "1", "#/unevaluatedProperties: this keyword"},
       {R"({"items":{"$dynamicRef":"#a"}})", "1", "#/items/$dynamicRef: this keyword"},
@@ -157,6 +157,9 @@ BOOST_AUTO_TEST_CASE(numbers_are_compared_exactly) {
 BOOST_AUTO_TEST_CASE(strings_are_read_as_unicode_to_their_end) {
   expect_answers({
       {R"({"maxLength":2})", R"("a\u0000bc")", "at most 2 characters"},
+      {R"({"required":["a\u0000b"]})", R"({"a":1})", "must have the property"},
+      {R"({"properties":{"a\u0000b":false}})", R"({"a":1})", "valid"},
+      {R"({"properties":{"a\u0000b":false}})", R"({"a\u0000b":1})", "is not allowed"},
       {R"({"pattern":"^[\\p{L} ]{1,100}$"})", R"("Zoë")", "valid"},
       {R"({"pattern":"^a$"})", R"("a\n")", "must match"},
       {R"({"pattern":"^.$"})", R"("\r")", "must match"},
