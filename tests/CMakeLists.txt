@@ -10,8 +10,7 @@ add_library(waggle_test_main OBJECT main.cc)
 target_compile_definitions(waggle_test_main PUBLIC BOOST_TEST_DYN_LINK)
 target_link_libraries(waggle_test_main PUBLIC Boost::unit_test_framework)
 
-waggle_precompile(waggle_test_pch HEADERS "${CMAKE_CURRENT_SOURCE_DIR}/cheap_assertions.h"
-  LIBS waggle_test_main)
+waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle_test_main)
 
 # What `./dev fast` builds.
 add_custom_target(waggle_fast_tests)

@@ -42,7 +42,7 @@ class TreeBuilder final : public nlohmann::json_sax<nlohmann::json> {
   bool end_object() override { return close(); }
   bool end_array() override { return close(); }
   bool parse_error(std::size_t position, const std::string&,
-                   const nlohmann::detail::exception& why) override {
+                   const nlohmann::json::exception& why) override {
     return fail(fmt::format("{} (byte {})", reason_of(why.what()), position));
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -115,7 +116,9 @@ class Parser {
       for (const std::string& name : option->get_snames()) one.flags.push_back("-" + name);
       for (const std::string& name : option->get_lnames()) one.flags.push_back("--" + name);
       const std::string type = option->get_items_expected_max() > 0 ? option->get_type_name() : "";
-      if (type.contains('|')) one.choices = CLI::detail::split(type, '|');
+      if (type.contains('|'))
+        for (const auto choice : std::views::split(type, '|'))
+          one.choices.emplace_back(choice.begin(), choice.end());
       one.placeholder = one.flags.empty() && one.choices.empty() ? option->get_single_name() : type;
       one.help = option->get_description();
       one.required = option->get_required();

@@ -1,6 +1,7 @@
 // Generates commands from the operation table, and declares the other commands that use Parameters.
 
 #include <cstdlib>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -92,8 +93,8 @@ DeclaredCommand& declare(CLI::App& root, Commands& commands, CommandFunction* fu
                          std::string_view path, std::string_view summary,
                          const std::vector<Parameter>& parameters, const std::string& footer = {}) {
   CLI::App* app = &root;
-  for (const std::string& name : CLI::detail::split(std::string(path), ' ')) {
-    app = subcommand(*app, name);
+  for (const auto name : std::views::split(path, ' ')) {
+    app = subcommand(*app, std::string(name.begin(), name.end()));
     if (app->get_description().empty()) app->description(std::string(summary));
   }
   app->footer(footer);

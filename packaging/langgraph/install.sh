@@ -23,7 +23,7 @@ case "${2:-}" in
         ;;
     python)
         # The native module was built for this interpreter's version.
-        python="$(sed -n 's/^_Python_EXECUTABLE:INTERNAL=//p' "$build/CMakeCache.txt")"
+        python="$(sed -n 's/^Python_EXECUTABLE:[A-Z]*=//p' "$build/CMakeCache.txt")"
         find_langgraph() {
             for candidate in "$python" "$target/bin/python"; do
                 if "$candidate" -c 'from langgraph.graph import StateGraph' 2>/dev/null; then

@@ -1,31 +1,24 @@
 #include "gateway/http/transport/fiber_context.h"
 
-#include <cstdlib>
 #include <cstring>
+#include <memory>
 #include <new>
 #include <utility>
 
-// The public boost::context::fiber also switches stacks in its constructor and on exit, where the
-// sanitizers could not be told.
-#include <boost/context/detail/fcontext.hpp>
 #include <cxxabi.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#ifdef __has_feature
-#define WAGGLE_HAS_FEATURE(name) __has_feature(name)
-#else
-#define WAGGLE_HAS_FEATURE(name) 0
-#endif
-
-#if defined(__SANITIZE_ADDRESS__) || WAGGLE_HAS_FEATURE(address_sanitizer)
+// Boost.Context also switches stacks where the sanitizers cannot be told. This file is therefore
+// compiled without instrumentation, and announces only the switches to and from the body.
+#ifdef WAGGLE_ASAN
 #include <sanitizer/asan_interface.h>
 #define WAGGLE_IF_ASAN(call) call
 #else
 #define WAGGLE_IF_ASAN(call)
 #endif
 
-#if defined(__SANITIZE_THREAD__) || WAGGLE_HAS_FEATURE(thread_sanitizer)
+#ifdef WAGGLE_TSAN
 #include <sanitizer/tsan_interface.h>
 #define WAGGLE_IF_TSAN(call) call
 #else
@@ -34,8 +27,6 @@
 
 namespace waggle::gateway::http {
 namespace {
-
-namespace fcontext = boost::context::detail;
 
 // Address space; only touched pages use memory.
 constexpr std::size_t kStackBytes = 1 << 20;
@@ -51,15 +42,20 @@ char* map_stack() {
   throw std::bad_alloc();
 }
 
+// A stack allocator for Boost.Context that lends it a stack.
+struct LentStack {
+  char* top;
+
+  [[nodiscard]] boost::context::stack_context allocate() const {
+    return {.size = kStackBytes, .sp = top};
+  }
+  static void deallocate(boost::context::stack_context& /*stack*/) {}
+};
+
 }  // namespace
 
 FiberContext::FiberContext(std::function<void()> body)
-    : body_(std::move(body)),
-      mapping_(map_stack()),
-      suspended_(fcontext::make_fcontext(mapping_ + kGuardBytes + kStackBytes, kStackBytes,
-                                         [](fcontext::transfer_t from) {
-                                           static_cast<FiberContext*>(from.data)->run(from.fctx);
-                                         })) {
+    : body_(std::move(body)), mapping_(map_stack()) {
   WAGGLE_IF_TSAN(tsan_fiber_ = __tsan_create_fiber(0));
 }
 
@@ -70,34 +66,38 @@ FiberContext::~FiberContext() {
 }
 
 void FiberContext::resume() {
+  // Not in the constructor: destroying a fiber that has not started throws on its stack.
+  if (!other_)
+    other_ = {std::allocator_arg, LentStack{mapping_ + kGuardBytes + kStackBytes},
+              [this](boost::context::fiber&& resumer) { return run(std::move(resumer)); }};
   [[maybe_unused]] void* fake_stack = nullptr;
   swap_exception_state();
   WAGGLE_IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, mapping_ + kGuardBytes, kStackBytes));
   WAGGLE_IF_TSAN(tsan_resumer_ = __tsan_get_current_fiber());
   WAGGLE_IF_TSAN(__tsan_switch_to_fiber(tsan_fiber_, 0));
-  suspended_ = fcontext::jump_fcontext(suspended_, this).fctx;
+  other_ = std::move(other_).resume();
   WAGGLE_IF_ASAN(__sanitizer_finish_switch_fiber(fake_stack, nullptr, nullptr));
   swap_exception_state();
 }
 
 void FiberContext::suspend() {
   [[maybe_unused]] void* fake_stack = nullptr;
-  void* const resumer = resumer_;
-  WAGGLE_IF_ASAN(__sanitizer_start_switch_fiber(finished_ ? nullptr : &fake_stack, resumer_stack_,
-                                                resumer_stack_bytes_));
+  deepest_ = static_cast<char*>(__builtin_frame_address(0));
+  WAGGLE_IF_ASAN(__sanitizer_start_switch_fiber(&fake_stack, resumer_stack_, resumer_stack_bytes_));
   WAGGLE_IF_TSAN(__tsan_switch_to_fiber(tsan_resumer_, 0));
-  resumer_ = fcontext::jump_fcontext(resumer, nullptr).fctx;
+  other_ = std::move(other_).resume();
   WAGGLE_IF_ASAN(
       __sanitizer_finish_switch_fiber(fake_stack, &resumer_stack_, &resumer_stack_bytes_));
 }
 
-void FiberContext::run(void* resumer) noexcept {
+boost::context::fiber FiberContext::run(boost::context::fiber resumer) noexcept {
   WAGGLE_IF_ASAN(__sanitizer_finish_switch_fiber(nullptr, &resumer_stack_, &resumer_stack_bytes_));
-  resumer_ = resumer;
+  other_ = std::move(resumer);
   body_();
   finished_ = true;
-  suspend();
-  std::abort();
+  WAGGLE_IF_ASAN(__sanitizer_start_switch_fiber(nullptr, resumer_stack_, resumer_stack_bytes_));
+  WAGGLE_IF_TSAN(__tsan_switch_to_fiber(tsan_resumer_, 0));
+  return std::move(other_);
 }
 
 // The runtime keeps the exceptions being handled in a list per thread. A body that suspends in a
@@ -112,8 +112,8 @@ void FiberContext::swap_exception_state() {
 void FiberContext::trim_stack() const {
   static const auto kPageBytes = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
   char* const bottom = mapping_ + kGuardBytes;
-  const auto unused = static_cast<std::size_t>(static_cast<char*>(suspended_) - bottom);
-  // One spare page saves a page fault for each brief wakeup.
+  const auto unused = static_cast<std::size_t>(deepest_ - bottom);
+  // One spare page holds the saved registers, and saves a page fault for each brief wakeup.
   if (unused > 2 * kPageBytes)
     madvise(bottom, (unused / kPageBytes - 1) * kPageBytes, MADV_DONTNEED);
 }

@@ -7,6 +7,8 @@
 #include <cstddef>
 #include <functional>
 
+#include <boost/context/fiber.hpp>
+
 #include "gateway/namespace.h"
 
 namespace waggle::gateway::http {
@@ -35,13 +37,13 @@ class FiberContext {
     unsigned int uncaught = 0;
   };
 
-  [[noreturn]] void run(void* resumer) noexcept;
+  boost::context::fiber run(boost::context::fiber resumer) noexcept;
   void swap_exception_state();
 
   std::function<void()> body_;
-  char* mapping_;    // a guard area, then the stack
-  void* suspended_;  // the body's saved registers, at the lowest used address of its stack
-  void* resumer_ = nullptr;
+  char* mapping_;                // a guard area, then the stack
+  char* deepest_ = nullptr;      // the stack frame in which the body is suspended
+  boost::context::fiber other_;  // the side that is not running: the body or its resumer
   ExceptionState exceptions_;
   bool finished_ = false;
 
