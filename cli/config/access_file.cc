@@ -22,7 +22,7 @@ namespace {
 AccessRule nobody() {
   AccessRule rule;
   rule.members = {AgentId("~nobody")};
-  rule.allow = {Act::kRead};
+  rule.allow.push_back(Act::kRead);
   rule.swarms = {};
   return rule;
 }

@@ -39,7 +39,7 @@ BOOST_AUTO_TEST_CASE(rules_add_up_by_pattern_role_and_swarm) {
              rule({"*"}, {Act::kClaim}, {"*"}, {"other"})});
   AccessRule of_role;
   of_role.members = {AgentId("w-1"), AgentId("boss")};
-  of_role.allow = {Act::kWrite};
+  of_role.allow.push_back(Act::kWrite);
   BOOST_REQUIRE(some.add(of_role));
   BOOST_TEST(of(some, "w-1")->allows(Act::kRead, "a/x"));
   BOOST_TEST(of(some, "w-1")->allows(Act::kRead, "b"));
@@ -55,7 +55,7 @@ BOOST_AUTO_TEST_CASE(members_of_roles_are_names_and_not_patterns) {
   AccessRules some;
   AccessRule of_role;
   of_role.members = {AgentId("*")};
-  of_role.allow = {Act::kRead};
+  of_role.allow.push_back(Act::kRead);
   BOOST_REQUIRE(some.add(of_role));
   BOOST_TEST(!of(some, "a")->allows(Act::kRead, "k"));
   BOOST_TEST(some.of_all(SwarmId("s"))->nothing(Act::kRead));

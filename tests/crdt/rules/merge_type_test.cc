@@ -109,7 +109,7 @@ const Field* field_of(const Map& map, const std::string& name, ValueType type) {
   return map.fields.find(FieldId{name, type});
 }
 template <typename T>
-const T& in_field(const Map& map, const std::string& name, ValueType type) {
+const T& in_field(const Map& map, const char* name, ValueType type) {
   const Field* field = field_of(map, name, type);
   BOOST_REQUIRE(field != nullptr);
   return std::get<T>(field->value->value);

@@ -45,7 +45,7 @@ BOOST_AUTO_TEST_CASE(a_daily_window_keeps_its_local_time_when_the_clocks_change)
 
 BOOST_AUTO_TEST_CASE(a_window_across_midnight_belongs_to_its_first_day_and_ends_by_the_clock) {
   TimeWindow night = daily_in_berlin(22h, 6h);
-  night.weekdays = {kSaturday};
+  night.weekdays.push_back(kSaturday);
   BOOST_TEST(edges(night, 2024y / 3 / 30) == "+21 -26 ");
   night.every = {};
   BOOST_TEST(edges(night, 2024y / 10 / 26) == "+20 -27 ");
