@@ -1,7 +1,5 @@
 # The program `waggle`. It links the inner libraries, since resolving libwaggle.so slows every start.
 # Everything but main() is a library of its own, so that the tests link the same parts.
-find_package(CLI11 REQUIRED)
-find_package(tomlplusplus REQUIRED)
 
 # A library of its own, so that a new commit recompiles one short file.
 set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/source_commit.cc")

@@ -1,6 +1,4 @@
 # Failover and shards. Only the program links this. It loads libpq on first use.
-pkg_check_modules(libpq REQUIRED libpq)
-
 waggle_sources(sources)
 add_library(waggle_cluster STATIC ${sources})
 target_link_libraries(waggle_cluster

@@ -1,10 +1,3 @@
-pkg_check_modules(geographiclib REQUIRED IMPORTED_TARGET GLOBAL geographiclib)
-find_path(WAGGLE_CCTZ_INCLUDE cctz/time_zone.h REQUIRED)
-find_library(WAGGLE_CCTZ cctz REQUIRED)
-find_program(WAGGLE_ZIC zic PATHS /usr/sbin REQUIRED)
-find_file(WAGGLE_TZDATA tzdata.zi PATHS /usr/share/zoneinfo REQUIRED
-  DOC "The time zone database to compile in")
-
 set(zones "${CMAKE_CURRENT_BINARY_DIR}/time_zone_data.cc")
 add_custom_command(OUTPUT "${zones}"
   COMMAND ${CMAKE_COMMAND} "-DZIC=${WAGGLE_ZIC}" "-DTZDATA=${WAGGLE_TZDATA}" "-DOUTPUT=${zones}"

@@ -1,7 +1,5 @@
 # waggle_test() and waggle_fuzz() for the folders below, which mirror the folders of the sources.
 
-find_package(Boost 1.74 REQUIRED COMPONENTS unit_test_framework)
-
 # In a unity build GCC takes the test files for headers, whose classes may not hold what is unnamed.
 add_compile_options("$<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>")
 
@@ -15,9 +13,7 @@ waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle
 # What `./dev fast` builds.
 add_custom_target(waggle_fast_tests)
 
-# The system's Python comes first: PATH may lead to a wrapper that is slow to start. Scripts that
-# call python3 find it through the link.
-find_program(WAGGLE_PYTHON3 python3 HINTS /usr/bin REQUIRED)
+# Scripts that call python3 find the system's Python through this link.
 file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/bin")
 file(CREATE_LINK "${WAGGLE_PYTHON3}" "${CMAKE_CURRENT_BINARY_DIR}/bin/python3" SYMBOLIC)
 # The interpreter and PYTHONPATH of the tests, with the Python package if it is built.

@@ -1,8 +1,4 @@
 # Only the program links this, so that the library and the Python module do not need OpenSSL.
-set(Boost_USE_STATIC_LIBS ON)
-find_package(Boost 1.74 REQUIRED COMPONENTS context)
-find_package(OpenSSL 3 REQUIRED)
-
 waggle_sources(sources)
 add_library(waggle_http STATIC EXCLUDE_FROM_ALL ${sources})
 target_compile_definitions(waggle_http PRIVATE WAGGLE_VERSION="${PROJECT_VERSION}")
