@@ -1,8 +1,6 @@
 # `waggle_bench`: what the README of this folder explains. It takes Waggle from libwaggle.so like any
 # program, and beside it ZeroMQ and RocksDB themselves for the bare baselines.
-find_package(ZLIB REQUIRED)
-
-add_executable(waggle_bench EXCLUDE_FROM_ALL)
+add_executable(waggle_bench)
 target_sources(waggle_bench PRIVATE
   measure_hops.cc measure_stalls.cc
   measure_presence.cc measure_realtime.cc measure_watches.cc presence_agent.cc redis.cc
@@ -11,8 +9,10 @@ target_sources(waggle_bench PRIVATE
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc
   measure_subscriptions.cc measure_trees.cc process.cc report.cc summary.cc swarm.cc trace.cc)
 waggle_apart(measure_stalls.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
+set_source_files_properties(report.cc PROPERTIES COMPILE_DEFINITIONS
+  "WAGGLE_BUILD=\"$<CONFIG>, $<IF:$<STREQUAL:${WAGGLE_PROFILE},use>,with,without> a profile\"")
 target_link_libraries(waggle_bench PRIVATE waggle_allocator
-  waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd ZLIB::ZLIB RocksDB::rocksdb-shared Threads::Threads)
+  waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd PkgConfig::zlib RocksDB::rocksdb-shared Threads::Threads)
 
 # Speed is measured by `./dev bench`; this only shows that the program works.
 if(WAGGLE_BUILD_TESTS)

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::size_t kChanged = 10;
 constexpr std::size_t kValueBytes = 1'024;
-constexpr double kGoal = 1.2;
+constexpr double kDeltaBytesGoal = 1.2;
 
 struct Pulled {
   double micros = 0;
@@ -85,8 +85,8 @@ void measure_delta(Run& run) {
                 .unit = "B"};
       bytes.baseline = pulled.records;
       bytes.ratio = pulled.wire / pulled.records;
-      bytes.goal = fmt::format("at most {}", kGoal);
-      bytes.reached = *bytes.ratio <= kGoal;
+      bytes.goal = fmt::format("at most {}", kDeltaBytesGoal);
+      bytes.reached = *bytes.ratio <= kDeltaBytesGoal;
       bytes.parts.emplace_back("keys and values alone", with_unit(pulled.values, "B"));
       bytes.parts.emplace_back("ratio to them", fmt::format("{:.2f}", pulled.wire / pulled.values));
       run.report.add(std::move(bytes));

@@ -94,6 +94,7 @@ std::vector<std::pair<std::string, std::string>> machine(const std::string& dire
   return {{"processor", first_line_with("/proc/cpuinfo", "model name")},
           {"cores", std::to_string(sysconf(_SC_NPROCESSORS_ONLN))},
           {"kernel", name.release},
+          {"build", WAGGLE_BUILD},
           {"load_before", load_average()},
           {"data",
            directory + (memory ? " (in memory: a sync costs nothing, figures mean little)" : "")}};
