@@ -9,8 +9,9 @@ from pathlib import Path
 from shared_libraries import output
 
 # Header-only and static libraries, whose code is inside our binaries.
-COMPILED_IN = ("cppzmq-dev", "libboost1.74-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev",
-               "libvalijson-dev", "nlohmann-json3-dev", "pybind11-dev", "tzdata")
+COMPILED_IN = ("cppzmq-dev", "libcli11-dev", "libre2-dev", "librocksdb-dev", "nlohmann-json3-dev",
+               "pybind11-dev", "tzdata")
+BOOST_HEADER = Path("/usr/include/boost/version.hpp")  # its package has the version in its name
 COMMON_LICENCES = Path("/usr/share/common-licenses")
 INTRODUCTION = """\
 Third-party software in this package
@@ -52,7 +53,7 @@ def section(title: str, text: str) -> str:
 
 
 def third_party_notices(libraries: Iterable[Path], remark: str = "") -> str:
-    packages = sorted({*COMPILED_IN, *map(package_of, libraries)})
+    packages = sorted({*COMPILED_IN, *map(package_of, [BOOST_HEADER, *libraries])})
     copyrights = {source_of(package): copyright_of(package) for package in packages}
     text = "".join(section(source, copyrights[source]) for source in sorted(copyrights))
     # Debian's files refer to the common licences by path. The LGPL 3 builds on the GPL 3.

@@ -1,6 +1,7 @@
 """Copies the shared libraries that binaries need into a private folder."""
 
 import hashlib
+import platform
 import re
 import shutil
 import subprocess
@@ -11,8 +12,8 @@ from pathlib import Path
 SYSTEM = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util|stdc\+\+|gcc_s))\.so")
 # Waggle opens these by name when it needs them (runtime/io/shared_library.h).
 LOADED_ON_DEMAND = ("libpq.so.5", "libczmq.so.4")
-# The oldest glibc that distributions ship together with GCC 12's libstdc++.
-OLDEST_GLIBC = (2, 35)
+# By GCC version, the oldest glibc that distributions ship together with its libstdc++.
+OLDEST_GLIBC = {"12": "2.35", "14": "2.39"}
 
 
 def output(*command: str | Path) -> str:
@@ -80,4 +81,5 @@ def bundle(binaries: dict[Path, list[str]], folder: Path) -> list[Path]:
 def required_glibc(binaries: Iterable[Path]) -> tuple[int, int]:
     versions = re.findall(r"Name: GLIBC_(\d+)\.(\d+)",
                           output("readelf", "--version-info", "--wide", *binaries))
-    return max([OLDEST_GLIBC, *((int(major), int(minor)) for major, minor in versions)])
+    oldest = OLDEST_GLIBC.get(output("g++", "-dumpversion").strip(), platform.libc_ver()[1])
+    return max((int(major), int(minor)) for major, minor in [oldest.split(".")[:2], *versions])
