@@ -20,7 +20,8 @@ VERSION = re.findall(r"project\(waggle VERSION (\S+)", (ROOT / "CMakeLists.txt")
 
 def cmake(*arguments: str | Path) -> None:
     if shutil.which("cmake") is None or subprocess.call(["cmake", *arguments]) != 0:
-        sys.exit("the CMake build failed; it needs the packages in packaging/apt-packages.txt")
+        sys.exit("the CMake build failed; it needs the packages in packaging/apt-packages.txt "
+                 "and apt-packages-python.txt")
 
 
 class CMakeBuild(build_ext):  # type: ignore[misc]

@@ -1,4 +1,4 @@
-# Profile-guided optimization with GCC, which ./dev package and ./dev bench use: build with
+# Profile-guided optimization with GCC, for ./dev package and ./dev bench --profile: build with
 # WAGGLE_PROFILE=generate, run packaging/train_profile.py, and build with WAGGLE_PROFILE=use. Both
 # builds need the same directory, because GCC keeps each profile beside its object file.
 

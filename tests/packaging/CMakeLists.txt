@@ -1,0 +1,2 @@
+waggle_python_tests(packaging "CMAKE=${CMAKE_COMMAND}" "CXX=${CMAKE_CXX_COMPILER}"
+  "CMAKE_GENERATOR=${CMAKE_GENERATOR}")
