@@ -13,6 +13,9 @@ set_source_files_properties(report.cc PROPERTIES COMPILE_DEFINITIONS
   "WAGGLE_BUILD=\"$<CONFIG>, $<IF:$<STREQUAL:${WAGGLE_PROFILE},use>,with,without> a profile\"")
 target_link_libraries(waggle_bench PRIVATE waggle_allocator
   waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd PkgConfig::zlib RocksDB::rocksdb-shared Threads::Threads)
+if(WAGGLE_SANITIZE)
+  set_target_properties(waggle_bench PROPERTIES EXCLUDE_FROM_ALL ON)
+endif()
 
 # Speed is measured by `./dev bench`; this only shows that the program works.
 if(WAGGLE_BUILD_TESTS)

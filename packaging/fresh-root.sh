@@ -138,9 +138,9 @@ for command in "${commands[@]}"; do
     "${as_root[@]}" unshare --mount --pid --fork --kill-child "$script" --enter "$root" "$cache" \
         "${proxies[@]}" NODE_EXTRA_CA_CERTS=/etc/ssl/host.pem ./dev "${words[@]}" </dev/null 2>&1 |
         tee "$scratch/log" || die "$release: ./dev $command failed"
-    # Those of the compiler, the linker, CMake and Python.
-    if grep -E '(:[0-9]+|\bld|\bmold|\bcc1plus): warning: |^(CMake|CPack) (Deprecation )?Warning|[a-z]Warning: ' \
-        "$scratch/log" >&2; then
+    # apt's tools warn about the manual pages and terminal that a minimal system lacks.
+    if grep -E ': warning: |^(CMake|CPack) (Deprecation )?Warning|[a-z]Warning: ' "$scratch/log" |
+        grep -vE '^(update-alternatives|update-rc.d|dpkg): ' >&2; then
         die "$release: ./dev $command printed the warnings above"
     fi
     say "$release: ./dev $command passed in $((SECONDS - started)) s"

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that the lists name and this machine lacks, without starting or
-# enabling their services. A list has one package on each line, and comments after "#".
+# Installs the Debian packages that the lists name and this machine lacks. No service starts, and
+# the listed servers do not start at boot. A list has one package on each line, and comments after "#".
 set -euo pipefail
 
-policy=/usr/sbin/policy-rc.d
+policy="${DPKG_ROOT:-}/usr/sbin/policy-rc.d"
+init_scripts="${DPKG_ROOT:-}/etc/init.d"
 as_root=()
 
 say() { printf 'dev: %s\n' "$*" >&2; }
@@ -21,7 +22,6 @@ is_installed() {
 # installation, so it does no harm if it is left behind. A policy of the administrator stays.
 forbid_starting_services() {
     [[ ! -e $policy ]] || grep -qs WAGGLE_INSTALLING "$policy" || return 0
-    trap '"${as_root[@]}" rm -f "$policy"' EXIT
     "${as_root[@]}" tee "$policy" >/dev/null <<'END'
 #!/bin/sh
 [ -z "$WAGGLE_INSTALLING" ] || exit 101
@@ -29,18 +29,22 @@ END
     "${as_root[@]}" chmod 755 "$policy"
 }
 
-enabled_units() {
-    [[ -d /run/systemd/system ]] || return 0
-    systemctl list-unit-files --state=enabled --no-legend | cut -d ' ' -f 1 | sort
+list_services() {
+    [[ ! -d $init_scripts ]] || ls "$init_scripts"
 }
 
-# disable_units_except UNITS: the others would start at the next boot.
-disable_units_except() {
-    local -a added
-    mapfile -t added < <(comm -13 <(printf '%s\n' "$1") <(enabled_units))
-    [[ ${#added[@]} -gt 0 ]] || return 0
-    say "disabling the new services: ${added[*]}"
-    "${as_root[@]}" systemctl disable --quiet --now "${added[@]}"
+# Disables each new service that belongs to a listed package, as etcd does to etcd-server.
+# update-rc.d and service also work with systemd.
+finish_installation() {
+    local service
+    if grep -qs WAGGLE_INSTALLING "$policy"; then "${as_root[@]}" rm -f "$policy"; fi
+    for service in $(list_services | grep -vxF "$earlier_services"); do
+        [[ " ${missing[*]} " == *" $service"[\ -]* ]] || continue
+        say "disabling the new service $service"
+        # An administrator's policy may have let it start.
+        "${as_root[@]}" service "$service" stop >/dev/null 2>&1 || true
+        "${as_root[@]}" update-rc.d "$service" disable >&2 || say "$service may start at boot"
+    done
 }
 
 apt_get() {
@@ -66,10 +70,9 @@ dev: installing them needs root or sudo; as root, run: $0 $*"
 fi
 say "installing: ${missing[*]}"
 apt_get update || die "apt-get update failed; check the network and apt's sources"
+earlier_services="$(list_services)"
+trap finish_installation EXIT
 forbid_starting_services
-units="$(enabled_units)"
-status=0
 # --no-remove: Debian has pairs of packages where one silently removes the other.
-apt_get install -y --no-remove --no-install-recommends "${missing[@]}" || status=$?
-disable_units_except "$units"
-[[ $status -eq 0 ]] || die "could not install: ${missing[*]}"
+apt_get install -y --no-remove --no-install-recommends "${missing[@]}" ||
+    die "could not install: ${missing[*]}"

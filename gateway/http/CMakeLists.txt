@@ -7,9 +7,10 @@ target_link_libraries(waggle_http
   PRIVATE waggle_dashboard Boost::context Boost::headers OpenSSL::SSL)
 set_target_properties(waggle_http PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 waggle_apart(transport/fiber_context.cc transport/request_parser.cc)
-if(WAGGLE_SANITIZE MATCHES "address|thread")  # see the comment in this source
+# See the comment on sanitizers in this source.
+if("-fsanitize=${WAGGLE_SANITIZE} ${CMAKE_CXX_FLAGS}" MATCHES "-fsanitize=[^ ]*(address|thread)")
   set_source_files_properties(transport/fiber_context.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON
     COMPILE_OPTIONS -fno-sanitize=all
-    COMPILE_DEFINITIONS "WAGGLE_$<IF:$<STREQUAL:${CMAKE_MATCH_0},address>,ASAN,TSAN>")
+    COMPILE_DEFINITIONS "WAGGLE_$<IF:$<STREQUAL:${CMAKE_MATCH_1},address>,ASAN,TSAN>")
 endif()
 waggle_use_precompiled(waggle_pch waggle_http)

@@ -12,13 +12,18 @@ SCRIPT = Path(__file__).resolve().parents[2] / "packaging/install-packages.sh"
 class InstallPackages(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in "awk", "bash", "comm", "cut", "env", "grep", "sort":
+        for name in "awk", "bash", "chmod", "env", "grep", "ls", "rm", "tee", "touch":
             (self.folder / name).symlink_to(shutil.which(name))
+        self.root = self.folder / "root"
+        for name in "usr/sbin", "etc/init.d":
+            (self.root / name).mkdir(parents=True)
+        self.policy = self.root / "usr/sbin/policy-rc.d"
         self.program("id", "echo 1000")
-        self.program("sudo", 'if [ "$1" = env ]; then exec "$@"; fi')
-        self.program("systemctl", "")
+        self.program("sudo", 'exec "$@"')
+        self.program("service", "")
+        self.program("update-rc.d", 'echo "update-rc.d $*"')
         self.program("dpkg-query", '[ "$4" = present ] && echo installed')
-        self.program("apt-get", 'echo "apt-get $* ($WAGGLE_INSTALLING)"')
+        self.program("apt-get", 'echo "apt-get $*"')
 
     def program(self, name, text):
         (self.folder / name).write_text(f"#!/bin/sh\n{text}\n")
@@ -28,15 +33,15 @@ class InstallPackages(unittest.TestCase):
         files = [self.folder / f"{number}.txt" for number in range(len(lists))]
         for file, text in zip(files, lists):
             file.write_text(text)
-        done = subprocess.run([SCRIPT, *files], env={"PATH": str(self.folder)}, text=True,
-                              capture_output=True)
+        done = subprocess.run([SCRIPT, *files], text=True, capture_output=True,
+                              env={"PATH": str(self.folder), "DPKG_ROOT": str(self.root)})
         self.assertEqual(done.stdout, "")
         return done.returncode, done.stderr
 
     def test_the_missing_packages_of_all_lists_are_installed_at_once(self):
         status, said = self.install("# tools\npresent\n\none  # a comment", "two\r\n")
         self.assertEqual(status, 0, said)
-        self.assertIn("install -y --no-remove --no-install-recommends one two (1)\n", said)
+        self.assertIn("install -y --no-remove --no-install-recommends one two\n", said)
 
     def test_apt_does_not_run_if_nothing_is_missing(self):
         self.assertEqual(self.install("present\n"), (0, ""))
@@ -46,6 +51,28 @@ class InstallPackages(unittest.TestCase):
         status, said = self.install("one\n")
         self.assertEqual(status, 1)
         self.assertIn("could not install: one", said)
+
+    def test_services_may_not_start_during_the_installation_only(self):
+        self.program("apt-get", f"""[ "$2" = install ] || exit 0
+            {self.policy} one start; echo "ours: $?"
+            env -i {self.policy} one start; echo "others: $?"
+            """)
+        self.assertIn("ours: 101\nothers: 0\n", self.install("one\n")[1])
+        self.assertFalse(self.policy.exists())
+
+    def test_the_policy_of_an_administrator_stays(self):
+        self.policy.write_text("their own")
+        self.assertEqual(self.install("one\n")[0], 0)
+        self.assertEqual(self.policy.read_text(), "their own")
+
+    def test_only_the_new_listed_servers_are_disabled_even_after_a_failure(self):
+        (self.root / "etc/init.d/old").touch()
+        self.program("apt-get", f"""[ "$2" = install ] || exit 0
+            cd {self.root}/etc/init.d && touch dbus etcd haproxy && exit 100""")
+        status, said = self.install("etcd-server\nhaproxy\nold\n")
+        self.assertEqual(status, 1)
+        self.assertEqual([line for line in said.splitlines() if line.startswith("update-rc.d")],
+                         ["update-rc.d etcd disable", "update-rc.d haproxy disable"])
 
     def test_a_user_without_sudo_is_told_what_is_missing(self):
         (self.folder / "sudo").unlink()
