@@ -75,7 +75,7 @@ class RocksdbKeyValues final : public KeyValues {
     if (Status there = directory_.check_in_place(); !there) return there;
     rocksdb::WriteOptions synced;
     synced.sync = true;
-    const rocksdb::Status status = database_->db().Write(synced, &batch);
+    const rocksdb::Status status = database_->write(synced, batch);
     if (status.ok()) return directory_.check_in_place();
     failure_ = directory_.path() +
                ": a write failed and its outcome is unknown until restart: " + status.ToString();

@@ -292,7 +292,7 @@ bool Store::write_batch(const Status& built, bool sync) {
     failure_ = built.error().text;
   } else if (options_.external) {
     if (const Status done = options_.external->write(batch_); !done) failure_ = done.error().text;
-  } else if (const rocksdb::Status status = database_->db().Write(write, &batch_); !status.ok()) {
+  } else if (const rocksdb::Status status = database_->write(write, batch_); !status.ok()) {
     failure_ = options_.path +
                ": a commit failed and will be either complete or absent after a restart: " +
                status.ToString();

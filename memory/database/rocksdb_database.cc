@@ -1,15 +1,18 @@
 #include "memory/database/rocksdb_database.h"
 
 #include <algorithm>
+#include <chrono>
 #include <cstdarg>
 #include <filesystem>
 #include <iterator>
 #include <memory>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include <rocksdb/cache.h>
 #include <rocksdb/env.h>
+#include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
@@ -24,6 +27,8 @@ namespace waggle {
 namespace {
 
 constexpr std::string_view kMeta = "meta";
+// How long a write waits for a flush or compaction after one has run out of space.
+constexpr std::chrono::seconds kStallAfterErrorMax{10};
 
 // The output parameter of DB::Open().
 #if ROCKSDB_MAJOR >= 10
@@ -40,6 +45,16 @@ class NoLog final : public rocksdb::Logger {
   NoLog() : rocksdb::Logger(rocksdb::InfoLogLevel::FATAL_LEVEL) {}
   using rocksdb::Logger::Logv;
   void Logv(const char*, va_list) override {}
+};
+
+// During RocksDB's own recovery from a full disk, version 9 blocks a stalled write until there is
+// space again. RocksdbDatabase::write() recovers instead.
+class NoAutomaticRecovery final : public rocksdb::EventListener {
+ public:
+  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
+                            bool* recovers) override {
+    *recovers = false;
+  }
 };
 
 rocksdb::Slice slice(std::string_view bytes) {
@@ -66,6 +81,7 @@ rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::En
   settings.bytes_per_sync = std::uint64_t{1} << 20;
   settings.allow_concurrent_memtable_write = false;
   settings.info_log = std::make_shared<NoLog>();
+  settings.listeners.push_back(std::make_shared<NoAutomaticRecovery>());
   settings.max_manifest_file_size = std::uint64_t{16} << 20;
   settings.stats_dump_period_sec = 0;
   settings.stats_persist_period_sec = 0;
@@ -403,6 +419,21 @@ rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) cons
   const auto found = std::find(kind_.families.begin(), kind_.families.end(), name);
   WAGGLE_CHECK(found != kind_.families.end(), std::string(name));
   return handles_.at(2 + static_cast<std::size_t>(found - kind_.families.begin()));
+}
+
+rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
+                                       rocksdb::WriteBatch& batch) {
+  // Does nothing unless an error has stopped the database. If that persists, the write reports it.
+  (void)db_->Resume();
+  rocksdb::Status status = db_->Write(options, &batch);
+  if (!status.IsIncomplete()) return status;
+  // Once a compaction has failed, RocksDB refuses a stalled write instead of holding it.
+  const auto deadline = std::chrono::steady_clock::now() + kStallAfterErrorMax;
+  while (status.IsIncomplete() && std::chrono::steady_clock::now() < deadline) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    status = db_->Write(options, &batch);
+  }
+  return status;
 }
 
 Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,

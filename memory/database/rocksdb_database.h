@@ -77,6 +77,11 @@ class RocksdbDatabase {
   // False for an older store that was opened for reading.
   [[nodiscard]] bool has_log() const { return has_log_; }
 
+  // Fails instead of waiting for space on a full disk. Works again once a flush that ran out of
+  // space can be repeated.
+  [[nodiscard]] rocksdb::Status write(const rocksdb::WriteOptions& options,
+                                      rocksdb::WriteBatch& batch);
+
   using Visit = std::function<Status(std::string_view key, std::string_view value)>;
   // Every row with begin <= key < end (empty: no end), in order, until `visit` fails. `at`: as of
   // that moment, null: of now.

@@ -210,7 +210,7 @@ Result<ShardPosition> RocksdbShardCopy::read_position(const rocksdb::Snapshot* a
 }
 
 Status RocksdbShardCopy::write_rows(rocksdb::WriteBatch& batch) {
-  const rocksdb::Status written = database_->db().Write(rocksdb::WriteOptions(), &batch);
+  const rocksdb::Status written = database_->write(rocksdb::WriteOptions(), batch);
   if (written.ok()) return {};
   return failed(Code::kUnavailable, directory_.path() + ": cannot write: " + written.ToString());
 }

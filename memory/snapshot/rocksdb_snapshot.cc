@@ -110,7 +110,7 @@ class RowImport {
   [[nodiscard]] Status write() {
     rocksdb::WriteOptions options;
     options.disableWAL = true;
-    const rocksdb::Status status = database_.db().Write(options, &batch_);
+    const rocksdb::Status status = database_.write(options, batch_);
     batch_.Clear();
     if (status.ok()) return {};
     return failed(Code::kUnavailable, "the store cannot be written: " + status.ToString() +

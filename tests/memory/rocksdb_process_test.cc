@@ -148,6 +148,25 @@ BOOST_AUTO_TEST_CASE(a_full_disk_loses_nothing_and_can_still_be_read) {
   for (const std::size_t bytes : {100, 3'000, 20'000}) fill_and_recover(bytes);
 }
 
+BOOST_AUTO_TEST_CASE(a_commit_works_once_there_is_space_for_a_flush_that_failed) {
+  const Scratch scratch;
+  const std::string disk = scratch.root() + "/disk";
+  const SmallDisk mounted(disk, "size=32m");
+  if (!mounted.mounted()) return;
+  const RocksdbOptions options = options_for(disk + "/store");
+  const std::size_t bytes = 900'000;  // more than the space that closing the log gives back
+  {
+    const auto store = open_store(options);
+    BOOST_REQUIRE(store->commit(known_commit(1, bytes)) == CommitResult::kDone);
+    write_file(disk + "/ballast", std::string(std::size_t{32} << 20, 'x'));  // as much as fits
+    BOOST_REQUIRE(!store->compact());
+    fs::remove(disk + "/ballast");
+    BOOST_TEST(store->commit(known_commit(2, bytes)) == CommitResult::kDone, store->failure());
+    BOOST_TEST(store->compact().has_value());
+  }
+  BOOST_TEST(head_of(*open_store(options), bytes) == 2U);
+}
+
 BOOST_AUTO_TEST_CASE(a_read_only_file_system_is_refused) {
   const Scratch scratch;
   const std::string disk = scratch.root() + "/disk";
