@@ -7,6 +7,8 @@ import textwrap
 import waggle
 from program import PATIENCE, Case, main
 
+# Since version 3.12, Python warns about every fork in a process that has threads.
+PYTHON = [sys.executable, "-W", "ignore:This process (pid=:DeprecationWarning"]
 PRELUDE = """
 import asyncio, os, signal, sys, threading, time, waggle
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -24,7 +26,7 @@ WAITS = [lambda: ada.task_claim(wait=600), lambda: next(ada.changes("quiet"), No
 
 class ProcessTest(Case):
     def check(self, script, output=""):
-        done = subprocess.run([sys.executable, "-c", PRELUDE + textwrap.dedent(script)], text=True,
+        done = subprocess.run([*PYTHON, "-c", PRELUDE + textwrap.dedent(script)], text=True,
                               cwd=self.directory, capture_output=True, timeout=PATIENCE)
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, output, ""))
 
@@ -112,7 +114,7 @@ class ProcessTest(Case):
         """Runs a script that forks and is killed. Its child lives until the test ends."""
         script = (f"import os, sys, waggle; {script}; "
                   "os.fork() or (sys.stdin.read(), os._exit(0)); os.kill(os.getpid(), 9)")
-        parent = subprocess.Popen([sys.executable, "-uc", script], cwd=self.directory, text=True,
+        parent = subprocess.Popen([*PYTHON, "-uc", script], cwd=self.directory, text=True,
                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.addCleanup(parent.stdout.close)
         self.addCleanup(parent.stdin.close)

@@ -3,6 +3,8 @@ project(consumer LANGUAGES CXX)
 
 if(WAGGLE_GIT_URL OR FETCHCONTENT_SOURCE_DIR_WAGGLE)
   include(FetchContent)
+  set(WAGGLE_GIT_URL "${FETCHCONTENT_SOURCE_DIR_WAGGLE}" CACHE STRING "Waggle's repository")
+  set(WAGGLE_GIT_TAG main CACHE STRING "The commit to fetch")
   FetchContent_Declare(waggle GIT_REPOSITORY "${WAGGLE_GIT_URL}" GIT_TAG "${WAGGLE_GIT_TAG}")
   set(build_type "${CMAKE_BUILD_TYPE}")
   FetchContent_MakeAvailable(waggle)
