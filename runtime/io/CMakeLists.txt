@@ -6,5 +6,7 @@ target_link_libraries(waggle_io
 waggle_apart(addresses/beacon.cc addresses/beacon_socket.cc)  # czmq.h defines many macros
 if(libczmq_FOUND)
   set_source_files_properties(addresses/beacon_socket.cc PROPERTIES
-    COMPILE_DEFINITIONS WAGGLE_HAVE_CZMQ INCLUDE_DIRECTORIES "${libczmq_INCLUDE_DIRS}")
+    COMPILE_DEFINITIONS WAGGLE_HAVE_CZMQ)
+  # On a source file, CMake would also pass /usr/include, which breaks the standard library.
+  target_include_directories(waggle_io SYSTEM PRIVATE ${libczmq_INCLUDE_DIRS})
 endif()
