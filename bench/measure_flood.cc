@@ -186,7 +186,7 @@ void measure(Run& run, const std::string& name, bool questions,
   row.baseline = median(without);
   row.ratio = median(ratios);
   if (limit || questions) {
-    row.goal = "2";
+    row.goal = fmt::format("{}", kGoal);
     row.reached = *row.ratio <= kGoal && median(ratios_99) <= kGoal;
   }
   row.parts.emplace_back("99th percentile without", with_unit(p99_of(without), "us"));

@@ -67,7 +67,7 @@ RecordPtr View::with(const Key& key, const std::vector<const Pending*>& writes) 
     if (RecordPtr committed = replica().find(key)) return committed;
     std::erase_if(mutations,
                   [](const Mutation* one) { return changes_task(one->entries.front().op); });
-    if (mutations.size() > 1) mutations.resize(1);
+    if (!mutations.empty()) mutations.erase(mutations.begin() + 1, mutations.end());
   }
   if (!own_view_) own_view_.emplace(agent_);
   return own_view_->of(key, replica().find(key), mutations);

@@ -82,7 +82,8 @@ void RequestParser::copy_head() {
   for (const auto& field : message) {
     const auto [entry, added] =
         head_.headers.try_emplace(lower_case(std::string(field.name_string())));
-    entry->second += (added ? "" : ",") + std::string(field.value());
+    if (!added) entry->second += ',';
+    entry->second.append(field.value().data(), field.value().size());
   }
 }
 
