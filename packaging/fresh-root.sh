@@ -8,13 +8,19 @@ checkout="${script%/*/*}"
 
 usage() {
     cat <<'END'
-usage: ./dev fresh [--keep] RELEASE [COMMAND...]
+usage: ./dev fresh [--keep] RELEASE [COMMAND]...
+
+Installs a minimal Debian system in a temporary directory, and runs ./dev there as an ordinary user.
+It needs root or sudo and a network, and fails if a command fails or prints a build warning. The demo
+and the tests take about 40 minutes on two cores.
 
 RELEASE is a Debian release, such as bookworm (12) or trixie (13). Each COMMAND holds the arguments of
 one ./dev call, such as package or 'bench --quick'. The default is: demo test. They run on a copy of this
 checkout, with its uncommitted changes and without the files that git ignores.
 
   --keep           do not delete the root afterwards
+
+Environment:
   TMPDIR           where the root is made (default: /var/tmp); it needs up to 10 GB
   DEBIAN_MIRROR    the mirror to install from (default: that of debootstrap)
   CCACHE_DIR       a compiler cache to use in the root (default: an empty one)
