@@ -5,3 +5,4 @@ waggle_long_tests("^cluster_")
 
 waggle_sources(sources)
 waggle_test(NAME cluster_test SOURCES ${sources} LIBS waggle_cluster LABEL integration)
+waggle_set_tests("^cluster_partition_test$" SKIP_RETURN_CODE 77)  # it needs root

@@ -48,7 +48,9 @@ class SmallDisk:
         (self.path / "filling").unlink()
 
     def grow(self, size):
-        subprocess.run(["mount", "-o", f"remount,size={size}", str(self.path)], check=True)
+        # The listed options name the owner by an id that is not valid in a user namespace.
+        subprocess.run(["mount", "--options-mode", "ignore", "-o", f"remount,size={size}",
+                        str(self.path)], check=True)
 
     def free_bytes(self):
         found = os.statvfs(self.path)
