@@ -32,7 +32,7 @@ class Configure(unittest.TestCase):
     def test_a_bare_system_is_told_every_package_that_dev_would_install(self):
         listed = re.findall(r"^[^#\s]+", (ROOT / "packaging/apt-packages.txt").read_text(), re.M)
         named = self.missing_packages(
-            "-DCMAKE_DISABLE_FIND_PACKAGE_PkgConfig=ON", "-DWAGGLE_CAPNP=OFF",
+            "-DPKG_CONFIG_EXECUTABLE=OFF", "-DWAGGLE_CAPNP=OFF",
             "-DCMAKE_FIND_ROOT_PATH=/nonexistent",
             *(f"-DCMAKE_FIND_ROOT_PATH_MODE_{kind}=ONLY"
               for kind in ("INCLUDE", "LIBRARY", "PACKAGE")))
