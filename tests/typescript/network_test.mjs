@@ -5,6 +5,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
 import { PATIENCE, scenario, until } from "./fixture.mjs";
@@ -132,7 +134,12 @@ await scenario("a membership outlasts a pause of its server", async (swarm) => {
 });
 
 await scenario("a server that accepts connections but never answers is skipped", async (swarm) => {
-  const silent = createServer((socket) => socket.unref().on("error", () => {})).unref();
+  const sockets = [];
+  const silent = createServer((socket) => sockets.push(socket.unref().on("error", () => {})));
+  silent.unref();
+  // Node 18 no longer aborts a request after a garbage collection.
+  setFlagsFromString("--expose-gc");
+  silent.on("connection", () => setTimeout(runInNewContext("gc"), 100));
   await once(silent.listen(0, "127.0.0.1"), "listening");
   const url = [`http://127.0.0.1:${silent.address().port}`, swarm.directUrl];
   await swarm.client().put("plan", 1);
@@ -141,6 +148,7 @@ await scenario("a server that accepts connections but never answers is skipped",
     swarm.client({ url }).incr("visits"),
     swarm.agent("ada", { url }).then((ada) => ada.incr("visits")),
   ]);
+  for (const socket of sockets) socket.destroy();
   assert.deepEqual([change.value.value, await swarm.client().get("visits")], [1, 2]);
 });
 

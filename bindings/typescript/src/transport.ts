@@ -119,7 +119,8 @@ export class Transport {
     const cache = method === "GET" ? "no-store" : "default";
     const options: RequestInit = { method, headers, body, signal, cache, keepalive };
     try {
-      return await fetch(url, { ...options, redirect: "manual" });
+      // Node 18 ignores the signal after a garbage collection.
+      return await abortable(fetch(url, { ...options, redirect: "manual" }), signal);
     } catch (error) {
       throw this.networkError(error, signal);
     }
