@@ -62,6 +62,7 @@ def add_python(root: MinimalRoot, python: Path) -> Path:
     if prefix == Path("/usr"):
         root.add(library)
         root.add(Path("/usr/share/python-wheels"))  # where Debian keeps pip for ensurepip
+        root.add(Path("/etc/ssl/certs/ca-certificates.crt"))  # which its pip loads even offline
     else:
         root.add(prefix)
     root.add_binary(python.resolve())
