@@ -92,6 +92,9 @@ class Audit(program.Case):
         self.out("propose", "go north", "--id", "p", "--byzantine", "1", "--write", "plan=north",
                  "--for", "60s", *self.with_key("a"))
 
+        for agent in agents.values():  # a signature covers the proposal that the replica holds
+            agent.ask(op="delta")
+
         def vote(name, stance, id):
             agents[name].send({"op": "vote", "proposal_id": "p", "vote": stance, "id": id})
             return agents[name].wait_for("settled", id=id)
