@@ -179,10 +179,9 @@ class RuleBuilder {
   }
 
   void add_property_names() {
-    const Json* const operand = find("propertyNames");
-    if (operand == nullptr) return;
-    const auto test = [set = document_.index_of.at(operand)](const Json& value,
-                                                             Evaluation& evaluation) {
+    const std::optional<std::size_t> names = set_of("propertyNames");
+    if (!names) return;
+    const auto test = [set = *names](const Json& value, Evaluation& evaluation) {
       if (value.object() == nullptr) return true;
       for (const auto& [name, member] : *value.object()) {
         if (evaluation.spend(steps_for_name(name)) && evaluation.satisfies(set, Json{name}))
@@ -257,10 +256,9 @@ class RuleBuilder {
   }
 
   void add_contains() {
-    const Json* const operand = find("contains");
-    if (operand == nullptr) return;
-    const auto has_matches = [set = document_.index_of.at(operand)](std::size_t count,
-                                                                    bool wanted) {
+    const std::optional<std::size_t> contained = set_of("contains");
+    if (!contained) return;
+    const auto has_matches = [set = *contained](std::size_t count, bool wanted) {
       return [=](const Json& value, Evaluation& evaluation) {
         if (value.array() == nullptr) return true;
         std::size_t found = 0;
