@@ -112,6 +112,17 @@ class TeamTest(program.Case):
         self.ada.put("plan", model(day="2030-01-31"))
         self.assertEqual(self.ada.get("plan"), {"day": "2030-01-31"})
 
+    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "pydantic is not installed")
+    def test_the_sets_of_a_model_are_sorted(self) -> None:
+        pydantic = importlib.import_module("pydantic")
+        model = pydantic.create_model("Teams", teams=(dict[str, list[set[str]]], ...))
+        self.ada.put("teams", model(teams={"north": [set("qwertzuiop")]}))
+        self.assertEqual(self.ada.get("teams"), {"teams": {"north": [sorted("qwertzuiop")]}})
+
+    def test_a_set_of_items_without_an_order_is_sorted(self) -> None:
+        self.ada.put("mixed", {"items": {"b", 1, frozenset("yx"), "a"}})
+        self.assertEqual(self.ada.get("mixed"), {"items": ["a", "b", 1, ["x", "y"]]})
+
     def test_keys_of_dicts_are_encoded_like_values(self) -> None:
         color = enum.Enum("color", {"RED": "red"})
         day, one = datetime.date(2030, 1, 31), uuid.UUID(int=1)

@@ -2,7 +2,8 @@
 
 import dataclasses
 import functools
-from collections.abc import Callable, Mapping
+import json
+from collections.abc import Callable, Collection, Iterable, Mapping, Set
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -33,7 +34,34 @@ def encode(value: Any) -> object:
                         "see waggle.register_encoder()")
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    return value.model_dump(mode="json") if hasattr(value, "model_dump") else value.dict()
+    if not hasattr(value, "model_dump"):
+        return value.dict()
+    return _with_sorted_sets(value, value.model_dump(mode="json"))
+
+
+def _sorted(items: Iterable[Any]) -> list[Any]:
+    """Orders a set the same way in every process; its own order depends on the hash seed."""
+    encoded: list[Any] = [with_json_keys(item) for item in items]
+    try:
+        return sorted(encoded)
+    except TypeError:
+        return sorted(encoded, key=lambda item: json.dumps(item, sort_keys=True))
+
+
+def _with_sorted_sets(value: Any, dumped: Any) -> object:
+    """Sorts the lists in `dumped` that pydantic has made from sets in `value`."""
+    if getattr(value, "__pydantic_root_model__", False):
+        value = value.root
+    if isinstance(dumped, dict):
+        if is_record(value):
+            return {name: _with_sorted_sets(getattr(value, name, None), item)
+                    for name, item in dumped.items()}
+        if isinstance(value, Mapping) and len(value) == len(dumped):
+            return dict(zip(dumped, map(_with_sorted_sets, value.values(), dumped.values())))
+    elif isinstance(dumped, list) and isinstance(value, Collection) and len(value) == len(dumped):
+        items = list(map(_with_sorted_sets, value, dumped))
+        return _sorted(items) if isinstance(value, Set) else items
+    return dumped
 
 
 def _json_key(key: object) -> object:
@@ -64,8 +92,8 @@ def register_encoder(kind: type[T], encoder: Callable[[T], object]) -> None:
 
 
 encode.register(Mapping, dict)
-encode.register(set, sorted)
-encode.register(frozenset, sorted)
+encode.register(set, _sorted)
+encode.register(frozenset, _sorted)
 encode.register(date, lambda value: value.isoformat())
 encode.register(time, time.isoformat)
 encode.register(timedelta, timedelta.total_seconds)
