@@ -205,7 +205,7 @@ Json element_json(const std::string& element) {
   if (const std::optional<std::string_view> text = object_in(element)) {
     Result<Json> object = parse_json(*text);
     if (object && object->object() != nullptr && !is_binary_element(*object) &&
-        object->canonical() == *text)
+        to_json(*object) == *text)
       return *std::move(object);
   }
   return Json::object({{"base64", to_base64(element)}});

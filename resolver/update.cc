@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/json/json_document.h"
 #include "resolver/json/json_patch.h"
 
 namespace waggle {
@@ -60,6 +61,8 @@ Result<Op> patch_op(const Record* standing, std::vector<std::string> path, Patch
                       to_text(reg.content)));
     document = reg.bytes;
   }
+  const Result<std::string> canonical = canonical_json({}, patch);
+  if (canonical) patch = *canonical;
   Result<std::string> patched = form == PatchForm::kMerge ? apply_merge_patch(document, patch)
                                                           : apply_json_patch(document, patch);
   if (!patched) return std::unexpected(std::move(patched.error()));

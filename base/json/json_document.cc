@@ -138,7 +138,7 @@ Result<std::string> canonical_json(std::string_view key, std::string_view text) 
   if (!document)
     return failed(Code::kRejected,
                   fmt::format("the value of '{}' is not JSON: {}", key, document.error().text));
-  return to_json(*document);
+  return document->canonical();
 }
 
 }  // namespace waggle

@@ -3,8 +3,8 @@
 // A JSON text as a tree that can be built, merged and patched. It is written in two forms. A line
 // keeps the members in the order in which they were added, so that it reads well. The canonical
 // text is what Waggle stores (equal content, equal bytes): members sorted by their bytes, no white
-// space, numbers in their shortest form. One exception: -0.0 is written -0, which is read as the
-// integer 0.
+// space, whole numbers up to 2^53 as integers and others in their shortest form. Older versions
+// stored 100000.0 as 1e+05 and -0.0 as -0; to_json() keeps those spellings, which hashes cover.
 //
 // Safe against what comes from a wire: size and nesting are bounded, so every walk of the tree may
 // recurse; a name that comes twice in one object is refused, since only one of the two could be
@@ -128,9 +128,10 @@ class Json {
 // What it counts against the byte limit of a queue: its strings, and a fixed cost for each value.
 [[nodiscard]] std::size_t json_bytes(const Json& json);
 
-// The canonical text. Bytes that are not UTF-8 stay, so that the parser refuses them later.
+// The canonical text of a value that was stored. Bytes that are not UTF-8 stay, so that the parser
+// refuses them later.
 [[nodiscard]] std::string to_json(const Json& value);
-// That of a text. Errors: kRejected, "the value of 'KEY' is not JSON: ...".
+// The canonical form of a text. Errors: kRejected, "the value of 'KEY' is not JSON: ...".
 [[nodiscard]] Result<std::string> canonical_json(std::string_view key, std::string_view text);
 
 }  // namespace waggle

@@ -64,11 +64,18 @@ void write_json_text(std::string& out, std::string_view text, JsonForm form) {
   out += '"';
 }
 
+// Languages differ in whether 100000.0 and -0.0 are integers, so both are written as one.
+std::string canonical_number(const Json::Number& number) {
+  if (!number.is_real || (number.text != "-0" && !number.text.contains("e+"))) return number.text;
+  const double value = parse_number<double>(number.text).value_or(0);
+  return std::abs(value) <= 0x1p53 ? std::to_string(static_cast<std::int64_t>(value)) : number.text;
+}
+
 void write_json(std::string& out, const Json& json, JsonForm form) {
   if (const bool* flag = json.boolean()) {
     out += *flag ? "true" : "false";
   } else if (const Json::Number* number = json.number()) {
-    out += number->text;
+    out += form == JsonForm::kCanonical ? canonical_number(*number) : number->text;
   } else if (const std::string* text = json.text()) {
     write_json_text(out, *text, form);
   } else if (const Json::Array* items = json.array()) {

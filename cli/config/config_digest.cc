@@ -27,7 +27,7 @@ Json settings_json(const ConfigSection& section) {
 Hash128 digest_of(const ConfigSection& section) {
   Json settings = settings_json(section);
   settings.erase("schema");
-  return hash128(settings.canonical());
+  return hash128(to_json(settings));
 }
 
 Hash128 schema_digest_of(const ConfigSection& policy) {
@@ -38,7 +38,7 @@ Hash128 schema_digest_of(const ConfigSection& policy) {
     if (item.name == "prefix") parts.set(item.name, *text);
     if (item.name == "schema") parts.set(item.name, parse_json(*text).value_or(Json(*text)));
   }
-  return parts.find("schema") == nullptr ? Hash128() : hash128(parts.canonical());
+  return parts.find("schema") == nullptr ? Hash128() : hash128(to_json(parts));
 }
 
 }  // namespace waggle::cli

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/element.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "base/text.h"
@@ -16,6 +17,7 @@
 #include "ops/operation.h"
 #include "ops/queries/records.h"
 #include "ops/table/rows.h"
+#include "ops/value_json.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/time_to_live.h"
@@ -220,6 +222,10 @@ Status build_add(Request& request) {
 Status build_remove(Request& request) {
   auto elements = elements_of(request.arguments.json());
   if (!elements) return std::unexpected(elements.error());
+  // Version 0.3.0 stored some numbers in another spelling.
+  for (const Json& item : *request.arguments.find("elements")->array())
+    if (item.object() != nullptr && !is_binary_element(item))
+      elements->push_back(object_element(to_json(item)));
   if (!elements->empty())
     request.not_found =
         fmt::format("the set '{}' holds none of these elements", shown_key(request));
