@@ -36,6 +36,8 @@ struct MergeRule {
   // Of a receipt: "lww" or "fww", by which the write has the fields that both changed. Empty: what
   // stands has them, or `favor` says.
   std::string fields = {};
+  // Not part of the text: a receipt that an older version made is recognized by its output.
+  bool legacy_json = false;
   friend bool operator==(const MergeRule&, const MergeRule&) = default;
 };
 

@@ -506,7 +506,12 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
         policy = deciding;
       }
     }
-    const Replay made = replay(receipt, *policy, policies);
+    Replay made = replay(receipt, *policy, policies);
+    if (made.output != receipt.output && policy->uses(Strategy::kMerge)) {
+      policy->merging.legacy_json = true;
+      if (Replay older = replay(receipt, *policy, policies); older.output == receipt.output)
+        made = std::move(older);
+    }
     if (!made.output) {
       one = {Verified::kNotRun, made.text};
     } else if (*made.output != receipt.output) {

@@ -25,16 +25,26 @@ std::string name_of(const JsonConflict& conflict) {
   return fmt::format("{} ({})", place, to_text(conflict.kind));
 }
 
+// Numbers are compared by their text, and a stored value may have an older spelling.
+Result<Json> parse_side(const Register& side, const MergeRule& rule) {
+  Result<Json> document = parse_json_document(side.bytes);
+  const bool respell =
+      !rule.legacy_json && (side.bytes.contains("e+") || side.bytes.contains("-0"));
+  if (document && respell) document = parse_json(document->canonical());
+  return document;
+}
+
 std::optional<ThreeWay> merge_documents(const Register& base, const Register& ours,
                                         const Register& theirs, const MergeRule& rule) {
-  const Result<Json> began = parse_json_document(base.bytes);
-  const Result<Json> first = parse_json_document(ours.bytes);
-  const Result<Json> second = parse_json_document(theirs.bytes);
+  const Result<Json> began = parse_side(base, rule);
+  const Result<Json> first = parse_side(ours, rule);
+  const Result<Json> second = parse_side(theirs, rule);
   if (!began || !first || !second) return std::nullopt;
   const bool favors_theirs = rule.favor == MergeFavor::kTheirs;
   JsonMergeOptions options{.favor = JsonFavor::kOurs,
                            .additive_numbers = rule.additive_numbers,
                            .array_keys = rule.array_keys};
+  if (rule.legacy_json) options.array_matching = ArrayMatching::kAlwaysAligned;
   if (rule.unite) {
     options.favor = JsonFavor::kUnion;
   } else if (favors_theirs) {

@@ -103,21 +103,47 @@ class ArrayMerge {
   ArrayMerge(const Json::Array& base, const Json::Array& ours, const Json::Array& theirs)
       : ours_(ours), theirs_(theirs), ids_(base, ours, theirs) {}
 
-  [[nodiscard]] std::optional<Json::Array> run() {
+  // REQUIRES: the three arrays have the same length.
+  [[nodiscard]] bool by_position() {
+    for (std::size_t i = 0; i < ids_.base.size(); ++i)
+      if (!take_piece({i, i, i}, {i + 1, i + 1, i + 1})) return false;
+    return true;
+  }
+
+  [[nodiscard]] bool by_alignment() {
     const std::vector<std::size_t> our_match = matches_of(ids_.base, ids_.ours);
     const std::vector<std::size_t> their_match = matches_of(ids_.base, ids_.theirs);
     Position done;
     for (std::size_t i = 0; i < ids_.base.size(); ++i) {
       if (our_match[i] == kAlone || their_match[i] == kAlone) continue;
       const Position stable{i, our_match[i], their_match[i]};
-      if (!take_piece(done, stable)) return std::nullopt;
-      merged_.push_back(ours_[stable.ours]);
+      if (!take_piece(done, stable)) return false;
+      append(ours_, ids_.ours, stable.ours, stable.ours + 1);
       done = {stable.base + 1, stable.ours + 1, stable.theirs + 1};
     }
-    if (!take_piece(done, {ids_.base.size(), ids_.ours.size(), ids_.theirs.size()}))
-      return std::nullopt;
-    return std::move(merged_);
+    return take_piece(done, {ids_.base.size(), ids_.ours.size(), ids_.theirs.size()});
   }
+
+  // True if an item occurs more often than the base and the additions of both sides explain, which
+  // happens when each side has moved it to another place.
+  [[nodiscard]] bool duplicates_an_item() const {
+    using Counts = std::vector<std::size_t>;
+    const auto count = [kinds = ids_.base.size() + ids_.ours.size() +
+                                ids_.theirs.size()](ItemIds items) {
+      Counts counts(kinds);
+      for (const ItemId id : items) ++counts[id];
+      return counts;
+    };
+    const Counts base = count(ids_.base);
+    const Counts ours = count(ids_.ours);
+    const Counts theirs = count(ids_.theirs);
+    const Counts merged = count(merged_ids_);
+    return std::ranges::any_of(merged_ids_, [&](ItemId id) {
+      return merged[id] + base[id] > std::max(ours[id], base[id]) + std::max(theirs[id], base[id]);
+    });
+  }
+
+  [[nodiscard]] Json::Array take() { return std::move(merged_); }
 
  private:
   // Appends what stands between two positions. False: both sides changed it, differently.
@@ -126,33 +152,47 @@ class ArrayMerge {
     const ItemIds ours = ItemIds(ids_.ours).subspan(from.ours, to.ours - from.ours);
     const ItemIds theirs = ItemIds(ids_.theirs).subspan(from.theirs, to.theirs - from.theirs);
     if (std::ranges::equal(theirs, base) || std::ranges::equal(ours, theirs)) {
-      append(ours_, from.ours, to.ours);
+      append(ours_, ids_.ours, from.ours, to.ours);
     } else if (std::ranges::equal(ours, base)) {
-      append(theirs_, from.theirs, to.theirs);
+      append(theirs_, ids_.theirs, from.theirs, to.theirs);
     } else {
       return false;
     }
     return true;
   }
-  void append(const Json::Array& items, std::size_t from, std::size_t to) {
-    for (std::size_t i = from; i < to; ++i) merged_.push_back(items[i]);
+  void append(const Json::Array& items, ItemIds ids, std::size_t from, std::size_t to) {
+    for (std::size_t i = from; i < to; ++i) {
+      merged_.push_back(items[i]);
+      merged_ids_.push_back(ids[i]);
+    }
   }
 
   const Json::Array& ours_;  // of the caller, for the length of the call
   const Json::Array& theirs_;
   const ArrayIds ids_;
   Json::Array merged_;
+  std::vector<ItemId> merged_ids_;
 };
 
 }  // namespace
 
 std::optional<Json::Array> merge_json_arrays(const Json::Array& base, const Json::Array& ours,
-                                             const Json::Array& theirs, std::size_t& cells) {
-  if (std::max({base.size(), ours.size(), theirs.size()}) > kJsonArrayItemsMax) return std::nullopt;
-  const std::size_t needed = base.size() * (ours.size() + theirs.size());
-  if (needed > cells) return std::nullopt;
-  cells -= needed;
-  return ArrayMerge(base, ours, theirs).run();
+                                             const Json::Array& theirs, std::size_t& cells,
+                                             ArrayMatching matching) {
+  const bool current = matching == ArrayMatching::kCellsOrItems;
+  const bool by_position = current && ours.size() == base.size() && theirs.size() == base.size();
+  if (!by_position) {
+    if (std::max({base.size(), ours.size(), theirs.size()}) > kJsonArrayItemsMax)
+      return std::nullopt;
+    const std::size_t needed = base.size() * (ours.size() + theirs.size());
+    if (needed > cells) return std::nullopt;
+    cells -= needed;
+  }
+  ArrayMerge merge(base, ours, theirs);
+  if (!(by_position ? merge.by_position() : merge.by_alignment()) ||
+      (current && merge.duplicates_an_item()))
+    return std::nullopt;
+  return merge.take();
 }
 
 Json::Array unite_json_arrays(const Json::Array& base, const Json::Array& ours,

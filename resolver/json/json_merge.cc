@@ -10,7 +10,6 @@
 
 #include "base/json/json_number.h"
 #include "base/json/json_pointer.h"
-#include "resolver/json/json_array_merge.h"
 #include "resolver/json/json_keyed_array.h"
 
 namespace waggle {
@@ -179,7 +178,7 @@ class DocumentMerger {
     if (same(sides.ours, sides.theirs)) return *sides.ours->array();
     if (array_of(sides.base) == nullptr) return std::nullopt;
     return merge_json_arrays(*sides.base->array(), *sides.ours->array(), *sides.theirs->array(),
-                             cells_left_);
+                             cells_left_, options_.array_matching);
   }
 
   // Nothing: one of them can't be told apart by the key.

@@ -3,9 +3,9 @@
 // Three-way merge of JSON by path: what `ours` and `theirs` each changed since `base`, in one
 // value. A side that changed wins over one that did not; the same change on both sides is taken
 // once; where both sides hold objects, each member is merged on its own; arrays with a declared key
-// (resolver/json/json_keyed_array.h) are merged as if they were objects, other arrays item by item
-// as diff3 merges lines (Khanna, Kunal and Pierce, "A formal investigation of diff3", 2007). What
-// is left is a conflict, see JsonConflictKind. It decides about its own path only: all else merges.
+// (resolver/json/json_keyed_array.h) are merged as if they were objects, other arrays by position
+// or item by item (resolver/json/json_array_merge.h). What is left is a conflict, see
+// JsonConflictKind. It decides about its own path only: all else merges.
 //
 // Nothing is invented: every member name, every item and, but for sums, every scalar comes from one
 // of the inputs. The result may be larger than either side (at most both together): the caller
@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/json/json_document.h"
+#include "resolver/json/json_array_merge.h"
 
 namespace waggle {
 
@@ -44,6 +45,7 @@ struct JsonMergeOptions {
   // The pointer of an array of objects, and the member by which its items are told apart. A "*" in
   // the pointer is any item of such an array: {"/tasks", "id"}, {"/tasks/*/steps", "name"}.
   std::map<std::string, std::string> array_keys = {};
+  ArrayMatching array_matching = ArrayMatching::kCellsOrItems;
 };
 
 enum class JsonConflictKind : std::uint8_t {

@@ -346,6 +346,24 @@ BOOST_AUTO_TEST_CASE(arrays_are_merged_by_item) {
   check({"[1,2,3,4,5]", "[0,2,3,4]", "[0,2,9,3,4,5]", "[0,2,9,3,4]"});
 }
 
+BOOST_AUTO_TEST_CASE(every_two_changed_cells_of_a_row_stay_in_place) {
+  constexpr unsigned kCells = 7;
+  const auto row = [](unsigned bits) {
+    Json::Array cells;
+    for (unsigned at = 0; at < kCells; ++at) cells.push_back(json((bits >> at & 1) ? "1" : "0"));
+    return to_json(Json(std::move(cells)));
+  };
+  for (unsigned base = 0; base < 1U << kCells; ++base)
+    for (unsigned ours = 1; ours < 1U << kCells; ours <<= 1)
+      for (unsigned theirs = 1; theirs < 1U << kCells; theirs <<= 1)
+        check({row(base), row(base ^ ours), row(base ^ theirs), row(base ^ (ours | theirs))});
+}
+
+BOOST_AUTO_TEST_CASE(an_item_that_both_sides_moved_is_a_conflict) {
+  check({"[1,2,3,4,5,6]", "[3,1,2,4,5,6]", "[1,2,4,5,6,3]", "[3,1,2,4,5,6]", {""}});
+  check({"[1,2,3,4,5,6]", "[3,1,2,4,5,6]", "[1,2,4,5,6,3,7]", "[3,1,2,4,5,6]", {""}});
+}
+
 BOOST_AUTO_TEST_CASE(changes_of_an_array_that_overlap_are_one_conflict_at_the_array) {
   check({R"({"a":[1,2,3]})", R"({"a":[1,7,3]})", R"({"a":[1,8,3]})", R"({"a":[1,7,3]})", {"/a"}});
   check({"[1]", "[1,2]", "[1,3]", "[1,2]", {""}});
