@@ -113,7 +113,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       submitter(step, link, *follower, claims, outbox),
       writes(step, link, *follower, received, claims, outbox, submitter),
       updates(step, *follower, view, received, outbox, writes),
-      rounds(step, link, *follower, view, received, submitter),
+      rounds(step, link, *follower, view, received, submitter, std::move(stored.aux)),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),
@@ -148,6 +148,8 @@ void Agent::Parts::handle(const Event& event) {
     receive_broadcast(broadcast->message);
   } else if (const auto* malformed = std::get_if<Malformed>(&event)) {
     link.handle(*malformed);
+  } else if (const auto* connection = std::get_if<ConnectionChanged>(&event)) {
+    link.handle(*connection);
   } else if (std::holds_alternative<Tick>(event)) {
     step.notify(&Component::tick);
   }

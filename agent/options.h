@@ -37,6 +37,8 @@ struct AgentOptions {
   std::map<std::string, FenceToken> lost_claims = {};
   // Unrelated callers share the agent, so a write carries only the token that its caller gave.
   bool explicit_tokens = false;
+  // The application outlives this agent and has other ways to read, so it may know any version.
+  bool remote_application = false;
 };
 
 }  // namespace waggle

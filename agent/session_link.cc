@@ -12,6 +12,7 @@
 namespace waggle::agent_core {
 namespace {
 
+constexpr std::int64_t kGoodbyeMillis = 400;
 constexpr std::int64_t kHelloMillisMax = 8'000;
 constexpr std::int64_t kAttachMillisMax = 60'000;
 constexpr std::int64_t kForeignProtocolMillis = 5'000;
@@ -138,7 +139,15 @@ void SessionLink::withdraw(RequestId request) {
 // The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
 // forgets this agent's sequence numbers.
 void SessionLink::leave(bool lost) {
-  if (ended()) return;
+  if (ended() || leave_by_ != Instant::never()) return;
+  // A coordinator that has just restarted awaits this member, and ignores its old session.
+  if (disconnected_ && step_.options().role == Role::kMember) {
+    leave_by_ = step_.in(kGoodbyeMillis);
+    leaves_as_lost_ = lost;
+    drop_session();
+    step_.send(Redial{});
+    return send_hello();
+  }
   if (welcomed()) {
     const bool all_answered = outbox_.unanswered() == 0;
     // Outbox rows were updated without a sync. They must not reappear and be sent again.
@@ -153,12 +162,17 @@ void SessionLink::handle(const Welcome& welcome) {
   if (welcomed()) return step_.count("ignored_second_welcome");
   // That session has already numbered heartbeats and ephemeral writes.
   if (welcome.session == previous_session_) return step_.count("ignored_old_welcome");
+  if (leave_by_ != Instant::never()) {
+    send(make_message(Bye{welcome.session, leaves_as_lost_}));
+    return end(Code::kCommitted, "left");
+  }
   if (step_.options().partial && (welcome.features & kFeatureSubscriptions) == 0) {
     send(make_message(Bye{welcome.session}));
     return end(Code::kUnsupported, "the coordinator is too old for subscriptions; upgrade it");
   }
   if (!accept_store(welcome)) return;
   session_ = welcome.session;
+  disconnected_ = false;
   welcome_ = welcome;
   head_ = welcome.head;
   broadcast_ = {};
@@ -290,6 +304,17 @@ void SessionLink::check_suspension() {
   rejoin(Code::kUnavailable, "this process was suspended for longer than its session lease");
 }
 
+// A session belongs to one connection. An empty withdrawal does nothing in a session that still
+// exists, and is otherwise answered with NoSession.
+void SessionLink::handle(const ConnectionChanged& connection) {
+  if (!connection.up)
+    disconnected_ = disconnected_ || welcomed();
+  else if (!welcomed())
+    send_hello();
+  else if (supports(kFeatureWorkerLifeCycle))
+    send(make_message(Withdraw{session_, {}}));
+}
+
 bool SessionLink::accept_relayed(const Message& message) {
   if (!relay_requested_ || !is_broadcast(message)) return false;
   if (channel_works_ && welcomed() && holds_alternative<Heartbeat>(message))
@@ -325,6 +350,7 @@ void SessionLink::hasten_first_heartbeat() {
 
 bool SessionLink::handle(const HeartbeatAck& ack) {
   note_head(ack.head);
+  disconnected_ = false;
   // Polls detect their own losses, so no broadcast counts as missed.
   if (polls()) broadcast_ = std::max(broadcast_, ack.broadcast);
   // What had been broadcast at the previous acknowledgement should have arrived by now.
@@ -341,10 +367,11 @@ bool SessionLink::silent_for(int heartbeats) const {
 }
 
 Instant SessionLink::next_wake() const {
-  return std::min(welcomed() ? next_beat_ : hello_at_, attach_by_);
+  return std::min({welcomed() ? next_beat_ : hello_at_, attach_by_, leave_by_});
 }
 
 void SessionLink::tick() {
+  if (step_.now() >= leave_by_) return end(Code::kCommitted, "left");
   if (welcomed()) return tick_session();
   if (step_.now() >= hello_at_) tick_joining();
 }

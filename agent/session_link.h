@@ -78,6 +78,7 @@ class SessionLink final : public Component {
   bool handle(const Attached& attached, bool current);
   // Returns false if the session was given up.
   bool handle(const HeartbeatAck& ack);
+  void handle(const ConnectionChanged& connection);
   void handle(const Fenced& fenced);
   void handle(const Malformed& malformed);
   // Returns false if a rate limit only postponed the request.
@@ -126,6 +127,9 @@ class SessionLink final : public Component {
   Instant next_beat_;
   Instant hello_at_;
   Instant attach_by_ = Instant::never();
+  bool disconnected_ = false;            // since the coordinator last confirmed the session
+  Instant leave_by_ = Instant::never();  // set while it rejoins only to say goodbye
+  bool leaves_as_lost_ = false;
   // Both back off until the agent is attached.
   std::int64_t hello_millis_ = kHelloMillis;
   std::int64_t attach_millis_ = kAttachMillis;

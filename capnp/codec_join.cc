@@ -60,6 +60,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setView(from.view);
   to.setFeatures(from.features);
   to.setLevel(number_of(from.level));
+  to.setRevisionBase(from.revision_base.value());
   to.setLongestRoundMillis(from.longest_round_millis);
   write_list(from.tree_merges, [&](unsigned size) { return to.initTreeMerges(size); }, write);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
@@ -83,6 +84,7 @@ Welcome read(wire::Welcome::Reader from) {
           .features = from.getFeatures(),
           .level = read_enum<Level>(from.getLevel()),
           .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration"),
+          .revision_base = read_revision(from.getRevisionBase()),
           .tree_merges = read_tree_merges(from.getTreeMerges())};
 }
 

@@ -153,6 +153,7 @@ void write_report(wire::KeyReport::Builder to, const KeyReport& report) {
   write_list(
       report.unused_offers, [&](unsigned size) { return to.initUnusedOffers(size); }, write_unused);
   if (report.preview) write(to.initPreview(), *report.preview);
+  write_text(to, report.text);
 }
 
 KeyReport read_report(wire::KeyReport::Reader from) {
@@ -169,7 +170,8 @@ KeyReport read_report(wire::KeyReport::Reader from) {
           .unused = from.getUnused(),
           .unused_offers = read_list(from.getUnusedOffers(), limits::kUnusedOffersListed,
                                      "unused offers", read_unused),
-          .preview = from.hasPreview() ? std::optional(read(from.getPreview())) : std::nullopt};
+          .preview = from.hasPreview() ? std::optional(read(from.getPreview())) : std::nullopt,
+          .text = read_text(from.getText(), "text")};
 }
 
 std::vector<AgentId> read_agents(capnp::List<capnp::Text>::Reader list) {
@@ -226,6 +228,7 @@ void write(wire::StateResponse::Builder to, const StateResponse& from) {
   write_list(from.answers, [&](unsigned size) { return to.initAnswers(size); }, write_answer);
   if (from.delta) write_delta(to.initDelta(), *from.delta);
   to.setHandlerFailed(from.handler_failed);
+  to.setIncomplete(from.incomplete);
 }
 
 StateResponse read(wire::StateResponse::Reader from) {
@@ -237,7 +240,8 @@ StateResponse read(wire::StateResponse::Reader from) {
       .rest = read_enum<AnswerKind>(from.getRest()),
       .answers = read_list(from.getAnswers(), limits::kMessageOffers, "answers", read_answer),
       .delta = from.hasDelta() ? std::optional(read_answer_delta(from.getDelta())) : std::nullopt,
-      .handler_failed = from.getHandlerFailed()};
+      .handler_failed = from.getHandlerFailed(),
+      .incomplete = from.getIncomplete()};
 }
 
 void write(wire::OfferResult::Builder to, const OfferResult& from) {
@@ -305,6 +309,7 @@ void write(wire::SyncReport::Builder to, const SyncReport& from) {
   write_texts(from.answered, [&](unsigned size) { return to.initAnswered(size); });
   write_texts(from.missing, [&](unsigned size) { return to.initMissing(size); });
   write_texts(from.late, [&](unsigned size) { return to.initLate(size); });
+  write_texts(from.failed, [&](unsigned size) { return to.initFailed(size); });
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_report);
 }
 
@@ -321,7 +326,8 @@ SyncReport read(wire::SyncReport::Reader from) {
           .missing = read_agents(from.getMissing()),
           .late = read_agents(from.getLate()),
           .elapsed_millis = read_duration(from.getElapsedMillis(), "elapsed time"),
-          .keys = read_list(from.getKeys(), kListElements, "key reports", read_report)};
+          .keys = read_list(from.getKeys(), kListElements, "key reports", read_report),
+          .failed = read_agents(from.getFailed())};
 }
 
 }  // namespace waggle::codec

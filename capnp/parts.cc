@@ -266,11 +266,13 @@ std::vector<OwnThrough> read_own(capnp::List<wire::OwnThrough>::Reader list, std
 void write(wire::EpochEnd::Builder to, const EpochEnd& end) {
   to.setEpoch(end.epoch.value());
   to.setLast(end.last.value());
+  to.setFirst(end.first.value());
 }
 
 Lineage read_lineage(capnp::List<wire::EpochEnd>::Reader list) {
   return read_list(list, kListElements, "lineage", [](wire::EpochEnd::Reader end) {
-    return EpochEnd{Epoch(end.getEpoch()), read_revision(end.getLast())};
+    return EpochEnd{Epoch(end.getEpoch()), read_revision(end.getLast()),
+                    read_revision(end.getFirst())};
   });
 }
 

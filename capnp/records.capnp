@@ -66,7 +66,7 @@ struct Intent {
 
 struct StoreRow {
   epoch @0 :UInt64;
-  hlcBound @1 :UInt64;
+  hlcBound @1 :UInt64;  # unused: the clock is recovered from the records
   revisionBase @2 :UInt64;
   schedules @3 :List(StoredSchedule);
 }

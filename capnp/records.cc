@@ -164,7 +164,6 @@ std::string encode_stored(const StoreRow& row) {
   return stored([&](wire::Stored::Builder root) {
     auto to = root.initStore();
     to.setEpoch(row.epoch.value());
-    to.setHlcBound(row.hlc_bound.bits);
     to.setRevisionBase(row.revision_base.value());
     codec::write_list(
         row.schedules, [&](unsigned size) { return to.initSchedules(size); },
@@ -177,7 +176,6 @@ Result<StoreRow> decode_stored<StoreRow>(std::string_view bytes) {
   return unstored(bytes, {wire::Stored::STORE}, [](wire::Stored::Reader root) {
     const auto from = root.getStore();
     return StoreRow{.epoch = Epoch(from.getEpoch()),
-                    .hlc_bound = {from.getHlcBound()},
                     .revision_base = codec::read_revision(from.getRevisionBase()),
                     .schedules = codec::read_list(from.getSchedules(), limits::kSchedules,
                                                   "schedules", read_stored_schedule)};

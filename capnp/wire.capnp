@@ -94,6 +94,7 @@ struct OwnThrough {
 struct EpochEnd {
   epoch @0 :UInt64;
   last @1 :UInt64;
+  first @2 :UInt64;
 }
 
 struct Pair {
@@ -284,6 +285,7 @@ struct Welcome {
   level @14 :UInt8;
   longestRoundMillis @15 :Int64;
   treeMerges @16 :List(Pair);
+  revisionBase @17 :UInt64;
 }
 
 struct Refused {
@@ -587,6 +589,7 @@ struct StateResponse {
   answers @3 :List(Answer);
   delta @4 :AnswerDelta;  # only to a coordinator with kFeatureCompactMessages
   handlerFailed @5 :Bool;  # only to a coordinator with kFeatureFailedHandlers
+  incomplete @6 :Bool;  # only to a coordinator with kFeatureIncompleteAnswers
 }
 
 struct AnswerDelta {
@@ -695,6 +698,7 @@ struct KeyReport {
   unused @11 :UInt32;
   unusedOffers @12 :List(UnusedOffer);
   preview @13 :Value;
+  text @14 :Text;
 }
 
 struct SyncReport {
@@ -712,6 +716,7 @@ struct SyncReport {
   late @11 :List(Text);
   keys @12 :List(KeyReport);
   rejected @13 :Bool;  # the outcome is rejected; `outcome` says no_quorum for older readers
+  failed @14 :List(Text);
 }
 
 # ---- questions -----------------------------------------------------------------------------------

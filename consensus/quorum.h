@@ -16,10 +16,6 @@ struct Threshold {
 // True iff `votes` of `electorate` reach the threshold. False for an empty electorate.
 [[nodiscard]] bool reaches(std::uint64_t votes, std::uint64_t electorate, Threshold threshold);
 
-// True iff they would reach it with all `missing` votes added.
-[[nodiscard]] bool can_still_reach(std::uint64_t votes, std::uint64_t missing,
-                                   std::uint64_t electorate, Threshold threshold);
-
 // The votes needed. REQUIRES: electorate > 0.
 [[nodiscard]] std::uint64_t needed(std::uint64_t electorate, Threshold threshold);
 

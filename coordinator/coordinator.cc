@@ -30,7 +30,7 @@ Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered)
       status_(std::make_unique<coord::StatusReporter>(*step_, *access_, *swarms_, *rounds_)),
       reads_(std::make_unique<coord::Reads>(*step_, *access_, *limiter_, *swarms_, *rounds_,
                                             *status_)),
-      membership_(std::make_unique<coord::Membership>(*step_, *access_, *swarms_)),
+      membership_(std::make_unique<coord::Membership>(*step_, *access_, *swarms_, *rounds_)),
       admin_(
           std::make_unique<coord::SwarmAdmin>(*step_, *access_, *swarms_, *rounds_, *membership_)),
       router_(std::make_unique<coord::Router>(*step_, *limiter_, *swarms_, *rounds_, *reads_,

@@ -88,9 +88,8 @@ Sender sender_of(const Received& received, const Hello& hello) {
 
 // Agents take an empty lineage for an unrelated store. A swarm that a restore has lost entirely has
 // none, so it gets one unknown epoch of which nothing remains. `row` is null if it does not exist.
-Lineage announced_lineage(const StoreRow& store, const SwarmRow* row) {
+Lineage announced_lineage(const SwarmRow* row, Revision base) {
   Lineage lineage = row != nullptr ? ended_epochs(*row) : Lineage();
-  const Revision base = row != nullptr ? revision_base_of(store, *row) : store.revision_base;
   if (lineage.empty() && base) lineage.emplace_back();
   return lineage;
 }
@@ -302,11 +301,13 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.tree_merges = step_.options().policies.tree_merges();
   welcome.heartbeat_millis = step_.options().beat.interval_millis;
   const SwarmRow* const row = swarms_.row_of(hello.swarm);
-  welcome.lineage = announced_lineage(step_.store(), row);
   if (row != nullptr) {
     welcome.head = row->head;
     welcome.floor = row->floor;
   }
+  welcome.revision_base =
+      row != nullptr ? revision_base_of(step_.store(), *row) : step_.store().revision_base;
+  welcome.lineage = announced_lineage(row, welcome.revision_base);
   welcome.view = session.rights->view();
   if (swarm != nullptr) {
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
@@ -383,14 +384,17 @@ void Membership::on_relay_request(Session& session, const RelayRequest& request)
   if (request.mode != RelayMode::kNone) attach(*swarm, session);
 }
 
-void Membership::attach(const Swarm& swarm, Session& session) {
-  session.attached = true;
+void Membership::attach(Swarm& swarm, Session& session) {
+  const bool first = !std::exchange(session.attached, true);
   session.beats_behind = 0;
   session.leg_lost = false;
   session.acked_broadcast = swarm.publisher.last_broadcast();
   step_.send(session.peer,
              make_message(Attached{session.id, swarm.ledger.head(),
                                    swarm.publisher.last_broadcast(), swarm.ephemeral.keys().at()}));
+  if (!first || session.role != Role::kMember) return;
+  swarm.members.on_attached(session);
+  rounds_.ask_returned(session);
 }
 
 void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
@@ -497,7 +501,9 @@ void Membership::on_access_changed(const AccessChanged& changed) {
          *access_.rights_of(session.who, session.writer(), session.swarm) != *session.rights))
       ended.push_back(id);
   for (const SessionId id : ended) {
-    step_.send(step_.sessions().all().at(id).peer, make_message(NoSession{id}));
+    Session& session = *step_.sessions().by_id(id);
+    session.rejoins = true;
+    step_.send(session.peer, make_message(NoSession{id}));
     step_.discard_results(id);
     step_.sessions().close(id);
   }

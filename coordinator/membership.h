@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/rounds/round_service.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/swarm_map.h"
 
@@ -15,8 +16,8 @@ namespace waggle::coord {
 
 class Membership {
  public:
-  Membership(StepContext& step, AccessControl& access, SwarmMap& swarms)
-      : step_(step), access_(access), swarms_(swarms) {}
+  Membership(StepContext& step, AccessControl& access, SwarmMap& swarms, RoundService& rounds)
+      : step_(step), access_(access), swarms_(swarms), rounds_(rounds) {}
 
   void on_hello(const Received& received, const Hello& hello);
   void on_channel_opened(const ChannelOpened& opened);
@@ -61,13 +62,14 @@ class Membership {
   void warn_of_rollback(const Hello& hello, Revision head);
   // `swarm` is null for a client of a swarm that does not exist yet.
   void welcome(const Received& received, const Hello& hello, Swarm* swarm);
-  void attach(const Swarm& swarm, Session& session);
+  void attach(Swarm& swarm, Session& session);
   void resend_outcomes(Swarm& swarm, const Session& session);
   void fence(const Session& session, const std::string& why, bool notify);
 
   StepContext& step_;
   AccessControl& access_;
   SwarmMap& swarms_;
+  RoundService& rounds_;
   std::map<SwarmId, std::vector<Received>> waiting_hellos_;  // until the channel is open
   std::map<PeerId, ContestedHello> contested_;               // by the new connection
   Instant next_alarm_{0};

@@ -54,7 +54,7 @@ struct CoordinatorOptions {
   std::string version;
   AccessRulesPtr access;     // the initial rules; null allows everything
   bool new_epoch = false;    // set after a restore or an accepted data loss
-  Millis rejoin_period{};    // see admission/rejoin_period.h
+  bool own_epochs = false;   // new swarms get epochs of their own; see protocol/swarm_epoch.h
   bool has_log = false;      // the store has an operation log: it takes LogRows and finds ancestors
   std::string not_writable;  // why the store starts read-only; empty if it is writable
   // The host runs jobs. A step of a write that costs more than validating `inline_work_bytes`

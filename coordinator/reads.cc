@@ -146,10 +146,12 @@ Violation Reads::check_cursor(const SwarmState& state, const DeltaRequest& reque
       return e.epoch == request.cursor.epoch;
     });
     if (end == lineage.end() || since > end->last) {
-      return end == lineage.end()
-                 ? fmt::format("epoch {:016x} is not known here", request.cursor.epoch.value())
-                 : fmt::format("epoch {:016x} ended at revision {} here",
-                               request.cursor.epoch.value(), end->last.value());
+      return end == lineage.end() ? fmt::format(
+                                        "epoch {:016x} is not known here: the cursor belongs to "
+                                        "another swarm or store",
+                                        request.cursor.epoch.value())
+                                  : fmt::format("epoch {:016x} ended at revision {} here",
+                                                request.cursor.epoch.value(), end->last.value());
     }
   }
   if (was_skipped(step_.store(), state.row(), since)) return lost_revision_text(since);

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "base/overload.h"
-#include "coordinator/admission/rejoin_period.h"
 #include "protocol/all_messages.h"
 
 namespace waggle::coord {
@@ -28,12 +27,11 @@ void Router::on_received(const Received& received) {
   session->heard = step_.now();
   Swarm* const swarm = swarms_.find(session->swarm);
   const Revision head = swarm != nullptr ? swarm->ledger.head() : Revision();
-  std::optional<Admitted> admitted = limiter_.admit(*session, received, head);
+  const std::optional<Admitted> admitted = limiter_.admit(*session, received, head);
   if (const auto* request = get_if<PresenceRequest>(&message);
       request != nullptr && !admitted && swarm != nullptr)
     swarm->presence.on_rate_limited(*session, *request);
-  if (admitted && admit_while_rejoining(step_, *session, message, *admitted))
-    dispatch(*session, received.message, *admitted);
+  if (admitted) dispatch(*session, received.message, *admitted);
 }
 
 void Router::on_job_done(const JobPtr& job) {
@@ -65,6 +63,7 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
       },
       [&](const PresenceRequest& request) {
         with_swarm(session, request.request, request.writes > 0, [&](Swarm& swarm) {
+          if (request.writes > 0) swarm.members.note_publisher(session);
           limiter_.charge_reply(session, {}, swarm.presence.on_request(session, request));
         });
       },
@@ -99,10 +98,15 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
       [&](const DeleteSwarmRequest& request) { admin_.on_delete(session, request); },
       [&](const AgentHeartbeat& heartbeat) { membership_.on_heartbeat(session, heartbeat); },
       [&](const Withdraw& withdraw) {
-        if (Swarm* swarm = swarms_.find(session.swarm); swarm != nullptr && withdraw.request)
+        if (!withdraw.request) return;
+        rounds_.withdraw(session, withdraw.request);
+        if (Swarm* swarm = swarms_.find(session.swarm))
           swarm->notify(&SwarmService::on_withdrawn, session, withdraw.request);
       },
-      [&](const Bye& bye) { membership_.on_bye(session, bye); },
+      [&](const Bye& bye) {
+        rounds_.withdraw(session, {});
+        membership_.on_bye(session, bye);
+      },
       [&](const auto&) {
         step_.count("ignored_wrong_direction");
         step_.send_error(

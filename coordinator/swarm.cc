@@ -6,6 +6,7 @@ namespace waggle::coord {
 
 Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
+      members(step, ledger),
       jobs(step.options()),
       filter(ledger, access),
       older_agents(ledger),
@@ -16,9 +17,9 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, rules, claims),
-      proposal_rules(step, ledger, access, filter),
+      proposal_rules(step, ledger, members, access, filter),
       proposals(step, ledger, access, presence, rules, proposal_rules),
-      mail(step, ledger, access),
+      mail(step, ledger, members, access),
       waits(step, ledger, filter, tasks, proposals, mail),
       conflicts(step, ledger, gate),
       ephemeral(step, filter, rules, publisher),
@@ -31,11 +32,11 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       dry_runs(step, ledger, gate, presence),
       writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs),
       committer(step, ledger, gate, conflicts),
-      lost_agents(step, ledger.id()),
+      lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()) {
-  services = {&claims,   &proposals,     &waits,     &tasks,       &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts, &expiry,      &publisher, &journal,
-              &realtime, &trees,         &ancestors, &lost_agents, &mail,      &claimants};
+  services = {&members,  &claims,        &proposals,   &waits,  &tasks,     &retention, &ephemeral,
+              &presence, &subscriptions, &conflicts,   &expiry, &publisher, &journal,   &realtime,
+              &trees,    &ancestors,     &lost_agents, &mail,   &claimants};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
@@ -48,6 +49,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
 void Swarm::finish_group() {
   publisher.publish(ledger.finish_group());
   notify(&SwarmService::flush);
+  members.store();
   // Last, because it describes the state after the updates.
   publisher.send_heartbeat_if_due(ephemeral.keys().at());
 }

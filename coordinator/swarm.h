@@ -44,6 +44,7 @@ struct Swarm {
   std::vector<SwarmService*> services;  // in the order in which hooks run
 
   Ledger ledger;
+  Members members;
   WriteJobs jobs;
   ReadFilter filter;
   OlderAgents older_agents;

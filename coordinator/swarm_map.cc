@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "protocol/revision_bump.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle::coord {
 namespace {
@@ -38,6 +39,10 @@ void SwarmMap::load(CoordinatorState recovered) {
     swarm_of(row.swarm).ledger.writers().went(row.agent, 0);
   for (ConflictRow& row : recovered.conflicts)
     swarm_of(row.swarm).conflicts.load(*std::move(row.conflict));
+  // An older version leaves these rows behind when it moves a swarm, and they arrive first in a
+  // move.
+  for (AuxRow& row : recovered.aux)
+    if (Swarm* swarm = find(row.swarm)) swarm->ledger.restore(std::move(row));
   // History evicts in insertion order, across all keys.
   std::ranges::stable_sort(recovered.history, {}, &HistoryRow::version);
   for (const HistoryRow& row : recovered.history) {
@@ -74,6 +79,7 @@ Swarm* SwarmMap::create(const SwarmId& id, const Rights& rights) {
   SwarmRow row = previous ? std::move(previous.mapped().row) : SwarmRow();
   row.swarm = id;
   row.deleted = false;
+  if (!previous && step_.options().own_epochs) take_own_epoch(step_.store(), row);
   raise_to_base(step_.store(), row);
   Swarm& swarm = add(std::move(row));
   if (previous) {

@@ -35,12 +35,14 @@ struct CoordinatorState {
   std::vector<HistoryRow> history;     // by swarm, key, version
   // Recently replaced records, oldest first and without gaps, as bases for deltas to readers.
   std::vector<RecordRow> earlier = {};
+  std::vector<AuxRow> aux = {};
 };
 // Begins a new history: each swarm's lineage tells how far the one before went. After a restore and
 // after an accepted loss, since revisions of the old epoch may be known to agents with other
 // content.
 inline void begin_epoch(StoreRow& store, std::vector<SwarmRow>& swarms, Epoch epoch) {
-  for (SwarmRow& swarm : swarms) swarm.lineage.push_back({store.epoch, swarm.head});
+  for (SwarmRow& swarm : swarms)
+    swarm.lineage.push_back({store.epoch, swarm.head, store.revision_base});
   store.epoch = epoch;
 }
 
@@ -53,6 +55,7 @@ struct AgentState {
   Level level = Level::kNone;
   std::vector<ReplicaRow> replica;
   std::vector<OutboxRow> outbox;  // by (order, seq)
+  std::vector<AuxRow> aux = {};
 };
 
 enum class CommitResult : std::uint8_t {

@@ -154,6 +154,7 @@ void add_report(Json& out, const SyncReport& report) {
   out.set("round", to_hex(report.round.value())).set("revision", report.head.value());
   out.set("expected", report.expected).set("answered", names_json(report.answered));
   out.set("missing", names_json(report.missing)).set("late", names_json(report.late));
+  if (!report.failed.empty()) out.set("failed", names_json(report.failed));
   out.set("elapsed_ms", report.elapsed_millis);
   Json keys{Json::Array{}};
   for (const KeyReport& key : report.keys) {
@@ -172,6 +173,7 @@ void add_report(Json& out, const SyncReport& report) {
       one.set("reason", key.unused_offers.front().reason_name());
       one.set("unused", key.unused).set("unused_offers", std::move(offers));
     }
+    if (!key.text.empty()) one.set("text", key.text);
     if (key.preview) add_value(one, *key.preview);
     keys.push(std::move(one));
   }

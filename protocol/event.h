@@ -98,10 +98,14 @@ struct AncestorLoaded {  // answers a LoadAncestor
 struct JobDone {
   JobPtr job;
 };
+// At an agent: the request socket has gone down, or is up again with what may be a new connection.
+struct ConnectionChanged {
+  bool up = false;
+};
 struct Tick {};  // time went on
 using Event = std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened,
                            ChannelFailed, PeerLost, IdentityEnded, AccessChanged, SpaceChanged,
-                           Measured, Command, Tick, AncestorLoaded, JobDone>;
+                           Measured, Command, Tick, AncestorLoaded, JobDone, ConnectionChanged>;
 
 // ---- actions -----------------------------------------------------------------------------------
 

@@ -41,6 +41,8 @@ inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
 inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 // Withdraw, notices of revoked claims, and the output of a failed task.
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
+// StateResponse::incomplete.
+inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 53;
 // Writes without content; see is_empty_write().
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
@@ -59,6 +61,6 @@ inline constexpr std::uint64_t kFeatures =
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
-    kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
+    kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes | kFeatureIncompleteAnswers;
 
 }  // namespace waggle

@@ -48,6 +48,7 @@ enum class Health : std::uint8_t { kHealthy = 0, kDegraded = 1, kCritical = 2, k
 struct EpochEnd {
   Epoch epoch;
   Revision last;
+  Revision first = {};  // where a restore made it begin; 0 also if an older version ended it
   friend bool operator==(const EpochEnd&, const EpochEnd&) = default;
 };
 using Lineage = std::vector<EpochEnd>;  // oldest first, without the present epoch

@@ -33,7 +33,7 @@ struct OfferBasis {
     kExplicit = 2,  // the application named it
   };
   Source source = Source::kReceived;
-  Revision absent_at = {};  // if the key was absent: the revision at which it was
+  Revision absent_at = {};  // if the key was absent or not read: the revision that counts as seen
   OwnThrough own = {};      // the author's own writes, which may be newer than the version
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
 };
@@ -76,7 +76,7 @@ struct UnusedOffer {
 // DO NOT CHANGE the numbers.
 enum class AnswerKind : std::uint8_t {
   kSame = 0,
-  kBehind = 1,   // answered, no vote; it pulls
+  kBehind = 1,   // its replica has an older version, and catches up
   kDiffers = 2,  // same version, other content: that replica is damaged and gets repaired
   kAbsent = 3,
   kOffer = 4,

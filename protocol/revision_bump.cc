@@ -40,19 +40,20 @@ void raise_to_base(const StoreRow& store, SwarmRow& swarm) {
 }
 
 bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision) {
-  if (revision >= revision_base_of(store, swarm)) return false;
-  const Lineage ended = ended_epochs(swarm);
-  return revision > (ended.empty() ? Revision() : ended.back().last) ||
-         was_skipped(ended, swarm.head, revision);
+  const Revision base = revision_base_of(store, swarm);
+  return revision < base && was_skipped(ended_epochs(swarm), base, swarm.head, revision);
 }
 
-// No swarm counts up to the clock, so an epoch that ends above it also began above it.
-bool was_skipped(const Lineage& ended, Revision head, Revision revision) {
-  constexpr Revision kEarliestClockBase{kEarliestBumpMillis * kMicrosPerMilli};
-  if (!revision || revision >= kEarliestClockBase) return false;
-  const auto epoch =
+bool was_skipped(const Lineage& ended, Revision base, Revision head, Revision revision) {
+  if (!revision) return false;
+  const auto next =
       std::ranges::find_if(ended, [&](const EpochEnd& end) { return end.last >= revision; });
-  return (epoch != ended.end() ? epoch->last : head) >= kEarliestClockBase;
+  const EpochEnd epoch = next != ended.end() ? *next : EpochEnd{{}, head, base};
+  // Older versions did not record where an epoch began. No swarm counts up to the clock, so one
+  // that ends above it also began above it.
+  constexpr Revision kEarliestClockBase{kEarliestBumpMillis * kMicrosPerMilli};
+  return revision < epoch.first ||
+         (revision < kEarliestClockBase && epoch.last >= kEarliestClockBase);
 }
 
 std::string lost_revision_text(Revision revision) {

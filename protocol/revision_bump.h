@@ -23,11 +23,11 @@ void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t
 // Raises the counters of one swarm to the store's base. A new swarm needs this too, because a
 // swarm of the same name may have existed in the lost history.
 void raise_to_base(const StoreRow& store, SwarmRow& swarm);
-// True if a bump skipped this revision, so that it can only come from a lost history. The store
-// remembers only where its last bump ended; for earlier ones, see the next function.
+// True if a bump skipped this revision, so that it can only come from a lost history.
 [[nodiscard]] bool was_skipped(const StoreRow& store, const SwarmRow& swarm, Revision revision);
-// The same from what a welcome says. It recognizes the revisions that the first bump skipped.
-[[nodiscard]] bool was_skipped(const Lineage& ended, Revision head, Revision revision);
+// The same from what a welcome says.
+[[nodiscard]] bool was_skipped(const Lineage& ended, Revision base, Revision head,
+                               Revision revision);
 [[nodiscard]] std::string lost_revision_text(Revision revision);
 
 }  // namespace waggle

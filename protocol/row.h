@@ -25,6 +25,18 @@
 
 namespace waggle {
 
+// DO NOT CHANGE the letters.
+enum class AuxTable : char { kMembers = 'm', kDeliveries = 'd', kReports = 'r' };
+// Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
+// is not sent to replicas. The component that owns the table encodes the value.
+struct AuxRow {
+  SwarmId swarm;
+  AuxTable table;
+  std::string key;
+  std::string value;  // empty: delete the row
+  friend bool operator==(const AuxRow&, const AuxRow&) = default;
+};
+
 // ---- coordinator -------------------------------------------------------------------------------
 
 // The rhythm and the last result of one schedule.
@@ -41,7 +53,6 @@ struct StoredSchedule {
 // The store as a whole.
 struct StoreRow {
   Epoch epoch;
-  Hlc hlc_bound;  // no stamp above it was given out; reserved ahead in batches written anyway
   // New swarms start at this revision. A restore raises it above every version issued before.
   Revision revision_base = {};
   std::vector<StoredSchedule> schedules = {};
@@ -197,7 +208,7 @@ struct HeldState {
 
 using Row = std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow,
                          ReceiptRow, ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow,
-                         ReplicaCursorRow, LogRow>;
+                         ReplicaCursorRow, LogRow, AuxRow>;
 
 // One atomic unit. Rows apply in order.
 struct Batch {

@@ -91,6 +91,20 @@ Status check_validation(const Policy& policy) {
   return {};
 }
 
+Status check_voters(const Policy& policy) {
+  const bool quorum = policy.strategy == Strategy::kQuorum;
+  if (policy.min_voters > 0 && !quorum)
+    return wrong(policy, "`min_voters` requires the strategy quorum");
+  if (policy.voters.empty() || policy.vote_permille > 0) return {};
+  if (!quorum) return wrong(policy, "`voters` requires `vote` or the strategy quorum");
+  if (policy.min_voters > policy.voters.size())
+    return wrong(policy, "`min_voters` exceeds the number of `voters`");
+  for (const auto& [agent, weight] : policy.weights)
+    if (!policy.voters.contains(AgentId(agent)))
+      return wrong(policy, fmt::format("'{}' has a weight, but is not among the `voters`", agent));
+  return {};
+}
+
 // Refuses the settings that would take single keys out of a node.
 Status check_tree_policy(const Policy& policy) {
   if (!policy.of_durable_registers())
@@ -173,8 +187,7 @@ Status Policies::add(Policy policy) {
   if (policy.vote_permille > 0 && policy.vote_permille <= 500)
     return wrong(policy,
                  "`vote` needs more than one half, or two conflicting proposals could both pass");
-  if (!policy.voters.empty() && policy.vote_permille == 0)
-    return wrong(policy, "`voters` requires `vote`");
+  if (Status voters = check_voters(policy); !voters) return voters;
   if (policy.conflict_window_millis < 0)
     return wrong(policy, "the conflict window must be 0 or more");
   if ((policy.parked_millis && *policy.parked_millis <= 0) ||

@@ -79,13 +79,14 @@ struct Policy {
   std::optional<std::int64_t> live_millis;    // then a key that nobody wrote since is deleted
   std::int64_t claim_grace_millis = 0;        // a claim stays so long without its holder's session
   // Written only by approved proposals, for which at least so much of the electorate votes, each
-  // with one vote; 0: by everybody. Who votes: these; empty: all members.
+  // with one vote; 0: by everybody.
   std::uint32_t vote_permille = 0;
-  std::set<AgentId> voters;
-  bool signed_writes = false;  // registers that carry their writer's signature only
-  bool sealed = false;         // registers that their writer encrypted only: protocol/sealed.h
-  std::string merger;          // with `custom`
-  MergeRule merging;           // with `merge`
+  std::set<AgentId> voters;      // of those proposals, and of a quorum; empty: all members
+  std::uint32_t min_voters = 0;  // a quorum decides nothing while the roster has fewer
+  bool signed_writes = false;    // registers that carry their writer's signature only
+  bool sealed = false;           // registers that their writer encrypted only: protocol/sealed.h
+  std::string merger;            // with `custom`
+  MergeRule merging;             // with `merge`
   Packing packing = Packing::kAuto;  // of large registers on their way to readers
   // Every value must pass both: resolver/validation.h.
   std::optional<JsonSchema> schema;
@@ -107,7 +108,8 @@ struct Policy {
   }
   [[nodiscard]] std::uint32_t weight_of(const AgentId& agent) const {
     const auto found = weights.find(agent.value());
-    return found == weights.end() ? 1 : found->second;
+    if (found != weights.end()) return found->second;
+    return voters.empty() || voters.contains(agent) ? 1 : 0;
   }
 };
 

@@ -1,6 +1,7 @@
 #include "resolver/round.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <string_view>
@@ -18,21 +19,22 @@
 namespace waggle {
 namespace {
 
-// The type of the key, else of its policy, else the one that offers name. Empty: they disagree.
+// The type of the key, else of its policy, else the one that most offers name. Empty: there is a
+// tie.
 std::optional<ValueType> round_type(const RoundQuestion& q) {
   if (q.present != nullptr && q.present->live()) return type_of(*q.present->value);
   if (q.policy->type) return q.policy->type;
   // Otherwise one agent could bypass the vote or the person by naming a type.
   if (q.policy->strategy == Strategy::kQuorum || q.policy->strategy == Strategy::kManual)
     return ValueType::kRegister;
-  std::optional<ValueType> named;
-  for (const RoundInput& input : q.answers) {
-    const std::optional<ValueType> crdt = input.offer.hints.crdt;
-    if (input.kind != AnswerKind::kOffer || !crdt) continue;
-    if (named && named != crdt) return std::nullopt;
-    named = crdt;
-  }
-  return named.value_or(ValueType::kRegister);
+  std::map<ValueType, std::size_t> named;
+  for (const RoundInput& input : q.answers)
+    if (input.kind == AnswerKind::kOffer && input.offer.hints.crdt)
+      ++named[*input.offer.hints.crdt];
+  if (named.empty()) return ValueType::kRegister;
+  const auto offers = &decltype(named)::value_type::second;
+  const auto [type, most] = *std::ranges::max_element(named, {}, offers);
+  return std::ranges::count(named, most, offers) == 1 ? std::optional(type) : std::nullopt;
 }
 
 const MergeState& merge_state_of(const Record* record) {
@@ -89,12 +91,8 @@ Tally tally(const RoundQuestion& q) {
   const Register* stands = register_in(q.present);
   std::map<std::pair<ContentType, std::string_view>, std::size_t> first_with;  // of the answers
   Tally tally;
-  for (const auto& [kind, others] : q.others) {
-    tally.answered += others.votes;
-    if (kind == AnswerKind::kSame && stands != nullptr)
-      tally.votes[committed] = tally.most = others.votes;
-  }
-  if (tally.most > 0) tally.best = committed;
+  for (const auto& [kind, others] : q.others) tally.answered += others.votes;
+  if (stands != nullptr) tally.votes[tally.best = committed] = tally.most = tally.answered;
   for (std::size_t i = 0; i < q.answers.size(); ++i) {
     const RoundInput& input = q.answers[i];
     tally.answered += votes_of(q, input.agent);
@@ -103,8 +101,8 @@ Tally tally(const RoundQuestion& q) {
       const Register& value = input.offer.value;
       if (stands == nullptr || !same_value(value, *stands))
         holds = first_with.try_emplace({value.content, value.bytes}, i).first->second;
-    } else if (input.kind != AnswerKind::kSame || stands == nullptr) {
-      continue;  // absent, behind and differs vote for nothing; `same` needs a value to vote for
+    } else if (stands == nullptr) {
+      continue;  // there is no value to vote for
     }
     const std::uint64_t votes = tally.votes[holds] += votes_of(q, input.agent);
     if (votes > tally.most) {
@@ -115,8 +113,10 @@ Tally tally(const RoundQuestion& q) {
   return tally;
 }
 
-bool covered(const RoundQuestion& q, std::uint64_t answered) {
-  return answered * 1000 >= electorate_of(q) * q.policy->coverage_permille;
+bool has_quorum(const RoundQuestion& q, const Tally& votes) {
+  return q.too_few_voters.empty() &&
+         votes.answered * 1000 >= electorate_of(q) * q.policy->coverage_permille &&
+         reaches(votes.most, electorate_of(q), q.policy->quorum);
 }
 
 Stamp stamp_of(const RoundInput& input) {
@@ -148,6 +148,37 @@ class Decider {
     return keep();
   }
 
+  // True if the policy's first strategy could not decide.
+  [[nodiscard]] bool fell_back() const { return !passed_.empty(); }
+
+  // The offers that `merge` or `custom` cannot combine with the current value or with another
+  // offer. Offers that fit together form a group, so an offer is compared with groups, not pairs.
+  [[nodiscard]] std::vector<std::size_t> unmergeable() const {
+    constexpr std::size_t kGroupsMax = 32;  // bounds the work; beyond it, no offer is merged
+    const auto fits = [this](std::size_t i, std::optional<Register> value) {
+      return add_offer(q_.policy->strategy, q_.answers[i], value);
+    };
+    std::vector<std::optional<Register>> groups;
+    std::map<std::size_t, std::size_t> group_of;
+    for (std::size_t i = 0; i < q_.answers.size() && groups.size() <= kGroupsMax; ++i) {
+      if (q_.answers[i].kind != AnswerKind::kOffer || !fits(i, register_of(q_.present))) continue;
+      for (std::size_t& group = group_of[i];; ++group) {
+        const bool is_new = group == groups.size();
+        if (is_new) groups.push_back(register_of(q_.present));
+        if (add_offer(q_.policy->strategy, q_.answers[i], groups[group]) || is_new) break;
+      }
+    }
+    std::vector<std::size_t> found;
+    for (std::size_t i = 0; i < q_.answers.size(); ++i) {
+      if (q_.answers[i].kind != AnswerKind::kOffer) continue;
+      bool merges = group_of.contains(i) && group_of[i] == 0 && groups.size() <= kGroupsMax;
+      for (std::size_t group = 1; merges && group < groups.size(); ++group)
+        merges = fits(i, groups[group]);
+      if (!merges) found.push_back(i);
+    }
+    return found;
+  }
+
  private:
   std::optional<RoundDecision> ask(Strategy strategy) {
     if (strategy == Strategy::kKeep) return keep();
@@ -160,9 +191,14 @@ class Decider {
       case Strategy::kVector:
         return by_version();
       case Strategy::kMerge:
-        return merge();
-      case Strategy::kCustom:
-        return join();
+        if (std::optional<Register> value = add_offers(strategy))
+          return makes(*std::move(value), to_text(q_.policy->merging));
+        return merge_overlaps(to_text(q_.policy->merging));
+      case Strategy::kCustom: {
+        const std::string rule = fmt::format("custom({})", q_.policy->merger);
+        std::optional<Register> value = merger() != nullptr ? add_offers(strategy) : std::nullopt;
+        return value ? makes(*std::move(value), rule) : pass(rule);
+      }
       case Strategy::kCrdt:
         return crdt();
       default:
@@ -262,7 +298,7 @@ class Decider {
   std::optional<RoundDecision> quorum() {
     const Tally votes = tally(q_);
     const std::string rule = fmt::format("quorum({})", q_.policy->quorum.permille);
-    if (covered(q_, votes.answered) && reaches(votes.most, electorate_of(q_), q_.policy->quorum)) {
+    if (has_quorum(q_, votes)) {
       RoundDecision decision;
       decision.rule = rule;
       // The committed value won; whoever offered that same value took it too.
@@ -274,7 +310,11 @@ class Decider {
     }
     if (!has_offer(q_)) return RoundDecision{};
     no_quorum_ = true;
-    return pass(rule);
+    pass(rule);
+    if (q_.too_few_voters.empty()) return std::nullopt;
+    RoundDecision decision = keep();
+    if (decision.outcome == RoundOutcome::kNoQuorum) decision.text = q_.too_few_voters;
+    return decision;
   }
 
   // The committed record is an input too: of fww the only one, where it is live.
@@ -357,30 +397,37 @@ class Decider {
     return takes(*winner, "vector");
   }
 
-  // What stands is changed by one offer after the other.
-  std::optional<RoundDecision> merge() {
-    const MergeRule& rule = q_.policy->merging;
-    const std::string name = to_text(rule);
-    if (missed_deletion()) return pass(name);
-    const Register* stands = register_in(q_.present);
-    std::optional<Register> value;
-    if (stands != nullptr) value = *stands;
-    for (const RoundInput& input : q_.answers) {
-      if (input.kind != AnswerKind::kOffer) continue;
-      if (!value) {  // nothing stands: the first offer begins
-        value = input.offer.value;
-        continue;
-      }
-      const RecordPtr base = base_of(input);
-      const Register* began = register_in(base.get());
-      if (began == nullptr && same_value(*value, input.offer.value)) continue;
-      if (began == nullptr) return pass(name);
-      std::optional<ThreeWay> merged = merge_three_way(*began, *value, input.offer.value, rule);
-      const bool decided = merged && (merged->conflicts.empty() || rule.favor != MergeFavor::kNone);
-      if (!decided) return merge_overlaps(name);
-      value = std::move(merged->value);
+  // Changes the current value by one offer after the other. Empty if one of them does not fit.
+  [[nodiscard]] std::optional<Register> add_offers(Strategy strategy) const {
+    std::optional<Register> value = register_of(q_.present);
+    for (const RoundInput& input : q_.answers)
+      if (input.kind == AnswerKind::kOffer && !add_offer(strategy, input, value))
+        return std::nullopt;
+    return value;
+  }
+
+  // One step of `merge` or `custom`. If it returns false, `value` is unchanged.
+  bool add_offer(Strategy strategy, const RoundInput& input, std::optional<Register>& value) const {
+    const Register& offered = input.offer.value;
+    if (strategy == Strategy::kMerge && misses_deletion(q_, input)) return false;
+    if (!value) {
+      value = offered;
+      return true;
     }
-    return makes(*std::move(value), name);
+    if (strategy == Strategy::kCustom) {
+      if (merger() == nullptr) return false;
+      Result<std::string> joined = join_by(*merger(), value->bytes, offered.bytes);
+      if (joined) value->bytes = *std::move(joined);
+      return joined.has_value();
+    }
+    const RecordPtr base = base_of(input);
+    const Register* const began = register_in(base.get());
+    if (began == nullptr) return same_value(*value, offered);
+    const MergeRule& rule = q_.policy->merging;
+    std::optional<ThreeWay> merged = merge_three_way(*began, *value, offered, rule);
+    if (!merged || (!merged->conflicts.empty() && rule.favor == MergeFavor::kNone)) return false;
+    value = std::move(merged->value);
+    return true;
   }
 
   std::optional<RoundDecision> merge_overlaps(const std::string& name) {
@@ -405,25 +452,8 @@ class Decider {
     return q_.history ? q_.history(version) : nullptr;
   }
 
-  std::optional<RoundDecision> join() {
-    const std::string rule = fmt::format("custom({})", q_.policy->merger);
-    const Merger* merger =
-        q_.policies != nullptr ? q_.policies->merger(q_.policy->merger) : nullptr;
-    if (merger == nullptr) return pass(rule);
-    const Register* stands = register_in(q_.present);
-    std::optional<Register> value;
-    if (stands != nullptr) value = *stands;
-    for (const RoundInput& input : q_.answers) {
-      if (input.kind != AnswerKind::kOffer) continue;
-      if (!value) {
-        value = input.offer.value;
-        continue;
-      }
-      Result<std::string> joined = join_by(*merger, value->bytes, input.offer.value.bytes);
-      if (!joined) return pass(rule);
-      value->bytes = *std::move(joined);
-    }
-    return makes(*std::move(value), rule);
+  [[nodiscard]] const Merger* merger() const {
+    return q_.policies != nullptr ? q_.policies->merger(q_.policy->merger) : nullptr;
   }
 
   const RoundQuestion& q_;
@@ -482,23 +512,62 @@ bool is_outdated_by_deletion(const RoundQuestion& q, const RoundInput& input) {
   return uses_base && q.policy->otherwise == Strategy::kKeep && misses_deletion(q, input);
 }
 
+// The question as if the members at these indexes had answered without an offer.
+RoundQuestion without_offers(RoundQuestion q, const std::vector<std::size_t>& offers) {
+  for (const std::size_t i : offers) q.answers[i].kind = AnswerKind::kBehind;
+  return q;
+}
+
+void leave_out_of_receipt(const std::vector<std::size_t>& offers, RoundDecision& decision) {
+  decision.repeated.insert(decision.repeated.end(), offers.begin(), offers.end());
+  std::ranges::sort(decision.repeated);
+}
+
+// Where `merge` or `custom` has fallen back, it still combines the offers that it can. The decision
+// of the fallback then holds only for the others, unless it takes one of them.
+std::optional<RoundDecision> merge_other_offers(const RoundQuestion& q,
+                                                const RoundDecision& fallback) {
+  const Strategy strategy = q.policy->strategy;
+  if ((strategy != Strategy::kMerge && strategy != Strategy::kCustom) || fallback.joined ||
+      fallback.made || (fallback.park && answered(q) < q.roster))
+    return std::nullopt;
+  const std::vector<std::size_t> unmergeable = Decider(q).unmergeable();
+  if (fallback.winner && std::ranges::binary_search(unmergeable, *fallback.winner))
+    return std::nullopt;
+  const RoundQuestion others = without_offers(q, unmergeable);
+  Decider decider(others);
+  RoundDecision decision = decider.decide();
+  if (!has_offer(others) || decider.fell_back() || (fallback.park && !decision.commit))
+    return std::nullopt;
+  remember_hints(others, decision);
+  leave_out_of_receipt(unmergeable, decision);
+  decision.park = fallback.park;
+  decision.disputed = unmergeable;
+  if (fallback.park) decision.outcome = RoundOutcome::kParked;
+  if (!fallback.unused.empty())
+    for (const std::size_t i : unmergeable)
+      decision.unused.push_back({q.answers[i].agent, Reason::kNone, fallback.unused.front().text});
+  return decision;
+}
+
 RoundDecision decide_register(const RoundQuestion& q) {
-  const auto unusable = [&q](const RoundInput& input) {
-    return is_typed_offer(input) || is_outdated_by_deletion(q, input);
-  };
-  if (std::ranges::none_of(q.answers, unusable)) {
-    RoundDecision decision = Decider(q).decide();
+  std::vector<std::size_t> unusable;
+  for (std::size_t i = 0; i < q.answers.size(); ++i)
+    if (is_typed_offer(q.answers[i]) || is_outdated_by_deletion(q, q.answers[i]))
+      unusable.push_back(i);
+  if (unusable.empty()) {
+    Decider decider(q);
+    RoundDecision decision = decider.decide();
+    if (decider.fell_back())
+      if (std::optional<RoundDecision> merged = merge_other_offers(q, decision))
+        return *std::move(merged);
     remember_hints(q, decision);
     return decision;
   }
-  RoundQuestion usable = q;
-  for (RoundInput& input : usable.answers)
-    if (unusable(input)) input.kind = AnswerKind::kBehind;
-  RoundDecision decision = decide_register(usable);
-  for (std::size_t i = 0; i < q.answers.size(); ++i) {
+  RoundDecision decision = decide_register(without_offers(q, unusable));
+  leave_out_of_receipt(unusable, decision);
+  for (const std::size_t i : unusable) {
     const RoundInput& input = q.answers[i];
-    if (!unusable(input)) continue;
-    decision.repeated.push_back(i);
     decision.unused.push_back(
         is_typed_offer(input)
             ? typed_offer_for_register(input)
@@ -516,13 +585,6 @@ RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
   Join join = totals ? *std::move(totals) : join_typed(type, q.present, q.answers, q.next);
   const Value* before = q.present != nullptr && q.present->live() ? &*q.present->value : nullptr;
   decision.commit = join.value && (before == nullptr || *before != *join.value);
-  const std::optional<std::uint64_t> limit = q.policy->elements_max;
-  if (decision.commit && limit &&
-      count_of(*join.value) > std::max(*limit, before != nullptr ? count_of(*before) : 0))
-    return reject_offers(
-        q, Reason::kTooLarge,
-        fmt::format("the merged value would have {} elements; the policy allows {}",
-                    count_of(*join.value), *limit));
   // Without a rule there is no receipt, so a round that learns nothing writes nothing.
   if (decision.commit || join.state != merge_state_of(q.present))
     decision.rule = fmt::format("crdt({})", to_text(type));
@@ -534,33 +596,93 @@ RoundDecision decide_typed(const RoundQuestion& q, ValueType type) {
   decision.merge_state = std::move(join.state);
   decision.unused = std::move(join.unused);
   decision.repeated = std::move(join.repeated);
+  decision.text = join.falls.text();
   return decision;
+}
+
+// Fails if the value that the offers make cannot be committed.
+std::expected<RoundDecision, ValueRefusal> decide_offers(const RoundQuestion& q, ValueType type) {
+  RoundDecision decision =
+      type == ValueType::kRegister ? decide_register(q) : decide_typed(q, type);
+  const auto too_large = [](std::string text) {
+    return std::unexpected(ValueRefusal{Reason::kTooLarge, std::move(text)});
+  };
+  if (decision.merge_state.bytes() > limits::kMergeStateBytes)
+    return too_large(
+        "the key has too many counter shares, fields or vector clock entries; split it into "
+        "several keys");
+  if (const std::optional<std::uint64_t> limit = q.policy->elements_max;
+      limit && decision.made && type != ValueType::kRegister) {
+    const bool live = q.present != nullptr && q.present->live();
+    if (count_of(*decision.made) > std::max(*limit, live ? count_of(*q.present->value) : 0))
+      return too_large(fmt::format("the merged value would have {} elements; the policy allows {}",
+                                   count_of(*decision.made), *limit));
+  }
+  if (decision.made && size_of(*decision.made) > limits::kValueBytes)
+    return too_large(fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
+  if (decision.commit && q.check)
+    if (auto refusal = q.check(decision.made ? *decision.made
+                                             : Value(q.answers[*decision.winner].offer.value)))
+      return std::unexpected(*std::move(refusal));
+  return decision;
+}
+
+// Leaves out the offers that are also refused by themselves. If the others are still refused
+// together, none of them is to blame more than another, so none is used.
+RoundDecision decide_after_refusal(const RoundQuestion& q, ValueType type,
+                                   const ValueRefusal& refusal) {
+  std::vector<std::size_t> refused;
+  std::vector<UnusedOffer> unused;
+  RoundQuestion alone = q;
+  for (std::size_t i = 0; i < q.answers.size(); ++i) {
+    if (q.answers[i].kind != AnswerKind::kOffer) continue;
+    alone.answers = {q.answers[i]};
+    auto decision = decide_offers(alone, type);
+    if (decision) continue;
+    refused.push_back(i);
+    unused.push_back(
+        {q.answers[i].agent, decision.error().reason, std::move(decision.error().text)});
+  }
+  if (refused.empty()) return reject_offers(q, refusal.reason, refusal.text);
+  const RoundQuestion others = without_offers(q, refused);
+  auto decision = decide_offers(others, type);
+  if (!decision) decision = reject_offers(others, decision.error().reason, decision.error().text);
+  leave_out_of_receipt(refused, *decision);
+  std::ranges::move(unused, std::back_inserter(decision->unused));
+  return *std::move(decision);
 }
 
 }  // namespace
 
-bool settled(const RoundQuestion& q) {
+std::size_t answers_needed(const RoundQuestion& q) {
   const std::size_t members = answered(q);
   WAGGLE_CHECK(q.policy != nullptr && members <= q.roster);
-  if (members == q.roster || must_ask_again(q)) return true;
-  if (members == 0) return false;  // the first one makes something else of `timeout`
-  if (round_type(q) != ValueType::kRegister) return false;  // every offer counts in a join
-  if (q.policy->strategy == Strategy::kKeep) return register_in(q.present) != nullptr;
-  if (q.policy->strategy == Strategy::kFww)  // what stands was first
-    return q.present != nullptr && q.present->live();
+  if (members == q.roster || must_ask_again(q)) return 0;
+  if (members == 0) return 1;  // the first one makes something else of `timeout`
+  if (round_type(q) != ValueType::kRegister) return 1;  // every offer counts in a join
+  const Register* const current = register_in(q.present);
+  if (q.policy->strategy == Strategy::kKeep || q.policy->strategy == Strategy::kFww)
+    return current != nullptr ? 0 : 1;
   // A missing offer could be the greatest, or change what is made of all.
-  if (q.policy->strategy != Strategy::kQuorum) return false;
+  if (q.policy->strategy != Strategy::kQuorum) return 1;
   const Tally votes = tally(q);
-  if (covered(q, votes.answered) && reaches(votes.most, electorate_of(q), q.policy->quorum))
-    return true;
+  if (has_quorum(q, votes)) return 0;
+  const std::uint64_t quorum = needed(electorate_of(q), q.policy->quorum);
+  const std::uint64_t attainable = votes.most + electorate_of(q) - votes.answered;
+  const bool falls_back = q.policy->otherwise != Strategy::kKeep && q.too_few_voters.empty();
   // Without a differing offer nothing is in question yet, but a missing answer may bring one.
-  const auto differs = [current = register_in(q.present)](const RoundInput& input) {
+  const auto differs = [current](const RoundInput& input) {
     return input.kind == AnswerKind::kOffer &&
            (current == nullptr || *current != input.offer.value);
   };
-  return std::ranges::any_of(q.answers, differs) && q.policy->otherwise == Strategy::kKeep &&
-         !can_still_reach(votes.most, electorate_of(q) - votes.answered, electorate_of(q),
-                          q.policy->quorum);
+  if (attainable < quorum) return !falls_back && std::ranges::any_of(q.answers, differs) ? 0 : 1;
+  // Each further vote brings the leading value one closer to the quorum, or to missing it.
+  const std::uint64_t margin =
+      std::min(quorum - std::min(quorum, votes.most), attainable - quorum + 1);
+  std::uint64_t heaviest = 1;
+  for (const auto& [agent, weight] : q.policy->weights)
+    heaviest = std::max<std::uint64_t>(heaviest, weight);
+  return std::max<std::uint64_t>(margin / heaviest, 1);
 }
 
 std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* present,
@@ -573,8 +695,10 @@ std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* pres
     return is_typed_offer(q.answers.front())
                ? std::optional(typed_offer_for_register(q.answers.front()))
                : std::nullopt;
-  RoundDecision decision = decide_typed(q, type);
-  return decision.unused.empty() ? std::nullopt : std::optional(std::move(decision.unused.front()));
+  auto decision = decide_offers(q, type);
+  if (!decision) decision = reject_offers(q, decision.error().reason, decision.error().text);
+  return decision->unused.empty() ? std::nullopt
+                                  : std::optional(std::move(decision->unused.front()));
 }
 
 RoundDecision decide(const RoundQuestion& q) {
@@ -584,19 +708,12 @@ RoundDecision decide(const RoundQuestion& q) {
     decision.outcome = RoundOutcome::kMoved;
     return decision;
   }
-  if (const std::optional<ValueType> type = round_type(q); !type) {
+  if (const std::optional<ValueType> type = round_type(q); !type)
     decision = reject_offers(q, Reason::kTypeMismatch, "the offers name different CRDT types");
-  } else {
-    decision = *type == ValueType::kRegister ? decide_register(q) : decide_typed(q, *type);
-  }
-  if (decision.made && size_of(*decision.made) > limits::kValueBytes)
-    decision =
-        reject_offers(q, Reason::kTooLarge,
-                      fmt::format("the merged value would exceed {} bytes", limits::kValueBytes));
-  if (decision.merge_state.bytes() > limits::kMergeStateBytes)
-    decision = reject_offers(q, Reason::kTooLarge,
-                             "the key has too many counter shares, fields or vector clock entries; "
-                             "split it into several keys");
+  else if (auto decided = decide_offers(q, *type))
+    decision = *std::move(decided);
+  else
+    decision = decide_after_refusal(q, *type, decided.error());
   if (!decision.unused.empty() && exit_code(decision.outcome) == 0)
     decision.outcome = RoundOutcome::kRejected;
   // Only a missing answer that could have changed the decision makes it less than one.

@@ -14,9 +14,12 @@
 //   manual   | parked for a person                            |
 //   keep     | the current value                              |
 //
-// Equal values are never a conflict. The current value has no vote of its own. A chain that falls
-// through to `keep` gives `no_quorum` if it tried a quorum, and `rejected` otherwise. `timeout`
-// means that no member answered; `partial` that a missing answer could have changed the result.
+// Equal values are never a conflict. The current value has no vote of its own, but gets that of
+// each member that answered without a usable offer. A chain that falls through to `keep` gives
+// `no_quorum` if it tried a quorum, and `rejected` otherwise. `timeout` means that no member
+// answered; `partial` that a missing answer could have changed the result.
+//
+// An offer that cannot be merged, or that makes the value invalid, does not spoil the other offers.
 //
 // A round never overwrites a commit that it did not ask about. If the key changed since the
 // request, joins, lww and fww take the new value as an input; other strategies report `moved`.
@@ -35,6 +38,11 @@
 #include "resolver/policy.h"
 
 namespace waggle {
+
+struct ValueRefusal {
+  Reason reason = Reason::kNone;
+  std::string text;
+};
 
 struct RoundQuestion {
   Revision asked;         // the key's version in the request; 0: no live record
@@ -56,6 +64,9 @@ struct RoundQuestion {
   // An offer with a base version for an absent key has missed the key's deletion. False if the
   // versions are the application's own numbers.
   bool deletions_known = false;
+  std::string too_few_voters = {};  // if set, why neither a quorum nor its fallback may decide
+  // Why a value that is made of offers cannot be committed. If this is empty, the caller checks.
+  std::function<std::optional<ValueRefusal>(const Value&)> check = {};
 };
 
 struct RoundDecision {
@@ -63,17 +74,24 @@ struct RoundDecision {
   std::optional<std::size_t> winner;  // index of the answer whose offer is the value now
   std::optional<Value> made;          // the value now, where it is nobody's offer but made of them
   bool commit = false;                // false with a winner: it offered what stands already
-  // A person decides among all offers and the committed value; with `partial` not yet.
+  // A person decides among all offers and the committed value; with `partial` not yet. If there
+  // are `disputed` offers, that is only among those.
   bool park = false;
   std::string rule;        // for the receipt, when offers were weighed
   bool joined = false;     // the value includes every offer that is not in `unused`
   MergeState merge_state;  // with a rule: what the key's record keeps from now on
   std::vector<UnusedOffer> unused;
-  std::vector<std::size_t> repeated = {};  // indexes of answers that the receipt can leave out
+  std::vector<std::size_t> repeated = {};  // sorted indexes of answers that the receipt leaves out
+  std::string text = {};                   // a remark for the report
+  std::vector<std::size_t> disputed = {};  // sorted indexes of the offers that could not be merged
 };
 
+// How many more members must answer, at least, before the decision is settled.
+[[nodiscard]] std::size_t answers_needed(const RoundQuestion& question);
 // True iff no missing answer can change the decision. A round of one key is over then.
-[[nodiscard]] bool settled(const RoundQuestion& question);
+[[nodiscard]] inline bool settled(const RoundQuestion& question) {
+  return answers_needed(question) == 0;
+}
 [[nodiscard]] RoundDecision decide(const RoundQuestion& question);
 // Why the offer does not fit the key's type, whatever the other offers are; empty if it does.
 [[nodiscard]] std::optional<UnusedOffer> check_usable(const Policy& policy, const Record* present,

@@ -266,6 +266,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.accept_new_store = options.accept_new_store;
   core.assigned_name = options.assigned_name;
   core.lost_claims = options.lost_claims;
+  core.remote_application = options.remote_application;
   core.explicit_tokens = options.explicit_tokens;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr || options.delivers_state_requests;

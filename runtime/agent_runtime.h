@@ -67,6 +67,7 @@ struct AgentRuntimeOptions {
   // If set, the agent uses such ports instead of sockets and keys. It must be a partial replica.
   PortOpener open_port = {};
   std::map<std::string, FenceToken> lost_claims = {};  // see AgentOptions
+  bool remote_application = false;                     // see AgentOptions
   bool explicit_tokens = false;                        // see AgentOptions
 };
 

@@ -177,7 +177,7 @@ Status CoordinatorRuntime::Parts::start() {
   CoordinatorOptions core = options.core;
   core.seed = random_seed();
   core.version = WAGGLE_VERSION;
-  core.rejoin_period = Millis{2'000};  // an agent's longest pause between attempts to connect
+  core.own_epochs = true;
   // An absent file may be about to come.
   if (std::error_code no; keys->secret() && std::filesystem::exists(options.authorized_keys, no))
     core.keys = keys->admission().fingerprints();

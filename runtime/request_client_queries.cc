@@ -167,8 +167,10 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request) {
   Parts& p = *parts_;
   SyncRequest sent = request;
   sent.request = p.random.id<RequestId>();
-  return p.exchange<SyncReport>(std::move(sent), Conversation::in(p.report_wait(request)),
-                                "the sync request", /*waits_for_others=*/true);
+  Result<SyncReport> report = p.exchange<SyncReport>(sent, Conversation::in(p.report_wait(request)),
+                                                     "the sync request", /*waits_for_others=*/true);
+  if (!report) p.talk.withdraw_if_stopped(sent.request);
+  return report;
 }
 
 }  // namespace waggle

@@ -131,8 +131,8 @@ Command Sealing::seal(Command command) const {
   } else if (auto* reply = get_if<StateReplyCommand>(&command); reply && reply->offers) {
     for (OfferCommand& one : *reply->offers) {
       Result<std::optional<Register>> sealed = seal(one.key, std::move(one.value));
-      if (!sealed) return StateReplyCommand{reply->round, std::unexpected(sealed.error())};
-      one.value = *std::move(sealed);
+      if (!sealed) one.invalid = sealed.error().text;
+      one.value = std::move(sealed).value_or(std::nullopt);
     }
   }
   return command;

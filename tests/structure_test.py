@@ -49,9 +49,10 @@ COORDINATOR_ORDER = """
     state/record_table
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
-    state/signed_record state/step_context state/swarm_service state/ledger state/write_jobs
+    state/signed_record state/step_context state/swarm_service state/ledger
+    state/member_entry state/members state/write_jobs
     admission/access_history
-    admission/access_control admission/read_filter admission/rate_limiter admission/rejoin_period
+    admission/access_control admission/read_filter admission/rate_limiter
     admission/claim_rights admission/older_agents admission/commit_gate
     admission/dependencies admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
@@ -60,7 +61,7 @@ COORDINATOR_ORDER = """
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher services/claim_service services/task_service services/task_writes
     services/task_assignment services/task_cancellation services/proposal_service
-    services/mail_directory services/mailboxes services/mail_service services/wait_service
+    services/mailboxes services/mail_service services/wait_service
     services/conflict_inbox services/conflict_service services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
@@ -70,7 +71,7 @@ COORDINATOR_ORDER = """
     rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
     rounds/round_keys rounds/share_handover rounds/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
-    rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
+    rounds/recent_reports rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/tree_views inspection/diagnosis inspection/task_findings

@@ -38,9 +38,10 @@ void Reader::when_readable(const ReadCommand& command, std::function<void()> ser
 
 bool Reader::try_read(const ReadCommand& command, RequestId begun,
                       const std::function<void()>& serve) {
+  const Welcome& welcome = link_.welcome();
   // Revision 1 stands for any state.
   if (command.at_least > Revision(1) &&
-      was_skipped(link_.welcome().lineage, link_.welcome().head, command.at_least)) {
+      was_skipped(welcome.lineage, welcome.revision_base, welcome.head, command.at_least)) {
     step_.fail(command.request, {Code::kStale, lost_revision_text(command.at_least)});
     return true;
   }

@@ -557,6 +557,12 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
 }
 
 KnownVersion ReceivedVersions::known_version(const Key& key) const {
+  if (const auto found = keys_.find(key); found != keys_.end() && !follower_.covers(key)) {
+    // The coordinator knows the own write. The lowest version says only that the key existed.
+    const Received& written = found->second;
+    const bool existed = written.overwritten && !written.deleted && written.own_commit;
+    return {Revision(existed ? 1 : 0), {}, true};
+  }
   const Entry overwrite{key, {}, DeleteOp{}, {}};
   const Received* const received = tracks(key) ? find(overwrite) : nullptr;
   const Basis basis = received_basis(overwrite);

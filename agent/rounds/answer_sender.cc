@@ -66,8 +66,8 @@ SentAnswerPtr AnswerSender::previous(const StateRequest& request) {
   return found != sent_.end() ? *found : nullptr;
 }
 
-SentAnswerPtr AnswerSender::send(const StateRequest& request, AnswerKind rest,
-                                 std::vector<Answer> entries) {
+SentAnswerPtr AnswerSender::send(const StateRequest& request, StateResponse whole) {
+  std::vector<Answer>& entries = whole.answers;
   SentAnswerPtr base = previous(request);
   if (!base || request.full) base = std::make_shared<const SentAnswer>();
   Hash128 digest = base->digest;
@@ -95,7 +95,8 @@ SentAnswerPtr AnswerSender::send(const StateRequest& request, AnswerKind rest,
   for (StateResponse& part : parts.take()) {
     part.session = link_.session();
     part.round = request.round;
-    part.rest = rest;
+    part.rest = whole.rest;
+    part.incomplete = whole.incomplete;
     part.delta->scope = answer->scope;
     part.delta->base = base->digest;
     part.delta->digest = digest;

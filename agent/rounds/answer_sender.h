@@ -29,8 +29,8 @@ class AnswerSender {
 
   // The answer that the coordinator should still have for the same keys, or null.
   [[nodiscard]] SentAnswerPtr previous(const StateRequest& request);
-  // `entries` are sorted by key. Needs kFeatureCompactMessages.
-  SentAnswerPtr send(const StateRequest& request, AnswerKind rest, std::vector<Answer> entries);
+  // The answers of `whole` are sorted by key. Needs kFeatureCompactMessages.
+  SentAnswerPtr send(const StateRequest& request, StateResponse whole);
   // Frees the answers if none has been sent for an hour. Call it regularly.
   void forget_unused(Instant now);
 

@@ -2,21 +2,27 @@
 
 #include <algorithm>
 
+#include "base/bytes.h"
 #include "base/limits.h"
 
 namespace waggle::agent_core {
 
-OfferBases::Base* OfferBases::RecentBases::find(const Key& key) {
+const OfferBases::Base* OfferBases::RecentBases::find(const Key& key) {
   if (const auto found = recent_.find(key.value()); found != recent_.end()) return &found->second;
   const auto older = older_.extract(key.value());
   return older ? &insert(key, older.mapped()) : nullptr;
 }
 
+void OfferBases::RecentBases::set(const Key& key, const Base& base) {
+  const Base* const before = find(key);
+  if (before != nullptr && *before == base) return;
+  on_change(key.value(), before != nullptr ? &(recent_[key.value()] = base) : &insert(key, base));
+}
+
 OfferBases::Base& OfferBases::RecentBases::insert(const Key& key, const Base& base) {
-  if (const auto found = recent_.find(key.value()); found != recent_.end())
-    return found->second = base;
   recent_bytes_ += key.value().size();
   if (recent_.size() == limits::kOffersPerAgent || recent_bytes_ > limits::kOfferBytes) {
+    for (const auto& [dropped, old] : older_) on_change(dropped, nullptr);
     older_ = std::exchange(recent_, {});
     recent_bytes_ = key.value().size();
   }
@@ -25,14 +31,53 @@ OfferBases::Base& OfferBases::RecentBases::insert(const Key& key, const Base& ba
 
 void OfferBases::RecentBases::go_back(Revision end) {
   for (auto* bases : {&recent_, &older_})
-    for (auto& [key, base] : *bases) OfferBases::go_back(end, base.based_on, base.basis);
+    for (auto& [key, base] : *bases) {
+      const Base before = base;
+      OfferBases::go_back(end, base.based_on, base.basis);
+      if (base != before) on_change(key, &base);
+    }
+}
+
+void OfferBases::restore() {
+  if (!step_.options().stored) return;
+  reports_.on_change = [this](const std::string& key, const Base* base) {
+    if (base == nullptr) store(key, nullptr);
+  };
+  for (const AuxRow& row : std::exchange(stored_, {})) {
+    ByteReader in("report base", row.value);
+    const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
+    const Base base{revision(),
+                    {static_cast<OfferBasis::Source>(
+                         in.number(std::to_underlying(OfferBasis::Source::kExplicit))),
+                     revision(),
+                     {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
+                    {in.fixed64(), in.fixed64()}};
+    if (row.table == AuxTable::kReports && !in.failed()) reports_.set(Key(row.key), base);
+  }
+  reports_.on_change = std::bind_front(&OfferBases::store, this);
+}
+
+// The row is on disk before the coordinator gets the report.
+void OfferBases::store(const std::string& key, const Base* base) {
+  ByteWriter out;
+  if (base != nullptr) {
+    out.number(base->based_on.value());
+    out.number(std::to_underlying(base->basis.source));
+    out.number(base->basis.absent_at.value());
+    out.fixed64(base->basis.own.incarnation.value());
+    out.number(base->basis.own.seq.value());
+    out.fixed64(base->reported.high);
+    out.fixed64(base->reported.low);
+  }
+  step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kReports, key, out.take()});
+  step_.require_sync();
 }
 
 void OfferBases::note(const ReceivedCommand& command) {
   for (const ReceivedCommand::Item& item : command.items) {
     if (item.key.empty() || follower_.covers(item.key)) continue;
     const Revision at = item.at.revision;
-    unsubscribed_.insert(item.key, item.absent ? Base{{}, {.absent_at = at}} : Base{at, {}});
+    unsubscribed_.set(item.key, item.absent ? Base{{}, {.absent_at = at}} : Base{at, {}});
   }
 }
 
@@ -51,8 +96,15 @@ OfferBases::Base OfferBases::base_of(const OfferCommand& command) {
             {known.received ? Source::kReceived : Source::kReplica, known.absent_at}};
   const auto revision = [](const Base& one) { return std::max(one.based_on, one.basis.absent_at); };
   if (const Base* const read = unsubscribed_.find(command.key);
-      read != nullptr && (!known.received || revision(*read) > revision(base)))
+      read != nullptr && (!known.received || revision(*read) >= revision(base)))
     base = *read;
+  if (base.basis.source == Source::kReplica && !follower_.covers(command.key)) {
+    // As with a replica, the latest revision counts as seen.
+    if (step_.options().remote_application)
+      base.basis.source = Source::kReceived;
+    else
+      base.basis.absent_at = link_.head();
+  }
   base.basis.own = last_own_write(command.key);
   if (known.unknown_from) exclude(*known.unknown_from, base.basis);
   // The replica has not yet followed a restore.
@@ -69,26 +121,33 @@ void OfferBases::assign(const OfferCommand& command, Offer& offer) {
 
 void OfferBases::assign_report(const OfferCommand& command, Revision asked_at, Offer& offer) {
   const Hash128 reported = content_hash(offer.value);
-  Base* base = reports_.find(command.key);
-  if (base == nullptr || base->reported != reported || command.base) {
-    base = &reports_.insert(command.key, base_of(command));
-    base->reported = reported;
-    // The handler may have chosen its value before the later commits arrived.
-    if (base->basis.source == OfferBasis::Source::kReplica)
-      go_back(asked_at, base->based_on, base->basis);
+  const Base* const known = reports_.find(command.key);
+  const bool repeated = known != nullptr && known->reported == reported && !command.base;
+  Base base = repeated ? *known : base_of(command);
+  // For a key that the application has not read, the start of the round counts as seen, whether the
+  // replica is behind it or ahead.
+  if (!repeated && base.basis.source == OfferBasis::Source::kReplica) {
+    base.based_on = std::min(base.based_on, asked_at);
+    base.basis.absent_at = asked_at;
   }
-  offer.based_on = base->based_on;
-  offer.basis = base->basis;
+  base.reported = reported;
+  if (!repeated) reports_.set(command.key, base);
+  offer.based_on = base.based_on;
+  offer.basis = base.basis;
 }
 
 void OfferBases::note_taken(const Key& key, const Register& reported, Revision version) {
-  Base* const base = reports_.empty() ? nullptr : reports_.find(key);
+  const Base* const base = reports_.empty() ? nullptr : reports_.find(key);
   if (base != nullptr && !base->based_on && base->reported == content_hash(reported))
-    base->based_on = version;
+    reports_.set(key, {version, base->basis, base->reported});
 }
 
 void OfferBases::exclude_from_report(const Key& key, const OwnThrough& write) {
-  if (Base* const base = reports_.find(key)) exclude(write, base->basis);
+  const Base* const known = reports_.find(key);
+  if (known == nullptr) return;
+  Base base = *known;
+  exclude(write, base.basis);
+  reports_.set(key, base);
 }
 
 void OfferBases::exclude(const OwnThrough& write, OfferBasis& basis) {

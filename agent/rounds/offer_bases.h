@@ -1,10 +1,14 @@
 #pragma once
 
 // Chooses the base of each offer and report: the version of its key that the application knew.
+// The bases of reports are stored, so that repeating a report after a restart changes nothing.
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
@@ -15,10 +19,17 @@ namespace waggle::agent_core {
 
 class OfferBases {
  public:
-  OfferBases(const SessionLink& link, const Follower& follower, const View& view,
-             const ReceivedVersions& received)
-      : link_(link), follower_(follower), view_(view), received_(received) {}
+  OfferBases(Step& step, const SessionLink& link, const Follower& follower, const View& view,
+             const ReceivedVersions& received, std::vector<AuxRow> stored)
+      : step_(step),
+        link_(link),
+        follower_(follower),
+        view_(view),
+        received_(received),
+        stored_(std::move(stored)) {}
 
+  // Reads the stored bases. Call it in the first step.
+  void restore();
   // Keeps what the application has received of keys outside the subscriptions.
   void note(const ReceivedCommand& command);
   // Sets `based_on` and `basis` of a new offer.
@@ -40,16 +51,22 @@ class OfferBases {
     Revision based_on;
     OfferBasis basis;
     Hash128 reported = {};  // the value, in `reports_`
+    friend bool operator==(const Base&, const Base&) = default;
   };
   // Holds at least the most recently used keys that fit into one answer, and at most twice as many.
   class RecentBases {
    public:
+    // Is called with each base that has changed, or with null for one that was dropped.
+    std::function<void(const std::string& key, const Base*)> on_change = [](const auto&, auto*) {};
+
     [[nodiscard]] bool empty() const { return recent_.empty(); }
-    [[nodiscard]] Base* find(const Key& key);
-    Base& insert(const Key& key, const Base& base);
+    [[nodiscard]] const Base* find(const Key& key);
+    void set(const Key& key, const Base& base);
     void go_back(Revision end);
 
    private:
+    Base& insert(const Key& key, const Base& base);
+
     std::unordered_map<std::string, Base> recent_;
     std::unordered_map<std::string, Base> older_;
     std::size_t recent_bytes_ = 0;
@@ -57,11 +74,14 @@ class OfferBases {
 
   [[nodiscard]] Base base_of(const OfferCommand& command);
   [[nodiscard]] OwnThrough last_own_write(const Key& key) const;
+  void store(const std::string& key, const Base* base);
 
+  Step& step_;
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
   const ReceivedVersions& received_;
+  std::vector<AuxRow> stored_;  // until restore()
   RecentBases reports_;
   RecentBases unsubscribed_;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 #include <utility>
 
 #include <fmt/format.h>
@@ -34,7 +35,6 @@ bool fits_one_message(const std::vector<Answer>& offers) {
 Status check_answer(const std::vector<Answer>& offers, const SessionLink& link) {
   std::size_t bytes = 0;
   for (const auto& [key, kind, offer] : offers) {
-    if (Status valid = check_offer(key, offer.value, offer.hints); !valid) return valid;
     if (offer.hints != OfferHints{} && !link.supports(kFeatureOfferHints))
       return failed(Code::kUnsupported,
                     "the coordinator is too old for offers with crdt, timestamp or vector_clock");
@@ -58,11 +58,10 @@ Status check_base(const OfferCommand& offer) {
                                              offer.base->value(), offer.key.value()));
 }
 
-Status check_reply(const StateReplyCommand& reply) {
-  if (!reply.offers) return std::unexpected(reply.offers.error());
-  for (const OfferCommand& offer : *reply.offers)
-    if (Status valid = check_base(offer); !valid) return valid;
-  return {};
+Status check_reported(const OfferCommand& offer) {
+  if (!offer.invalid.empty()) return failed(Code::kRejected, offer.invalid);
+  const Status valid = offer.value ? check_offer(offer.key, *offer.value, offer.hints) : Status();
+  return valid ? check_base(offer) : valid;
 }
 
 // An older coordinator sees only the base version, so the agent's own result must count as that.
@@ -256,9 +255,13 @@ void RoundResponder::handle(const StateRequest& request) {
 }
 
 void RoundResponder::report_failure(const AskedRound& asked) {
-  if (!asked.failure_reported || asked.reply || asked.replied_at == Instant::never()) return;
+  if (asked.failure_reported && !asked.reply && asked.replied_at != Instant::never())
+    send_failure(asked.request.round);
+}
+
+void RoundResponder::send_failure(RoundId round) {
   if (!link_.welcomed() || !link_.supports(kFeatureFailedHandlers)) return;
-  StateResponse response{link_.session(), asked.request.round, AnswerKind::kBehind, {}};
+  StateResponse response{link_.session(), round, AnswerKind::kBehind, {}};
   response.handler_failed = true;
   link_.send(make_message(std::move(response)));
 }
@@ -281,16 +284,30 @@ void RoundResponder::reply(const StateReplyCommand& command) {
   AskedRound* const asked = find_round(command.round);
   if (asked == nullptr || asked->replied_at != Instant::never()) return;
   asked->replied_at = step_.now();
-  if (const Status valid = check_reply(command); !valid) {
+  std::vector<const OfferCommand*> valid;
+  std::optional<Error> problem;
+  if (!command.offers) problem = command.offers.error();
+  for (const OfferCommand& offer :
+       command.offers ? std::span(*command.offers) : std::span<const OfferCommand>()) {
+    if (!offer.key.empty() && !asks_for(asked->request, offer.key)) continue;
+    if (Status checked = check_reported(offer); checked)
+      valid.push_back(&offer);
+    else if (!problem)
+      problem = std::move(checked.error());
+  }
+  // An older coordinator would take a part of the report for all of it.
+  if (problem && (valid.empty() || !link_.supports(kFeatureIncompleteAnswers))) {
     if (!std::exchange(asked->failure_reported, true))
-      step_.deliver(Alarm{"the state-request handler failed: " + valid.error().text});
+      step_.deliver(Alarm{"the state-request handler failed: " + problem->text});
     return report_failure(*asked);
   }
+  if (!std::exchange(asked->incomplete, problem.has_value()) && problem)
+    step_.deliver(Alarm{"an offer of the state-request handler was left out: " + problem->text});
   // After an empty first answer, the coordinator knows that the round has waited for this one.
   if (asked->failure_reported && !asked->reply && asked->request.waits && link_.welcomed())
     link_.send(
         make_message(StateResponse{link_.session(), command.round, AnswerKind::kBehind, {}}));
-  asked->reply = make_reply(asked->request, *command.offers);
+  asked->reply = make_reply(asked->request, std::move(valid));
   asked->settled.assign(asked->reply->size(), false);
   asked->accepted = 0;
   asked->reply_bytes = memory_of(*asked->reply);
@@ -299,15 +316,13 @@ void RoundResponder::reply(const StateReplyCommand& command) {
 }
 
 std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
-                                               const std::vector<OfferCommand>& offers) {
-  std::vector<const OfferCommand*> sorted;
-  for (const OfferCommand& one : offers)
-    if (one.value && asks_for(request, one.key)) sorted.push_back(&one);
-  std::ranges::stable_sort(sorted, {}, &OfferCommand::key);
+                                               std::vector<const OfferCommand*> offers) {
+  std::erase_if(offers, [](const OfferCommand* one) { return !one->value; });
+  std::ranges::stable_sort(offers, {}, &OfferCommand::key);
   const SentAnswerPtr previous = sender_.previous(request);
   std::vector<Answer> reply;
-  reply.reserve(sorted.size());
-  for (const OfferCommand* one : sorted) {
+  reply.reserve(offers.size());
+  for (const OfferCommand* one : offers) {
     if (!reply.empty() && reply.back().key == one->key) reply.pop_back();  // the later one counts
     const RecordPtr held = follower_.replica().find(one->key);
     Offer offer{*one->value, {}, {}, one->hints};
@@ -359,9 +374,11 @@ std::vector<Answer> RoundResponder::offers_for(const StateRequest& request,
 
 void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   std::vector<Answer> answers = offers_for(request, asked);
-  // Sending only a part would let the round report success. Silence makes it report this agent.
-  if (const Status fits = check_answer(answers, link_); !fits)
-    return step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
+  // Sending only a part would let the round report success.
+  if (const Status fits = check_answer(answers, link_); !fits) {
+    step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
+    return send_failure(request.round);
+  }
   note_answered(request, answers.size());
   if (!link_.supports(kFeatureOfferBases))
     for (Answer& answer : answers) drop_basis(answer, follower_.replica(), step_.options().agent);
@@ -386,14 +403,15 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
     std::ranges::sort(answers, {}, &Answer::key);
   }
   step_.count("rounds_answered");
+  StateResponse response{link_.session(), request.round, rest, std::move(answers)};
+  response.incomplete = asked != nullptr && asked->incomplete;
   if (as_delta) {
-    SentAnswerPtr sent = sender_.send(request, rest, std::move(answers));
+    SentAnswerPtr sent = sender_.send(request, std::move(response));
     if (asked != nullptr) asked->note_sent(std::move(sent));
   } else {
-    for (Answer& answer : answers)
+    for (Answer& answer : response.answers)
       if (asked != nullptr && answer.offer.hlc == Hlc{}) answer.offer.hlc = asked->request.hlc;
-    link_.send(
-        make_message(StateResponse{link_.session(), request.round, rest, std::move(answers)}));
+    link_.send(make_message(std::move(response)));
   }
   link_.note_head(request.head);
   if (differs) return follower_.repair();

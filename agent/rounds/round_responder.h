@@ -18,13 +18,13 @@ namespace waggle::agent_core {
 class RoundResponder final : public Component {
  public:
   RoundResponder(Step& step, SessionLink& link, Follower& follower, const View& view,
-                 const ReceivedVersions& received, Submitter& submitter)
+                 const ReceivedVersions& received, Submitter& submitter, std::vector<AuxRow> stored)
       : step_(step),
         link_(link),
         follower_(follower),
         submitter_(submitter),
         sender_(link),
-        bases_(link, follower, view, received),
+        bases_(step, link, follower, view, received, std::move(stored)),
         epoch_(follower.replica().cursor().epoch) {}
 
   void offer(const OfferCommand& command);
@@ -33,6 +33,7 @@ class RoundResponder final : public Component {
   void handle(const StateRequest& request);
   void handle(const OfferResult& result);
 
+  void start() override { bases_.restore(); }
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
   void finish() override;
@@ -55,6 +56,7 @@ class RoundResponder final : public Component {
     Instant asked_at = {};
     Instant replied_at = Instant::never();  // never while the application is being asked
     bool failure_reported = false;
+    bool incomplete = false;  // see StateResponse
 
     void note_sent(SentAnswerPtr answer);
     [[nodiscard]] std::size_t bytes() const;
@@ -75,12 +77,13 @@ class RoundResponder final : public Component {
   void go_back(Revision end);
   // If the handler has failed to answer, tells the coordinator not to wait.
   void report_failure(const AskedRound& asked);
+  void send_failure(RoundId round);
   void ask_application(AskedRound& asked, const StateRequest& request);
   void note_answered(const StateRequest& request, std::size_t offers);
   void withdraw(std::map<Key, Offer>::iterator offer);
   [[nodiscard]] AskedRound* find_round(RoundId round);
   [[nodiscard]] std::vector<Answer> make_reply(const StateRequest& request,
-                                               const std::vector<OfferCommand>& offers);
+                                               std::vector<const OfferCommand*> offers);
   void forget_old_replies();
   // `asked` is null if the application is not asked.
   void respond(const StateRequest& request, AskedRound* asked);

@@ -18,7 +18,7 @@ constexpr std::int64_t kConnectMillis = 10'000;
 
 void SyncClient::request(const SyncCommand& command) {
   if (command.withdrawn) {
-    close(command.request);
+    if (close(command.request)) link_.withdraw(command.request);
     return;
   }
   if (Status valid = check(command); !valid)

@@ -188,6 +188,7 @@ Expected<SyncResult> to_result(const SyncReport& report) {
   result.expected = report.expected;
   result.answered = names(report.answered);
   result.missing = names(report.missing);
+  result.failed = names(report.failed);
   result.late = names(report.late);
   result.elapsed = std::chrono::milliseconds(report.elapsed_millis);
   result.text = report.text;
@@ -203,7 +204,8 @@ Expected<SyncResult> to_result(const SyncReport& report) {
                            .absent = key.absent,
                            .differs = key.differs,
                            .unused = to_rejected(key.unused_offers),
-                           .preview = to_preview(key.key, key.preview)});
+                           .preview = to_preview(key.key, key.preview),
+                           .text = key.text});
   }
   return result;
 }

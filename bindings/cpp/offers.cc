@@ -37,8 +37,10 @@ StateHandler to_handler(decltype(AgentEvents::on_state_request) callback) {
         std::vector<OfferCommand> commands;
         for (const StateOffer& offer : answer(request)) {
           Result<OfferCommand> command = to_command(offer);
-          if (!command) return std::unexpected(command.error());
-          commands.push_back(*std::move(command));
+          if (command)
+            commands.push_back(*std::move(command));
+          else
+            commands.push_back({{}, Key(offer.key), {}, {}, {}, std::move(command.error().text)});
         }
         return commands;
       };

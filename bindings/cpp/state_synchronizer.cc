@@ -138,6 +138,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     policy.packing = static_cast<Packing>(rule.compress);
     policy.vote_permille = rule.vote_permille;
     for (const std::string& voter : rule.voters) policy.voters.insert(AgentId(voter));
+    policy.min_voters = rule.min_voters;
     policy.claim_grace_millis = rule.claim_grace.count();
     policy.sealed = rule.sealed;
     if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());

@@ -9,6 +9,7 @@
 
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
+#include "cli/process/signals.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
@@ -35,6 +36,7 @@ std::string headline(const SyncReport& report) {
                   duration_text(report.elapsed_millis), report.head.value(), report.answered.size(),
                   counted(report.expected, "member"));
   if (!report.missing.empty()) text += "; missing: " + names(report.missing);
+  if (!report.failed.empty()) text += "; failed: " + names(report.failed);
   if (!report.late.empty()) text += "; late: " + names(report.late);
   return text;
 }
@@ -51,11 +53,12 @@ std::string key_table(const SyncReport& report) {
   return rows.size() > 1 ? table(rows) : std::string();
 }
 
-// One line for each unused offer, and for each value that a dry run would commit.
+// One line for each remark and unused offer, and for each value that a dry run would commit.
 std::string key_details(const SyncReport& report) {
   std::string text;
   for (const KeyReport& key : report.keys) {
     const std::string name = printable(key.key.value(), 64);
+    if (!key.text.empty()) text += fmt::format("{}: {}\n", name, printable(key.text));
     if (key.preview) text += fmt::format("{} would become {}\n", name, preview(*key.preview, 200));
     for (const UnusedOffer& offer : key.unused_offers)
       text += fmt::format("{}: offer from {} not used ({}): {}\n", name, offer.agent.value(),
@@ -83,6 +86,7 @@ std::string advice(const SyncReport& report, const Config& config) {
                  ? fmt::format("no member answered in time; missing: {}", names(report.missing))
                  : report.text;
     case RoundOutcome::kPartial:
+      if (report.failed.size() == report.missing.size()) return report.text;
       return fmt::format("partial: {} did not answer in time and could have changed the outcome",
                          names(report.missing));
     case RoundOutcome::kNoQuorum:
@@ -93,7 +97,7 @@ std::string advice(const SyncReport& report, const Config& config) {
     case RoundOutcome::kMoved:
       return "a key was written during the round or is claimed; run the round again";
     case RoundOutcome::kRejected:
-      return "some offers could not be used";
+      return report.text.empty() ? "some offers could not be used" : report.text;
   }
   return {};
 }
@@ -111,8 +115,11 @@ class Synchroniser {
       if (!dialled) return std::unexpected(dialled.error());
       client_ = std::move(*dialled);
     }
+    const DeferredSignals signals;
+    client_->stop_when(DeferredSignals::pending);
     auto report = client_->synchronise(request_);
-    if (!report) client_.reset();  // says hello anew next time
+    // The goodbye ends the round if it is still open. The next run says hello again.
+    if (!report) client_.reset();
     return report;
   }
 

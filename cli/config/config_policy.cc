@@ -244,8 +244,19 @@ const PolicySetting kPolicySettings[] = {
      "above 0.5, \"simple\" (0.51), \"supermajority\" (0.66), \"strong\" (0.75) or\n"
      "\"unanimous\".",
      [](Policy& policy, const RawValue& raw) { return as_vote(raw, policy.vote_permille); }},
-    {"voters", "[\"ada\", \"bob\"]", "For `vote`: the agents that may vote. Default: all members.",
+    {"voters", "[\"ada\", \"bob\"]",
+     "For \"quorum\" and `vote`: the agents that vote, whether they are connected or not.\n"
+     "Default: all members.",
      [](Policy& policy, const RawValue& raw) { return as_voters(raw, policy.voters); }},
+    {"min_voters", "3",
+     "For \"quorum\": a round decides nothing while its roster has fewer voters. Default: 0.",
+     [](Policy& policy, const RawValue& raw) -> Status {
+       const auto* number = std::get_if<std::int64_t>(&raw.value);
+       if (number == nullptr || *number < 0 || std::cmp_greater(*number, limits::kSessions))
+         return expected_but(fmt::format("a whole number from 0 to {}", limits::kSessions), raw);
+       policy.min_voters = static_cast<std::uint32_t>(*number);
+       return {};
+     }},
     {"claim_grace", "\"30s\"",
      "How long a claim on these keys survives the loss of its holder's session.",
      [](Policy& policy, const RawValue& raw) {

@@ -37,6 +37,26 @@ int Signals::take() {
   return static_cast<int>(info.ssi_signo);
 }
 
+DeferredSignals::DeferredSignals() {
+  sigset_t deferred;
+  sigemptyset(&deferred);
+  // A signal that is blocked becomes pending even if it is ignored.
+  for (const int signal : {SIGTERM, SIGINT, SIGHUP})
+    if (struct sigaction action{};
+        sigaction(signal, nullptr, &action) == 0 && action.sa_handler != SIG_IGN)
+      sigaddset(&deferred, signal);
+  pthread_sigmask(SIG_BLOCK, &deferred, &before_);
+}
+
+DeferredSignals::~DeferredSignals() {
+  pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}
+
+bool DeferredSignals::pending() {
+  sigset_t pending;
+  return sigpending(&pending) == 0 && sigisemptyset(&pending) == 0;
+}
+
 std::string_view signal_name(int signal) {
   switch (signal) {
     case SIGTERM:

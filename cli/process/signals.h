@@ -7,6 +7,7 @@
 //
 // Lives as long as the process: what was blocked is not unblocked again.
 
+#include <csignal>
 #include <cstdint>
 #include <string_view>
 
@@ -30,6 +31,22 @@ class Signals {
  private:
   int fd_;
   bool from_terminal_ = false;
+};
+
+// Holds back TERM, INT and HUP while it exists, so that a command can say goodbye. One that came
+// meanwhile then has its usual effect. Other threads must have blocked them, as ZeroMQ's do.
+class DeferredSignals {
+ public:
+  DeferredSignals();
+  DeferredSignals(const DeferredSignals&) = delete;
+  DeferredSignals& operator=(const DeferredSignals&) = delete;
+  ~DeferredSignals();
+
+  // True if one came that is not ignored.
+  [[nodiscard]] static bool pending();
+
+ private:
+  sigset_t before_{};
 };
 
 // "TERM"

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "base/limits.h"
-#include "ops/operation.h"
 #include "ops/record_json.h"
+#include "ops/reports.h"
 #include "protocol/calls/rounds.h"
 
 namespace waggle::cli {
@@ -74,16 +74,6 @@ Result<std::string> run_handler(const std::string& command, const Environment& e
   return output;
 }
 
-Result<OfferCommand> parse_offer(Json offer, const AgentId& agent) {
-  if (const Json* op = offer.find("op"); op != nullptr && *op != Json("offer"))
-    return failed(Code::kRejected, "only offers are allowed");
-  offer.erase("op");
-  offer.erase("id");
-  Result<Request> request = make_request(*find_operation("offer"), std::move(offer), agent);
-  if (!request) return std::unexpected(request.error());
-  return get_as<OfferCommand>(*std::move(request->command));
-}
-
 // Accepts JSON lines, or one document in any layout that is an offer or an array of offers.
 Result<std::vector<OfferCommand>> parse_offers(const std::string& output, const AgentId& agent) {
   std::vector<Result<Json>> items;
@@ -93,19 +83,14 @@ Result<std::vector<OfferCommand>> parse_offers(const std::string& output, const 
     items.push_back(whole);
   } else {
     std::istringstream lines(output);
-    for (std::string line; std::getline(lines, line) && (items.empty() || items.back());)
+    for (std::string line; std::getline(lines, line) && items.size() <= limits::kOffersPerAgent;)
       if (line.find_first_not_of(" \t\r") != std::string::npos) items.push_back(parse_json(line));
   }
-  std::vector<OfferCommand> offers;
-  for (Result<Json>& item : items) {
-    Result<OfferCommand> offer =
-        item ? parse_offer(*std::move(item), agent) : std::unexpected(item.error());
-    if (!offer)
-      return failed(Code::kRejected,
-                    fmt::format(R"(offer {}: {}; print lines such as {{"key":"load","value":3}})",
-                                offers.size() + 1, offer.error().text));
-    offers.push_back(*std::move(offer));
-  }
+  if (items.size() > limits::kOffersPerAgent)
+    return failed(Code::kRejected, fmt::format("it printed more than the limit of {} offers",
+                                               limits::kOffersPerAgent));
+  Result<std::vector<OfferCommand>> offers = parse_report(std::move(items), agent);
+  if (!offers) offers.error().text += R"(; print lines such as {"key":"load","value":3})";
   return offers;
 }
 

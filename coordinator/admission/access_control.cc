@@ -61,12 +61,6 @@ bool may_open_mailbox(const Session& session, const AgentId& agent) {
           session.rights->covers(Act::kRead, message_key(agent, "*").value()));
 }
 
-AgentId voter_of(Sessions& sessions, const Session& member) {
-  AgentId owner = owner_of_instance(member.agent);
-  if (member.who != nullptr || owner == member.agent) return owner;
-  return sessions.holder(member.swarm, owner) != nullptr ? owner : member.agent;
-}
-
 RightsPtr AccessControl::rights_of(const IdentityPtr& who, const AgentId& claimed_id,
                                    const SwarmId& swarm) const {
   return rules_ == nullptr ? Rights::all() : rules_->of(principal_of(who, claimed_id), swarm);

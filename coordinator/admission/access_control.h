@@ -37,9 +37,6 @@ using Violation = std::optional<std::string>;
 [[nodiscard]] bool may_act_as(const Session& session, const AgentId& agent);
 // An agent needs no rule for its own mailbox. With a key, no rule opens that of another.
 [[nodiscard]] bool may_open_mailbox(const Session& session, const AgentId& agent);
-// The instances of an agent share one vote. Without keys, "worker~1" and "worker~2" may well be
-// separate agents, so they share it only while "worker" is connected.
-[[nodiscard]] AgentId voter_of(Sessions& sessions, const Session& member);
 
 class AccessControl {
  public:

@@ -21,6 +21,12 @@ std::optional<Outcome> ProposalRules::admit(const Key& key, Proposal& proposal,
   if (Status fixed = resolve_electorate(proposal); !fixed)
     return refused(Code::kRejected, Reason::kInvalid, std::move(fixed.error().text));
   if (!proposal.area.empty()) {
+    // The proposer repeats a write that gets this code.
+    if (const Status known = members_.check_positions_known(); !known) {
+      Outcome later = refused(Code::kUnavailable, Reason::kNone, known.error().text);
+      later.retry_millis = Members::kRepublishTime.count;
+      return later;
+    }
     std::erase_if(proposal.electorate,
                   [&](const auto& voter) { return !in_area.contains(voter.first); });
     if (proposal.electorate.empty())
@@ -82,12 +88,8 @@ Status ProposalRules::resolve_electorate(Proposal& proposal) const {
     }
   }
   if (!proposal.roles.empty()) return {};
-  for (const Session* session : step_.sessions().of_swarm(ledger_.id())) {
-    const Health health = step_.sessions().health(*session, step_.now());
-    if (session->role != Role::kMember || !session->attached ||
-        (health != Health::kHealthy && health != Health::kDegraded))
-      continue;
-    const AgentId voter = voter_of(step_.sessions(), *session);
+  for (const AgentId& member : members_.roster()) {
+    const AgentId voter = members_.voter_of(member);
     const auto known = declared.find(voter);
     proposal.electorate.emplace(voter, known == declared.end() ? Voter{1'000, {}} : known->second);
   }

@@ -7,15 +7,16 @@
 #include "coordinator/admission/access_control.h"
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/state/ledger.h"
+#include "coordinator/state/members.h"
 #include "coordinator/state/step_context.h"
 
 namespace waggle::coord {
 
 class ProposalRules {
  public:
-  ProposalRules(StepContext& step, const Ledger& ledger, const AccessControl& access,
-                const ReadFilter& filter)
-      : step_(step), ledger_(ledger), access_(access), filter_(filter) {}
+  ProposalRules(StepContext& step, const Ledger& ledger, const Members& members,
+                const AccessControl& access, const ReadFilter& filter)
+      : step_(step), ledger_(ledger), members_(members), access_(access), filter_(filter) {}
 
   // Fills in the electorate. Returns a refusal if the proposal cannot open.
   [[nodiscard]] std::optional<Outcome> admit(const Key& key, Proposal& proposal,
@@ -29,13 +30,14 @@ class ProposalRules {
   [[nodiscard]] Violation check_policy(const Proposal& proposal) const;
 
  private:
-  // Unless voters are named, they are the agents with the given roles, or else the live members.
+  // Unless voters are named, they are the agents with the given roles, or else the roster.
   [[nodiscard]] Status resolve_electorate(Proposal& proposal) const;
   [[nodiscard]] Violation check_visibility(const Proposal& proposal) const;
   [[nodiscard]] Violation check_algorithm_exists(const Proposal& proposal) const;
 
   StepContext& step_;
   const Ledger& ledger_;
+  const Members& members_;
   const AccessControl& access_;
   const ReadFilter& filter_;
 };

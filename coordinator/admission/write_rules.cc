@@ -173,7 +173,7 @@ std::optional<WriteRefusal> WriteRules::check_offer(const Session& session, cons
   std::optional<WriteRefusal> refusal = gate_.check({Origin::kRound}, change);
   if (refusal && refusal->reason == Reason::kClaimed) refusal.reset();
   if (refusal && refusal->code == Code::kRejected) return refusal;
-  // After a restart, the coordinator's clock runs ahead, and answers carry its timestamps.
+  // Answers carry the coordinator's timestamps, which run ahead if its wall clock was set back.
   const Hlc newest = std::max(answer.offer.hlc, answer.offer.stamp());
   if (newest.millis() > step_.clock().last().millis() &&
       HlcClock::too_far_ahead(newest, step_.wall_millis()))

@@ -130,7 +130,7 @@ std::string Diagnosis::command(std::string_view verb, std::string_view operand,
 }
 
 bool Diagnosis::awaits_return(Millis grace) {
-  const bool waits = context.step.is_rejoining(context.swarm.ledger.id(), grace);
+  const bool waits = context.step.restarted_within(context.swarm.ledger.id(), grace);
   rejoining_ = rejoining_ || waits;
   return waits;
 }

@@ -77,8 +77,7 @@ void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound
   bool concerned = diagnosis.subject.empty() || covers_subject(diagnosis, last.first_asked);
   for (const std::string& member : last.missing.names) {
     // The next round does not wait for a member that has gone.
-    if (step.sessions().holder(diagnosis.context.reader.swarm, AgentId(member)) == nullptr)
-      continue;
+    if (!diagnosis.context.swarm.members.is_connected(AgentId(member))) continue;
     finding.on.add("agent", member);
     concerned = concerned || diagnosis.is_subject(member);
   }

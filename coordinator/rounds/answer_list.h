@@ -60,6 +60,7 @@ struct MemberAnswer {
   AnswerKind rest = AnswerKind::kSame;  // for every key that is not in the list
   AnswerListPtr list = {};              // null: the member has not answered
   bool usable = false;                  // with `min_offers`: it has an offer that counts
+  bool incomplete = false;              // see StateResponse
 };
 
 // One member's entry for a key.

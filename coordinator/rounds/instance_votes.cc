@@ -18,15 +18,13 @@ bool InstanceVotes::applies_to(const Policy& policy) const {
 int InstanceVotes::rank(const AgentId& id, const Member& member, const Named& named) const {
   constexpr int kOffers = 0;
   constexpr int kConfirms = 1;
-  constexpr int kAbstains = 2;
-  constexpr int kSilent = 3;
-  constexpr int kNotAsked = 4;
+  constexpr int kSilent = 2;
+  constexpr int kNotAsked = 3;
   if (!member.asked) return kNotAsked;
   if (!member.rest) return silent_ == Silent::kAwaited ? kOffers : kSilent;
   const auto entry = named.find(id);
   const AnswerKind kind = entry != named.end() ? entry->second : *member.rest;
-  if (kind == AnswerKind::kOffer) return kOffers;
-  return kind == AnswerKind::kSame ? kConfirms : kAbstains;
+  return kind == AnswerKind::kOffer ? kOffers : kConfirms;
 }
 
 const AgentId& InstanceVotes::speaker(const Members& members, const Named& named) const {

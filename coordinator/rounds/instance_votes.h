@@ -1,7 +1,7 @@
 #pragma once
 
 // Gives an agent and its instances one vote in a quorum. For each key, the vote goes to one of
-// them: one with an offer, or else one that confirms the current value, or else any that answered.
+// them: one with an offer, or else one that answered, which votes for the current value.
 // Among equals it goes to the lowest id, so the order of the answers does not matter.
 
 #include <cstdint>

@@ -114,6 +114,9 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
           earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
       if (!input.earlier_offer && !current) set_known_ancestor(key, author, history, input);
     }
+    // An agent that lacked the record does not know which version its base stands for.
+    if (!current && !present.live() && input.offer.basis.source == Source::kReplica)
+      input.offer.based_on = author.seen;
     if (!current) continue;
     if (!newest)
       newest = std::max(present.hlc, present.live() ? newest_field(*present.value) : Hlc{});

@@ -76,12 +76,16 @@ void OfferResults::add_merged(std::size_t member) {
   }
 }
 
-void OfferResults::add_parked(const Settlement::Named& named, const ConflictInbox& inbox) {
+void OfferResults::add_parked(const Settlement::Named& named, const Settlement::Weighed& weighed,
+                              const ConflictInbox& inbox) {
   omit();
-  for (const Word& word : named.words)
+  for (std::size_t i = 0; i < named.words.size(); ++i) {
+    const Word& word = named.words[i];
     if (word.entry->is_offer() &&
-        inbox.holds(named.key, round_.roster[word.member], word.entry->answer->offer.value))
+        (!weighed.parks(i) ||
+         inbox.holds(named.key, round_.roster[word.member], word.entry->answer->offer.value)))
       add_outcome(word);
+  }
 }
 
 void OfferResults::add_outcome(const Word& word) {

@@ -25,8 +25,9 @@ class OfferResults {
 
   // Returns the key's record if it has a mergeable type and includes all of its offers.
   RecordPtr add(const Settlement::Named& named);
-  // Answers only the offers that are sides of the key's conflict.
-  void add_parked(const Settlement::Named& named, const ConflictInbox& inbox);
+  // Answers only the offers that were merged, or are sides of the key's conflict.
+  void add_parked(const Settlement::Named& named, const Settlement::Weighed& weighed,
+                  const ConflictInbox& inbox);
   void omit() { range_open_ = false; }
   void send(StepContext& step);
 

@@ -15,11 +15,12 @@ namespace {
 // What a key should hold by the decision. It may be what stood before the round, where a rule chose
 // that; for want of a choice nothing is taken back.
 std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPtr& stood) {
+  if (!decision.weighed.empty() && decision.weighed.front().park) return std::nullopt;
   if (!decision.puts.empty()) return decision.puts.front();
   const std::optional<Register> value = register_of(stood.get());
   if (!value || decision.weighed.empty()) return std::nullopt;
   const Settlement::Weighed& weighed = decision.weighed.front();
-  if (weighed.park || weighed.rule.ends_with(to_text(Strategy::kKeep))) return std::nullopt;
+  if (weighed.rule.ends_with(to_text(Strategy::kKeep))) return std::nullopt;
   Hlc hlc = stood->hlc;
   for (const RoundInput& input : weighed.inputs)
     if (input.kind == AnswerKind::kOffer && input.offer.value == *value)
@@ -52,8 +53,9 @@ DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentI
   return &*found;
 }
 
-Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
-                         const History& history, Instant now) const {
+Settlement Rounds::amend(const DecidedRound& decided, const SettleContext& context,
+                         Instant now) const {
+  const SwarmState& state = context.state;
   Settlement settlement;
   Survey survey(decided.round, policies_);
   AnswerMerge merge = decided.round.merge_answers();
@@ -68,7 +70,7 @@ Settlement Rounds::amend(const DecidedRound& decided, const SwarmState& state,
         present && present->live() && type_of(*present->value) != ValueType::kRegister;
     const RecordPtr& base = typed ? present : left.stood;
     Settlement::Named named = take_entries(decided.round, merge, left.key);
-    settle_key(survey, {left.key, left.asked, base, state.head().next(), named, &left}, history,
+    settle_key(survey, {left.key, left.asked, base, state.head().next(), named, &left}, context,
                again);
     std::optional<Settlement::Put> put = chosen(again, base);
     if (!put || (present && present->live() && content_hash(put->value) == present->content))

@@ -7,6 +7,7 @@
 
 #include "coordinator/rounds/offer_results.h"
 #include "coordinator/rounds/round_service.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::coord {
 namespace {
@@ -65,6 +66,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   if (round == nullptr || !round->dry_run)
     report_refusals(session, response.round, std::move(taken.refusals));
   MemberAnswer answer{response.rest, std::move(taken.list)};
+  answer.incomplete = response.incomplete;
   // An offer needs a key and a value, so it cannot be the default answer.
   if (answer.rest == AnswerKind::kOffer) {
     step_.count("offers_refused");
@@ -91,6 +93,10 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
     refusal = WriteRefusal{Code::kRejected, Reason::kInvalid,
                            fmt::format("the offer's base {} is past the latest revision ({})",
                                        answer.offer.based_on.value(), swarm.ledger.head().value())};
+  if (!refusal && answer.offer.basis.source == OfferBasis::Source::kExplicit &&
+      was_skipped(step_.store(), swarm.ledger.state().row(), answer.offer.based_on))
+    refusal =
+        WriteRefusal{Code::kStale, Reason::kBaseLost, lost_revision_text(answer.offer.based_on)};
   if (!refusal) {
     // Only the quota and an oversized value depend on the state.
     const AgentLimits& limits = step_.options().limits;
@@ -120,8 +126,7 @@ void RoundService::on_unusable_answer(const Session& session, Round& round,
 
 void RoundService::report_refusals(const Session& session, RoundId id,
                                    std::vector<OfferOutcome> refusals) {
-  // An agent whose clock is ahead keeps its offer: a later round may use it. After a restart, it is
-  // the coordinator's clock that runs ahead, and offers carry its timestamps.
+  // An agent whose clock is ahead keeps its offer: a later round may use it.
   std::erase_if(refusals, [&](const OfferOutcome& refusal) {
     return refusal.hlc.millis() > step_.clock().last().millis() &&
            HlcClock::too_far_ahead(refusal.hlc, step_.wall_millis());

@@ -86,11 +86,18 @@ Permit RoundCommitter::admit(Settlement& settlement) const {
       if (input.kind == AnswerKind::kOffer)
         unused.push_back({input.agent, refusal->second.reason, refusal->second.text});
   }
+  settlement.refused = !rejected.empty();
   withhold(settlement, rejected, RoundOutcome::kRejected);
   withhold(settlement, claimed, RoundOutcome::kMoved);
   settlement.undecided.insert(settlement.undecided.end(), claimed.begin(), claimed.end());
   if (!claimed.empty()) step_.count("round_keys_claimed", claimed.size());
   return permit;
+}
+
+std::optional<ValueRefusal> RoundCommitter::check_value(const Key& key, const Value& value) const {
+  std::optional<WriteRefusal> refusal = gate_.check({Origin::kRound}, Candidate::of(key, value));
+  if (!refusal || refusal->reason == Reason::kClaimed) return std::nullopt;
+  return ValueRefusal{refusal->reason, std::move(refusal->text)};
 }
 
 std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& settlement,
@@ -152,8 +159,9 @@ bool RoundCommitter::park_offers(RoundId round, const Settlement::Weighed& weigh
   conflict.key = weighed.key;
   conflict.round = round;
   conflict.sides = {side_of(current)};
-  for (const RoundInput& input : weighed.inputs) {
-    if (input.kind != AnswerKind::kOffer ||
+  for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
+    const RoundInput& input = weighed.inputs[i];
+    if (input.kind != AnswerKind::kOffer || !weighed.parks(i) ||
         conflicts_.inbox().holds(weighed.key, input.agent, input.offer.value))
       continue;
     if (!conflicts_.inbox().has_room(weighed.key, input.offer.value.bytes.size())) {
@@ -190,9 +198,10 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
     const RoundInput& input = weighed.inputs[i];
     const std::uint32_t votes = weighed.weights.empty() ? 0 : weighed.weights[i];
-    if (input.kind == AnswerKind::kSame && live) receipt.inputs.front().weight += votes;
-    if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i))
+    if (input.kind != AnswerKind::kOffer || std::ranges::binary_search(weighed.repeated, i)) {
+      if (live) receipt.inputs.front().weight += votes;
       continue;
+    }
     receipt.inputs.push_back(input_of(input.agent, input.offer));
     receipt.inputs.back().weight = votes;
     if (!weighed.merges) continue;
@@ -244,12 +253,13 @@ void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& 
 
 void RoundCommitter::remember_offers(const Settlement& settlement,
                                      const Settlement::Weighed& weighed) {
-  if (!weighed.merges || weighed.park || ledger_.history_depth(weighed.key) == 0) return;
+  if (!weighed.merges || ledger_.history_depth(weighed.key) == 0) return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
   const auto unused = settlement.unused.find(weighed.key);
-  for (const RoundInput& input : weighed.inputs) {
-    if (input.kind != AnswerKind::kOffer) continue;
+  for (std::size_t i = 0; i < weighed.inputs.size(); ++i) {
+    const RoundInput& input = weighed.inputs[i];
+    if (input.kind != AnswerKind::kOffer || weighed.parks(i)) continue;
     if (unused != settlement.unused.end() &&
         std::ranges::count(unused->second, input.agent, &UnusedOffer::agent) > 0)
       continue;

@@ -21,13 +21,15 @@ class RoundCommitter {
   // Passes the decided values through the commit gate, and withholds those that it refuses. A round
   // has no fencing token, so claimed keys stay undecided and keep their offers.
   [[nodiscard]] Permit admit(Settlement& settlement) const;
+  // Why the gate would refuse the value, unless it is only for a claim.
+  [[nodiscard]] std::optional<ValueRefusal> check_value(const Key& key, const Value& value) const;
   // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
   [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement,
                                                Permit permit);
   // Returns false if no offer was added, because all were parked already or the inbox is full.
   [[nodiscard]] bool park_offers(RoundId round, const Settlement::Weighed& weighed,
                                  const Record* current);
-  // Lists every input of the decision. Agents that hold the current value add to its weight.
+  // Lists every input of the decision. Agents without an offer add to the current value's weight.
   [[nodiscard]] Receipt receipt_of(RoundId round, const Settlement::Weighed& weighed,
                                    const Record* current) const;
   // An offer was accepted if it equals the key's current value.

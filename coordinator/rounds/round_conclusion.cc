@@ -1,6 +1,7 @@
 // RoundService: commits what a round has decided, and reports to its caller.
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <set>
@@ -54,8 +55,8 @@ bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
 void RoundService::amend_round(DecidedRound& decided) {
   Swarm& swarm = *swarms_.find(decided.round.swarm);
   const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
-  Settlement settlement =
-      rounds_.amend(decided, swarm.ledger.state(), swarm.ledger.history(), step_.now());
+  Settlement settlement = rounds_.amend(
+      decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members}, step_.now());
   const Permit permit = swarm.committer.admit(settlement);
   if (settlement.puts.empty() || !step_.writable() || !room) {
     step_.count("late_round_answers");
@@ -188,15 +189,22 @@ void RoundService::keep_joined_offers(Round& round) {
 }
 
 Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit) {
+  SettleContext context{swarm.ledger.state(), swarm.ledger.history(), &swarm.members};
   const auto settle = [&](Slice slice, const JoinedOffers* joined) {
-    return rounds_.settle(round, swarm.ledger.state(), swarm.ledger.history(), slice, joined);
+    return rounds_.settle(round, context, slice, joined);
   };
   if (round.through.empty()) find_joined_offers(round);
   Settlement settlement;
-  do {
+  for (bool again = true; again;) {
     settlement = settle(next_slice(round), round.joined.get());
     permit = swarm.committer.admit(settlement);
-  } while (reopen_skipped_offers(round, settlement));
+    again = reopen_skipped_offers(round, settlement);
+    // Only a refusal makes it worth checking the offers one by one.
+    if (settlement.refused && !context.check) {
+      context.check = std::bind_front(&RoundCommitter::check_value, &swarm.committer);
+      again = true;
+    }
+  }
   if (!round.joined) return settlement;
   if (step_.options().check_rounds) {
     const Slice same{settlement.named.size()};
@@ -234,16 +242,17 @@ bool RoundService::settle_slice(Round& round) {
   // Offers for undecided keys stay for the next round.
   std::set<Key> undecided(settlement.moved.begin(), settlement.moved.end());
   undecided.insert(settlement.undecided.begin(), settlement.undecided.end());
-  std::set<Key> parked;
+  std::map<Key, const Settlement::Weighed*> parked;
   // Record the decisions that did not change a value.
   for (const Settlement::Weighed& weighed : settlement.weighed) {
-    if (versions.contains(weighed.key)) continue;
+    const bool committed = versions.contains(weighed.key);
+    if (committed && !weighed.park) continue;
     const RecordPtr current = swarm.ledger.find(weighed.key);
     if (weighed.park) {
-      parked.insert(weighed.key);
+      parked.emplace(weighed.key, &weighed);
       if (!swarm.committer.park_offers(round.id, weighed, current.get())) continue;
     }
-    if (current) swarm.committer.record_unchanged(round.id, weighed, *current);
+    if (current && !committed) swarm.committer.record_unchanged(round.id, weighed, *current);
   }
   for (const Settlement::Weighed& weighed : settlement.weighed)
     if (!undecided.contains(weighed.key)) swarm.committer.remember_offers(settlement, weighed);
@@ -253,8 +262,8 @@ bool RoundService::settle_slice(Round& round) {
   for (const Settlement::Named& named : settlement.named) {
     RecordPtr merged;
     // An offer that did not fit into its conflict gets no result and stays with its agent.
-    if (parked.contains(named.key))
-      results.add_parked(named, swarm.conflicts.inbox());
+    if (const auto conflict = parked.find(named.key); conflict != parked.end())
+      results.add_parked(named, *conflict->second, swarm.conflicts.inbox());
     else if (undecided.contains(named.key))
       results.omit();
     else
@@ -344,7 +353,7 @@ void RoundService::redact_reports(Round& round) {
 void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::string text) {
   SyncReport report;
   report.session = round.caller_session;
-  report.request = round.request;
+  report.request = round.call.request;
   report.round = round.id;
   report.outcome = outcome;
   report.code = code;
@@ -362,8 +371,11 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
     swarm->journal.record(round, report, step_.wall_millis());
   if (round.schedule)
     return scheduler_.finish(*round.schedule, report, step_.now(), step_.wall_millis());
-  if (round.id || round.poll_at) rounds_.reported(round, step_.now());
-  step_.send(round.caller, make_message(std::move(report)));
+  const MessagePtr message = make_message(std::move(report));
+  const Session* const caller = step_.sessions().by_peer(round.caller);
+  if (round.id || round.poll_at)
+    reports_.add(round, message, caller != nullptr ? caller->rights : nullptr);
+  step_.send(round.caller, message);
 }
 
 }  // namespace waggle::coord

@@ -113,6 +113,7 @@ void RoundJournal::forget_offers(const Key& key) {
     for (KeyAnswers& noted : round.keys) {
       if (noted.report.key != key) continue;
       noted.report.unused_offers.clear();  // their explanations can quote the value
+      noted.report.text.clear();
       for (AnswerGroup& group : noted.groups) group.excerpt.reset();
     }
 }

@@ -37,8 +37,28 @@ int severity(RoundOutcome outcome) {
   return 0;
 }
 
+// No time has run out if every handler has failed.
+RoundOutcome outcome_without_answers(const Round& round) {
+  return round.failed.size() == round.roster.size() ? RoundOutcome::kPartial
+                                                    : RoundOutcome::kTimeout;
+}
+
+void add_text(SyncReport& report, const std::string& text) {
+  report.text += (report.text.empty() ? "" : "; ") + text;
+}
+
+void add_handler_text(SyncReport& report, const std::vector<AgentId>& members,
+                      std::string_view problem) {
+  if (members.empty()) return;
+  add_text(report,
+           fmt::format("the state-request handler of {}{} {}; the agent's log says why",
+                       members.front().value(),
+                       members.size() > 1 ? fmt::format(" and of {} more", members.size() - 1) : "",
+                       problem));
+}
+
 std::size_t encoded_size(const KeyReport& key) {
-  std::size_t bytes = 96 + key.key.value().size() + key.winner.value().size();
+  std::size_t bytes = 96 + key.key.value().size() + key.winner.value().size() + key.text.size();
   for (const UnusedOffer& unused : key.unused_offers)
     bytes += 48 + unused.agent.value().size() + unused.text.size();
   return bytes + (key.preview ? 64 + 2 * size_of(*key.preview) : 0);
@@ -61,6 +81,7 @@ void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, R
   for (KeyReport& report : settlement.reports) {
     if (const auto version = versions.find(report.key); version != versions.end())
       report.version = version->second;
+    if (report.outcome == RoundOutcome::kTimeout) report.outcome = outcome_without_answers(round);
     add_unused(report, settlement.unused);
     // The resolver saw refused offers as answers of the kind `behind`.
     const std::uint32_t refused = add_unused(report, round.refused);
@@ -88,8 +109,10 @@ void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, R
 RoundOutcome worst_outcome(const Round& round) {
   // A silent member may have had an offer for any key.
   if (round.all && round.answered < round.roster.size())
-    return round.answered == 0 ? RoundOutcome::kTimeout : RoundOutcome::kPartial;
+    return round.answered == 0 ? outcome_without_answers(round) : RoundOutcome::kPartial;
   RoundOutcome worst = round.worst_unlisted;
+  if (std::ranges::any_of(round.answers, &MemberAnswer::incomplete))
+    worst = std::ranges::max(worst, RoundOutcome::kRejected, {}, severity);
   for (const KeyReport& key : round.reports)
     if (severity(key.outcome) > severity(worst)) worst = key.outcome;
   return worst;
@@ -97,8 +120,14 @@ RoundOutcome worst_outcome(const Round& round) {
 
 void describe_round(Round& round, SyncReport& report) {
   report.expected = static_cast<std::uint32_t>(round.roster.size());
-  for (std::size_t place = 0; place < round.roster.size(); ++place)
+  std::vector<AgentId> incomplete;
+  for (std::size_t place = 0; place < round.roster.size(); ++place) {
     (round.answers[place].list ? report.answered : report.missing).push_back(round.roster[place]);
+    if (round.answers[place].incomplete) incomplete.push_back(round.roster[place]);
+  }
+  report.failed.assign(round.failed.begin(), round.failed.end());
+  add_handler_text(report, report.failed, "failed");
+  add_handler_text(report, incomplete, "reported an invalid offer");
   report.late.assign(round.late.begin(), round.late.end());
   report.keys.reserve(round.reports.size());
   std::size_t bytes = 0;
@@ -108,8 +137,7 @@ void describe_round(Round& round, SyncReport& report) {
     report.keys.push_back(std::move(key));
   }
   if (const std::size_t all = round.reports.size() + round.unlisted; report.keys.size() < all)
-    report.text += fmt::format("{}{} of {} keys are listed", report.text.empty() ? "" : "; ",
-                               report.keys.size(), all);
+    add_text(report, fmt::format("{} of {} keys are listed", report.keys.size(), all));
 }
 
 }  // namespace waggle::coord

@@ -30,7 +30,7 @@ std::int64_t default_timeout(Priority priority) {
 Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncRequest& request) {
   Round round;
   round.swarm = swarm;
-  round.request = request.request;
+  round.call.request = request.request;
   round.set_options(request);
   // Only the agents know which new keys match a glob, so it is a filtered round over all keys.
   round.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
@@ -47,7 +47,7 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
       round.priority = std::max(round.priority, *policy.priority);
   }
   if (request.timeout_millis > 0) timeout = request.timeout_millis;
-  round.started = step.now();
+  round.started = round.caller_heard = step.now();
   round.deadline = step.now() + Millis{std::min(timeout, kRoundMillisMax)};
   return round;
 }

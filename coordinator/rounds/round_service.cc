@@ -12,6 +12,15 @@
 namespace waggle::coord {
 namespace {
 
+// A caller repeats its request at least every 2 s. One that has not may have lost its connection,
+// and gets a little longer to return.
+constexpr Millis kCallerProbedAfter{2'500};
+constexpr Millis kCallerGoneAfter{5'000};
+
+RoundCall call_of(const Session& session, RequestId request) {
+  return {session.swarm, session.agent, session.process_id(), request};
+}
+
 // Polls become rarer as the wait or the roster grows, and more frequent again near the deadline.
 Instant next_poll(const Round& round, Instant now) {
   constexpr std::int64_t kShortestMillis = 25;
@@ -26,18 +35,57 @@ Instant next_poll(const Round& round, Instant now) {
 }  // namespace
 
 void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
+  const RoundCall call = call_of(session, request.request);
+  for (Round* round : rounds_.unfinished()) {
+    if (round->call != call) continue;
+    round->caller = session.peer;
+    round->caller_session = session.id;
+    round->caller_heard = step_.now();
+    return;
+  }
+  if (reports_.answer(session, call)) return;
   Round round = plan_round(step_, session.swarm, request);
   round.caller = session.peer;
   round.caller_session = session.id;
+  round.call = call;
   round.asker = session.sender.together.empty() ? session.sender.own : session.sender.together;
   Status valid = check_round_keys(step_, request);
   if (valid) valid = check_access(session, request);
   if (const Swarm* swarm = swarms_.find(session.swarm); valid && swarm && !request.area.empty()) {
+    // The caller repeats a request that gets this reply.
+    if (const Status known = swarm->members.check_positions_known(); !known)
+      return step_.send(session.peer, make_message(ErrorReply{session.id, request.request,
+                                                              Code::kOverloaded, known.error().text,
+                                                              Members::kRepublishTime.count}));
     Result<std::set<AgentId>> agents = swarm->presence.agents_in(session, request.area);
     if (!agents) return enqueue(std::move(round), std::unexpected(agents.error()));
     round.in_area = *std::move(agents);
   }
   enqueue(std::move(round), valid);
+}
+
+void RoundService::withdraw(const Session& session, RequestId request) {
+  if (!request) reports_.forget(call_of(session, {}));
+  const std::size_t ended = rounds_.abandon([&](const Round& round) {
+    return round.call == call_of(session, request ? request : round.call.request);
+  });
+  if (ended > 0) step_.count("rounds_abandoned", ended);
+}
+
+void RoundService::check_callers() {
+  const auto silent_for = [this](const Round& round, Millis time) {
+    return !round.schedule && step_.now() - round.caller_heard >= time;
+  };
+  const std::size_t ended = rounds_.abandon([&](const Round& round) {
+    return silent_for(round, kCallerGoneAfter) &&
+           step_.sessions().by_id(round.caller_session) == nullptr;
+  });
+  if (ended > 0) step_.count("rounds_abandoned", ended);
+  // The transport notices a closed connection only when it sends. Peers of every version ignore a
+  // message that does not name their session.
+  for (const Round* round : rounds_.unfinished())
+    if (silent_for(*round, kCallerProbedAfter))
+      step_.send(round->caller, make_message(HeartbeatAck{}));
 }
 
 Status RoundService::check_access(const Session& session, const SyncRequest& request) {
@@ -51,7 +99,6 @@ Status RoundService::check_access(const Session& session, const SyncRequest& req
 }
 
 void RoundService::start_scheduled() {
-  if (step_.now() < step_.rejoin_ends()) return;
   for (const std::size_t index : scheduler_.start_due(step_.now(), step_.wall_millis())) {
     const Schedule& schedule = step_.options().schedules[index];
     SyncRequest request;
@@ -84,6 +131,8 @@ void RoundService::note_write() {
 }
 
 void RoundService::sweep() {
+  check_callers();
+  reports_.sweep();
   rounds_.forget_decided(step_.now());
   joined_.sweep(step_.sessions());
   intake_.sweep(step_.sessions(),
@@ -127,25 +176,38 @@ void RoundService::extend_roster(const Swarm& swarm, Round& round) {
   }
   const bool hidden = has_private_keys(swarm, round);
   round.outside.clear();
-  for (const Session* session : step_.sessions().of_swarm(round.swarm)) {
-    if (round.places.contains(session->agent)) continue;
+  for (const AgentId& member : swarm.members.roster()) {
+    if (round.places.contains(member)) continue;
+    const Session* const session = step_.sessions().holder(round.swarm, member);
+    const RightsPtr rights =
+        session != nullptr ? session->rights : access_.rights_of(nullptr, member, round.swarm);
     if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
-          return session->rights->allows(Act::kRead, key.value());
+          return rights->allows(Act::kRead, key.value());
         }))
       continue;
-    const Health health = step_.sessions().health(*session, step_.now());
-    if (session->role == Role::kMember && session->attached &&
-        (health == Health::kHealthy || health == Health::kDegraded)) {
-      const AgentId voter = voter_of(step_.sessions(), *session);
-      if (voter != session->agent) round.instances.emplace(session->agent, voter);
-      if (round.in_area && !round.in_area->contains(voter)) {
-        round.outside.emplace(session->agent, session->rights);
-        continue;
-      }
-      round.enroll(session->agent);
-      if ((round.all || hidden) && !session->rights->everything(Act::kRead))
-        round.restricted.emplace(session->agent, session->rights);
+    const AgentId voter = swarm.members.voter_of(member);
+    if (voter != member) round.instances.emplace(member, voter);
+    if (round.in_area && !round.in_area->contains(voter)) {
+      round.outside.emplace(member, rights);
+      continue;
     }
+    round.enroll(member);
+    if ((round.all || hidden) && !rights->everything(Act::kRead))
+      round.restricted.emplace(member, rights);
+  }
+}
+
+void RoundService::ask_member(const Round& round, const AgentId& member) {
+  if (const Session* session = step_.sessions().holder(round.swarm, member))
+    step_.send(session->peer, make_message(state_request(round, member)));
+}
+
+void RoundService::ask_returned(const Session& member) {
+  for (Round* round : rounds_.unfinished()) {
+    if (round->swarm != member.swarm || round->over || !round->misses(member.agent)) continue;
+    // Its rights may have changed while it was away.
+    if (!member.rights->everything(Act::kRead)) round->restricted[member.agent] = member.rights;
+    ask_member(*round, member.agent);
   }
 }
 
@@ -153,11 +215,8 @@ void RoundService::poll_for_offers(Round& round) {
   const std::size_t members = round.roster.size();
   extend_roster(*swarms_.find(round.swarm), round);
   if (round.roster.size() > members) round.waited = true;
-  for (const AgentId& member : round.roster) {
-    if (round.offering.contains(member)) continue;
-    if (const Session* session = step_.sessions().holder(round.swarm, member))
-      step_.send(session->peer, make_message(state_request(round, member)));
-  }
+  for (const AgentId& member : round.roster)
+    if (!round.offering.contains(member)) ask_member(round, member);
   round.poll_at = next_poll(round, step_.now());
   round.remind_at = step_.now() + Millis{(round.deadline - step_.now()).count / 4};
 }
@@ -183,7 +242,7 @@ void RoundService::ask(Round round) {
   round.offering.clear();
   round.waited = false;
   round.over = false;
-  round.looked = {};
+  round.unsettled.reset();
   round.answered = 0;
   round.failed.clear();
   round.asked_full.clear();
@@ -227,9 +286,7 @@ void RoundService::ask(Round round) {
   round.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
   round.reminded = false;
   if (hidden || round.in_area) {
-    for (const AgentId& member : round.roster)
-      step_.send(step_.sessions().holder(round.swarm, member)->peer,
-                 make_message(state_request(round, member)));
+    for (const AgentId& member : round.roster) ask_member(round, member);
   } else {
     swarm.publisher.broadcast(state_request(round, {}));
   }
@@ -242,11 +299,8 @@ void RoundService::ask_pending() {
   for (Round& round : std::exchange(to_ask_again_, {})) ask(std::move(round));
   while (std::optional<Round> next = rounds_.next_to_ask(step_.now())) ask(*std::move(next));
   for (const RoundId id : rounds_.due_polls(step_.now())) poll_for_offers(*rounds_.find(id));
-  for (const auto& [id, member] : rounds_.reminders(step_.now())) {
-    const Round* round = rounds_.find(id);
-    const Session* session = step_.sessions().holder(round->swarm, member);
-    if (session != nullptr) step_.send(session->peer, make_message(state_request(*round, member)));
-  }
+  for (const auto& [id, member] : rounds_.reminders(step_.now()))
+    ask_member(*rounds_.find(id), member);
   store_schedules();
 }
 
@@ -256,6 +310,7 @@ void RoundService::store_schedules() {
     scheduler_.forget_texts();
     intake_.forget_retained();
     joined_.clear();
+    reports_.on_purge();
   }
   if (!step_.writable() && !purged) return;
   if (auto schedules = scheduler_.take_changes(step_.now(), step_.wall_millis()))

@@ -11,6 +11,7 @@
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/rounds/answer_intake.h"
+#include "coordinator/rounds/recent_reports.h"
 #include "coordinator/rounds/rounds.h"
 #include "coordinator/rounds/scheduler.h"
 #include "coordinator/state/step_context.h"
@@ -24,11 +25,16 @@ class RoundService {
       : step_(step),
         access_(access),
         swarms_(swarms),
-        rounds_(step.options().policies, &step.sessions()),
+        rounds_(step.options().policies),
+        reports_(step),
         scheduler_(step.options().schedules, step.store().schedules) {}
 
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
+  // The session no longer waits for that round. With request 0, it has said goodbye.
+  void withdraw(const Session& session, RequestId request);
+  // Asks a member that has just attached about the open rounds that miss it.
+  void ask_returned(const Session& member);
 
   // Both run once per group: the first before commits are published, the second after.
   void conclude_finished();
@@ -38,8 +44,7 @@ class RoundService {
   // Large rounds give way to recent writers.
   void note_write();
   [[nodiscard]] Instant next_wake() const {
-    return std::min(rounds_.next_wake(step_.now()),
-                    std::max(scheduler_.next_wake(), step_.rejoin_ends()));
+    return std::min(rounds_.next_wake(step_.now()), scheduler_.next_wake());
   }
   [[nodiscard]] const Rounds& rounds() const { return rounds_; }
   [[nodiscard]] const Scheduler& scheduler() const { return scheduler_; }
@@ -47,13 +52,16 @@ class RoundService {
 
  private:
   [[nodiscard]] Status check_access(const Session& session, const SyncRequest& request);
+  // Ends the rounds whose callers have gone without a goodbye.
+  void check_callers();
   void start_scheduled();
   void store_schedules();
   // Queues the round, or reports why it was not admitted.
   void enqueue(Round round, const Status& admitted);
 
   void ask(Round round);
-  // Adds the live members that the round concerns and that are not in its roster yet.
+  void ask_member(const Round& round, const AgentId& member);
+  // Adds the members that the round concerns and that are not in its roster yet.
   void extend_roster(const Swarm& swarm, Round& round);
   // Asks new members, and again those that have not offered.
   void poll_for_offers(Round& round);
@@ -105,6 +113,7 @@ class RoundService {
   AnswerIntake intake_;  // must outlive the next two
   JoinedOffersCache joined_;
   Rounds rounds_;
+  RecentReports reports_;
   Scheduler scheduler_;
   std::vector<Round> to_ask_again_;
   std::uint64_t purges_seen_ = 0;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <tuple>
 #include <utility>
 
 #include "base/limits.h"
@@ -56,6 +55,11 @@ std::size_t Settlement::Put::size() const {
   return kRecordOverhead + size_of(value) + key.value().size();
 }
 
+bool Settlement::Weighed::parks(std::size_t input) const {
+  return park && (disputed.empty() ? !std::ranges::binary_search(repeated, input)
+                                   : std::ranges::binary_search(disputed, input));
+}
+
 bool Settlement::includes_offers(const Named& key) const {
   return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key);
 }
@@ -72,32 +76,42 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
       continue;
     }
     if (round.all || round.answered == 0) continue;  // a missing member may still name a key
-    const std::tuple looked{round.answered, state.head(), state.floor()};
-    if (std::exchange(round.looked, looked) == looked) continue;  // nothing came or was written
-    Survey survey(round, policies_, InstanceVotes::Silent::kAwaited);
-    std::optional<AnswerMerge> merge;
-    const auto is_settled = [&](const AskedKey& asked) {
-      const RecordPtr present = state.find(asked.key);
-      // Any missing offer may be the latest, or add to a join, whatever the others say.
-      if (present && present->live() &&
-          (type_of(*present->value) != ValueType::kRegister ||
-           policies_.of(asked.key.value()).strategy == Strategy::kLww))
-        return false;
-      if (!merge) merge = round.merge_answers();
-      // Only votes are counted by their values.
-      const bool weighs = policies_.of(asked.key.value()).strategy == Strategy::kQuorum;
-      return settled(survey.question(take_entries(round, *merge, asked.key),
-                                     asked_version(round, present.get(), state.floor()),
-                                     present.get(), weighs));
-    };
-    round.over = std::all_of(round.keys.begin(), round.keys.end(), is_settled);
+    if (const auto& last = round.unsettled;
+        last && round.answered < last->answers &&
+        asked_version(round, state.find(last->key).get(), state.floor()) == last->version)
+      continue;
+    round.unsettled = find_unsettled(round, state);
+    round.over = !round.unsettled;
     if (round.over) over.push_back(id);
   }
   return over;
 }
 
-Settlement Rounds::settle(const Round& round, const SwarmState& state, const History& history,
-                          Slice slice, const JoinedOffers* joined) const {
+std::optional<Round::Unsettled> Rounds::find_unsettled(const Round& round,
+                                                       const SwarmState& state) const {
+  Survey survey(round, policies_, InstanceVotes::Silent::kAwaited);
+  std::optional<AnswerMerge> merge;
+  for (const AskedKey& asked : round.keys) {
+    const RecordPtr present = state.find(asked.key);
+    const Revision version = asked_version(round, present.get(), state.floor());
+    const Strategy strategy = policies_.of(asked.key.value()).strategy;
+    // Any missing offer may be the latest, or add to a join, whatever the others say.
+    if (present && present->live() &&
+        (type_of(*present->value) != ValueType::kRegister || strategy == Strategy::kLww))
+      return Round::Unsettled{asked.key, version, round.answered + 1};
+    if (!merge) merge = round.merge_answers();
+    // Only votes are counted by their values.
+    const std::size_t needed =
+        answers_needed(survey.question(take_entries(round, *merge, asked.key), version,
+                                       present.get(), strategy == Strategy::kQuorum));
+    if (needed > 0) return Round::Unsettled{asked.key, version, round.answered + needed};
+  }
+  return std::nullopt;
+}
+
+Settlement Rounds::settle(const Round& round, const SettleContext& context, Slice slice,
+                          const JoinedOffers* joined) const {
+  const SwarmState& state = context.state;
   Settlement settlement;
   Survey survey(round, policies_);
   std::size_t bytes = 0;
@@ -118,7 +132,7 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
     const Asked asked{key, asked_version(round, present.get(), state.floor()), present,
                       state.head().next(), named};
     const std::size_t puts = settlement.puts.size();
-    settle_key(survey, asked, history, settlement);
+    settle_key(survey, asked, context, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
     const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
     if (!moved && round.answered < round.roster.size() &&
@@ -136,14 +150,16 @@ Settlement Rounds::settle(const Round& round, const SwarmState& state, const His
   return settlement;
 }
 
-void Rounds::settle_key(Survey& survey, const Asked& asked, const History& history,
+void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext& context,
                         Settlement& settlement) const {
+  const History& history = context.history;
   const Key& key = asked.key;
   const RecordPtr& present = asked.present;
   RoundQuestion q = survey.question(asked.named, asked.version, present.get());
   q.history = [&](Revision version) { return history.at(key, version); };
   q.next = asked.next;
   q.deletions_known = true;
+  if (context.check) q.check = std::bind_front(context.check, key);
   resolve_offer_bases(key, asked.named.words, survey.round().hlc, history, q);
   if (asked.amended != nullptr) {
     const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
@@ -153,8 +169,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   }
   RoundDecision decision = decide(q);
   RecordPtr handed_over;
-  if (sessions_ != nullptr)
-    handed_over = hand_over_shares(*sessions_, survey.round(), key, q, decision.merge_state);
+  if (context.members != nullptr)
+    handed_over = hand_over_shares(*context.members, survey.round(), key, q, decision.merge_state);
   if (handed_over && !decide_again(q, *handed_over, decision)) handed_over = nullptr;
   const bool skips = asked.named.skipped.total() > 0;
   if (skips) decision.joined = true;
@@ -166,6 +182,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
   KeyReport report;
   report.key = key;
   report.outcome = decision.outcome;
+  report.text = std::move(decision.text);
   report.strategy = to_text(decision.joined ? Strategy::kCrdt : q.policy->strategy);
   if (decision.joined) settlement.joined.insert(key);
   if (!decision.unused.empty()) settlement.unused[key] = std::move(decision.unused);
@@ -213,12 +230,13 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const History& histo
     weighed.inputs = std::move(q.answers);
     weighed.repeated = std::move(decision.repeated);
     weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
+    weighed.disputed = std::move(decision.disputed);
     weighed.merges = q.policy->uses(Strategy::kMerge);
     weighed.merge_state = share_state(std::move(decision.merge_state));
     if (decision.joined) weighed.merged_at = asked.next;
     if (q.policy->uses(Strategy::kQuorum)) {
       weighed.electorate = q.electorate;
-      weighed.same = q.others[AnswerKind::kSame].votes;
+      for (const auto& [kind, others] : q.others) weighed.same += others.votes;
       for (const RoundInput& input : weighed.inputs)
         weighed.weights.push_back(q.policy->weight_of(input.agent));
     }

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include <fmt/format.h>
+
 namespace waggle {
 namespace {
 
@@ -21,6 +23,21 @@ InstanceVotes instance_votes_of(const Round& round, InstanceVotes::Silent silent
   return votes;
 }
 
+// Named voters count whether they are in the roster or not. `voters` of them are.
+void count_absent_voters(const Policy& policy, std::uint32_t voters, RoundQuestion& question) {
+  if (voters < policy.min_voters)
+    question.too_few_voters =
+        fmt::format("the roster has only {} of the {} voters that `min_voters` requires", voters,
+                    policy.min_voters);
+  if (policy.voters.empty()) return;
+  const std::uint64_t present = std::exchange(question.electorate, 0);
+  for (const AgentId& voter : policy.voters) question.electorate += policy.weight_of(voter);
+  if (!reaches(present, question.electorate, policy.quorum))
+    question.too_few_voters =
+        fmt::format("the roster has only {} of the {} named voters, which is too few for a quorum",
+                    voters, policy.voters.size());
+}
+
 }  // namespace
 
 void add_answers(KeyReport& report, AnswerKind kind, std::uint32_t members) {
@@ -32,8 +49,8 @@ void add_answers(KeyReport& report, AnswerKind kind, std::uint32_t members) {
 }
 
 const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
-  const auto [found, added] =
-      readers_.try_emplace(policy.weights.empty() ? nullptr : &policy, ByView{});
+  const auto [found, added] = readers_.try_emplace(
+      policy.weights.empty() && policy.voters.empty() ? nullptr : &policy, ByView{});
   if (!added) return found->second;
   for (std::size_t place = 0; place < round_.roster.size(); ++place) {
     const AgentId& member = round_.roster[place];
@@ -44,6 +61,7 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
     const std::uint32_t votes = policy.weight_of(member);
     group.rights = rights;
     ++group.members;
+    group.voters += votes > 0 ? 1 : 0;
     group.votes += votes;
     if (!round_.answers[place].list) continue;
     RoundQuestion::Others& rest = group.rest[round_.answers[place].rest];
@@ -54,7 +72,7 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
 }
 
 // The caller chooses the area, so it must neither shrink the electorate nor force a fallback.
-void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question) {
+void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question, std::uint32_t& voters) {
   const auto [found, added] = outside_.try_emplace(question.policy);
   Outside& outside = found->second;
   if (added) {
@@ -63,12 +81,15 @@ void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question) {
     for (const auto& [member, rights] : round_.outside) {
       Readers& group = outside.readers[rights->view()];
       group.rights = rights.get();
-      group.votes += question.policy->weight_of(member);
+      const std::uint32_t votes = question.policy->weight_of(member);
+      group.voters += votes > 0 ? 1 : 0;
+      group.votes += votes;
     }
   }
   for (const auto& [view, group] : outside.readers) {
     if (group.votes == 0 || !group.rights->allows(Act::kRead, key.value())) continue;
     question.electorate += group.votes;
+    voters += group.voters;
     question.policy = &outside.quorum_only;
   }
 }
@@ -79,7 +100,9 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
   RoundQuestion question;
   question.asked = asked;
   question.present = present;
-  question.policy = &policies_.of(key.value());
+  const Policy& configured = policies_.of(key.value());
+  question.policy = &configured;
+  std::uint32_t voters = 0;
   const bool uses_quorum = question.policy->uses(Strategy::kQuorum);
   if (uses_quorum) {
     if (!instance_votes_) instance_votes_ = instance_votes_of(round_, silent_);
@@ -89,13 +112,15 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
   for (const auto& [view, group] : readers(*question.policy)) {
     if (group.rights != nullptr && !group.rights->allows(Act::kRead, key.value())) continue;
     question.roster += group.members;
+    voters += group.voters;
     question.electorate += group.votes;
     for (const auto& [kind, rest] : group.rest) {
       question.others[kind].members += rest.members;
       question.others[kind].votes += rest.votes;
     }
   }
-  if (uses_quorum && !round_.outside.empty()) count_outside(key, question);
+  if (uses_quorum && !round_.outside.empty()) count_outside(key, question, voters);
+  if (uses_quorum) count_absent_voters(configured, voters, question);
   question.answers.reserve(named.words.size());
   for (const Word& word : named.words) {
     const ListedAnswer& entry = *word.entry;

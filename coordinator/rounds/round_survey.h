@@ -33,6 +33,7 @@ class Rounds::Survey {
   struct Readers {
     const Rights* rights = nullptr;  // null: every key
     std::uint32_t members = 0;
+    std::uint32_t voters = 0;  // those that have votes
     std::uint64_t votes = 0;
     std::map<AnswerKind, RoundQuestion::Others> rest;  // what they said of keys without a name
   };
@@ -43,7 +44,7 @@ class Rounds::Survey {
     ByView readers;
     Policy quorum_only;
   };
-  void count_outside(const Key& key, RoundQuestion& question);
+  void count_outside(const Key& key, RoundQuestion& question, std::uint32_t& voters);
 
   const Round& round_;
   const Policies& policies_;

@@ -18,7 +18,6 @@ namespace {
 // Each swarm has places of its own, so that none keeps another from asking; but swarms are made by
 // whoever comes.
 constexpr std::size_t kAllRounds = 16 * limits::kOpenRounds;
-constexpr Millis kCrossing{5'000};  // who asks again later lost the report
 
 // Compares only the literal prefixes of globs, which is cheap and errs towards true.
 bool may_share_keys(const Round& a, const Round& b) {
@@ -46,15 +45,6 @@ bool overlap(const Round& a, const Round& b) {
 }  // namespace
 
 Status Rounds::add(Round round, std::size_t each_max) {
-  const auto same = [&](const Round& other) {
-    return other.caller_session == round.caller_session && other.request == round.request;
-  };
-  if (std::any_of(waiting_.begin(), waiting_.end(), same)) return {};
-  for (const auto& [id, open] : open_)
-    if (same(open)) return {};
-  // Another round would decide what nobody waits for.
-  const auto reported = reported_.find({round.caller_session, round.request});
-  if (reported != reported_.end() && round.started < reported->second + kCrossing) return {};
   if (each_max > 0 && !round.asker.empty()) {
     std::size_t own = 0;
     Instant first_over = Instant::never();
@@ -88,8 +78,19 @@ void Rounds::defer(Round round) {
   waiting_.insert(place, std::move(round));
 }
 
-void Rounds::reported(const Round& round, Instant now) {
-  reported_[{round.caller_session, round.request}] = now;
+std::vector<Round*> Rounds::unfinished() {
+  std::vector<Round*> rounds;
+  for (auto& [id, round] : open_) rounds.push_back(&round);
+  for (Round& round : waiting_) rounds.push_back(&round);
+  return rounds;
+}
+
+std::size_t Rounds::abandon(const std::function<bool(const Round&)>& selected) {
+  const auto ends = [&](const Round& round) {
+    return !round.over && !round.again && selected(round);
+  };
+  return std::erase_if(waiting_, ends) +
+         std::erase_if(open_, [&](const auto& entry) { return ends(entry.second); });
 }
 
 std::optional<Round> Rounds::next_to_ask(Instant now) {
@@ -137,7 +138,7 @@ bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer
     ++round.answered;
     round.failed.erase(agent);
   } else if (round.awaits(agent)) {
-    round.looked = {};
+    round.unsettled.reset();
     if (answer.usable && round.lacks_offers() && !round.offering.contains(agent))
       round.waited = true;
   } else {
@@ -213,7 +214,6 @@ void Rounds::keep(DecidedRound decided) {
 }
 
 void Rounds::forget_decided(Instant now) {
-  std::erase_if(reported_, [now](const auto& one) { return now >= one.second + kCrossing; });
   std::erase_if(decided_, [now](const DecidedRound& decided) {
     return decided.round.answered == decided.round.roster.size() ||
            std::ranges::all_of(decided.keys, [now](const auto& left) { return now >= left.until; });

@@ -12,9 +12,10 @@
 // came after the asking, as what they wrote before the first; an answer that comes between them is
 // heard after the last, as one that is late.
 //
-// The roster is fixed when the round is asked: the attached members, healthy or degraded. Each
-// counts once, by its first answer. A member silent at a quarter of the time is asked once more by
-// ROUTER. Rounds are volatile: a restart forgets them and the caller asks again.
+// The roster is fixed when the round is asked: see Members::roster(). Each member counts once, by
+// its first answer. One that is silent at a quarter of the time is asked once more by ROUTER, and
+// one that was awaited when it attaches. Rounds are not stored: after a restart the caller asks
+// again.
 //
 // A round with `min_offers` is the exception. Until that many members have usable offers, it polls:
 // new members join its roster, and those without an offer are asked again. A later answer replaces
@@ -33,12 +34,12 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
-#include <tuple>
 #include <unordered_map>
 #include <vector>
 
@@ -56,14 +57,28 @@
 
 namespace waggle {
 
+namespace coord {
+class Members;
+}
+
+// Identifies a request for a round, also after its caller has reconnected.
+struct RoundCall {
+  SwarmId swarm;
+  AgentId agent;
+  Incarnation process;
+  RequestId request;
+  friend auto operator<=>(const RoundCall&, const RoundCall&) = default;
+};
+
 // One round from the request to the report.
 struct Round : RoundOptions {
   RoundId id;  // a new one when keys are asked again
   SwarmId swarm;
   PeerId caller;
   SessionId caller_session;
-  std::string asker;  // its rounds are counted together; empty: not counted
-  RequestId request;
+  RoundCall call;
+  Instant caller_heard;  // when the request last arrived
+  std::string asker;     // its rounds are counted together; empty: not counted
   bool all = false;
   bool named = false;  // the caller named its keys; a second asking is never over all
   std::vector<Key> wanted;
@@ -102,7 +117,13 @@ struct Round : RoundOptions {
   std::set<AgentId> failed;      // missing members whose handler has failed
   std::set<AgentId> asked_full;  // members whose delta could not be used
   std::set<Key> mentioned;       // with `all`: reported even if no answer names them
-  std::tuple<std::size_t, Revision, Revision> looked;  // answers, head, floor: at the last look
+  // A key that keeps the round open until it changes, or until this many members have answered.
+  struct Unsettled {
+    Key key;
+    Revision version;  // as of the asking; see asked_version()
+    std::size_t answers = 0;
+  };
+  std::optional<Unsettled> unsettled;
   std::set<AgentId> late;
   std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
   std::deque<KeyReport> reports;                    // of keys that are decided already
@@ -175,8 +196,8 @@ struct Settlement {
     std::string rule;
     std::vector<RoundInput> inputs;     // of those who named the key
     std::vector<std::size_t> repeated;  // indexes of those that the receipt leaves out
-    // Where a quorum was asked: votes of each input's agent, and of the others that hold what
-    // stands.
+    // Where a quorum was asked: votes of each input's agent, and of the members that did not
+    // name the key.
     std::vector<std::uint32_t> weights;
     std::uint64_t same = 0;
     std::uint64_t electorate = 0;
@@ -186,6 +207,9 @@ struct Settlement {
     std::optional<RecordPtr> stood;
     MergeStatePtr merge_state;
     Revision merged_at;
+    std::vector<std::size_t> disputed;  // see RoundDecision
+
+    [[nodiscard]] bool parks(std::size_t input) const;
   };
   std::vector<Weighed> weighed;
   struct Named {  // the answers' entries for a key that was looked at
@@ -203,9 +227,19 @@ struct Settlement {
   std::vector<Key> undecided;
   Key through;            // the last key that was looked at
   bool complete = false;  // no other one is left
+  bool refused = false;   // the commit gate has refused a value
 
   // True if the decided value includes every offer for the key.
   [[nodiscard]] bool includes_offers(const Named& key) const;
+};
+
+// What deciding a key needs from its swarm.
+struct SettleContext {
+  const SwarmState& state;
+  const History& history;
+  coord::Members* members = nullptr;  // null: no counter share passes from one instance to another
+  // See RoundQuestion::check.
+  std::function<std::optional<ValueRefusal>(const Key&, const Value&)> check = {};
 };
 
 // How much of a round is settled in one commit. It ends with the key that reaches either number.
@@ -214,18 +248,16 @@ struct Slice {
   std::size_t offers = SIZE_MAX;
 };
 
-class Sessions;
-
 class Rounds {
  public:
-  // Without `sessions`, no counter share passes from one instance to another.
-  explicit Rounds(const Policies& policies, Sessions* sessions = nullptr)
-      : policies_(policies), sessions_(sessions) {}
+  explicit Rounds(const Policies& policies) : policies_(policies) {}
 
-  // Refuses when too many wait, or `each_max` of that asker are not over; 0: any number. A repeated
-  // request of the same caller is ignored, also where it crossed with the report.
+  // Refuses when too many wait, or `each_max` of that asker are not over; 0: any number.
   [[nodiscard]] Status add(Round round, std::size_t each_max = 0);
-  void reported(const Round& round, Instant now);
+  // The open rounds and those that wait to be asked, of all swarms.
+  [[nodiscard]] std::vector<Round*> unfinished();
+  // Ends those of these rounds that have decided nothing yet, and returns their number.
+  std::size_t abandon(const std::function<bool(const Round&)>& selected);
   // The next waiting round that may be asked now, by priority and then by age; removed from the
   // waiting ones, and open once the caller gave it to start(). A round does not overtake one that
   // shares a key with it.
@@ -253,20 +285,19 @@ class Rounds {
   [[nodiscard]] Round take(RoundId id);
   // Of its next keys, in their order: the slice, and of what is to be committed about
   // limits::kCommitBytes. Without `joined`, every offer is evaluated.
-  [[nodiscard]] Settlement settle(const Round& round, const SwarmState& state,
-                                  const History& history, Slice slice,
+  [[nodiscard]] Settlement settle(const Round& round, const SettleContext& context, Slice slice,
                                   const JoinedOffers* joined = nullptr) const;
 
   // Keeps a round that is over. Bound: limits::kOpenRounds, the oldest go.
   void keep(DecidedRound decided);
-  // Lets go of those that no answer can amend any more, and of what was reported long ago.
+  // Lets go of those that no answer can amend any more.
   void forget_decided(Instant now);
   // The answer of a member that was missing. Null: no such round, or it can't be amended any more.
   [[nodiscard]] DecidedRound* late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
                                           MemberAnswer answer, Instant now);
   // What the round decides now, of keys that still stand as it left them and are not too old.
-  [[nodiscard]] Settlement amend(const DecidedRound& decided, const SwarmState& state,
-                                 const History& history, Instant now) const;
+  [[nodiscard]] Settlement amend(const DecidedRound& decided, const SettleContext& context,
+                                 Instant now) const;
   [[nodiscard]] std::size_t decided() const { return decided_.size(); }
   // Now, where a round that is over has keys left.
   [[nodiscard]] Instant next_wake(Instant now) const;
@@ -286,17 +317,18 @@ class Rounds {
     const Settlement::Named& named;
     const Round::Left* amended = nullptr;
   };
-  void settle_key(Survey& survey, const Asked& asked, const History& history,
+  void settle_key(Survey& survey, const Asked& asked, const SettleContext& context,
                   Settlement& settlement) const;
+  // Empty if no missing answer can change the result for any of its keys.
+  [[nodiscard]] std::optional<Round::Unsettled> find_unsettled(const Round& round,
+                                                               const SwarmState& state) const;
   // False: it is not in the roster, or has answered a round that does not wait.
   static bool take_answer(Round& round, const AgentId& agent, MemberAnswer answer);
 
   const Policies& policies_;
-  Sessions* sessions_;
   std::deque<Round> waiting_;
   std::map<RoundId, Round> open_;
-  std::deque<DecidedRound> decided_;                             // oldest first
-  std::map<std::pair<SessionId, RequestId>, Instant> reported_;  // lately, and since when
+  std::deque<DecidedRound> decided_;  // oldest first
 };
 
 }  // namespace waggle

@@ -13,26 +13,26 @@ namespace waggle {
 namespace {
 
 constexpr std::int64_t kShortestIntervalMillis = 10;
-// Slightly more than the longest pause between an agent's attempts to reconnect.
-constexpr std::int64_t kReconnectGraceMillis = 2'500;
-constexpr std::int64_t kNoAgentsRetryMillis = 15'000;
 // A faster schedule does not sync the store for every run, unless the outcome changes.
 constexpr std::int64_t kStoreIntervalMillis = 1'000;
 constexpr std::int64_t kShortestSleepMillis = 1'000;
 constexpr std::size_t kStoredTextBytes = 512;
 
-// Explains an unsuccessful run by its first problem.
+// Explains a run by its first problem or remark.
 std::string first_problem(const SyncReport& report) {
-  if (!report.text.empty() || exit_code(report.outcome) == 0) return report.text;
-  if (!report.missing.empty())
+  if (!report.text.empty()) return report.text;
+  if (!report.missing.empty() && exit_code(report.outcome) != 0)
     return fmt::format("{} of {} members did not answer, including {}", report.missing.size(),
                        report.expected, report.missing.front().value());
   for (const KeyReport& key : report.keys) {
     if (!key.unused_offers.empty())
       return fmt::format("{}: {}", key.key.value(), key.unused_offers.front().text);
     if (exit_code(key.outcome) != 0)
-      return fmt::format("{}: {}", key.key.value(), to_text(key.outcome));
+      return fmt::format("{}: {}", key.key.value(),
+                         key.text.empty() ? to_text(key.outcome) : key.text);
   }
+  for (const KeyReport& key : report.keys)
+    if (!key.text.empty()) return fmt::format("{}: {}", key.key.value(), key.text);
   return {};
 }
 
@@ -85,7 +85,6 @@ void Scheduler::Timer::begin(Instant now, std::int64_t wall_millis) {
       std::max<std::int64_t>(wall_millis - recovered_period_start.value_or(wall_millis), 0);
   // Of the start times that were missed, only the last one counts.
   due = now + Millis{elapsed < every ? every - elapsed : -(elapsed % every)};
-  not_before = now + Millis{std::min(every, kReconnectGraceMillis)};
 }
 
 Instant Scheduler::Timer::next_after(Instant now) const {
@@ -96,7 +95,7 @@ Instant Scheduler::Timer::next_after(Instant now) const {
 }
 
 Instant Scheduler::Timer::next_start() const {
-  return due && !info.running ? std::max(*due, not_before) : Instant::never();
+  return due && !info.running ? *due : Instant::never();
 }
 
 std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_millis) {
@@ -107,11 +106,7 @@ std::vector<std::size_t> Scheduler::start_due(Instant now, std::int64_t wall_mil
   for (std::size_t index = 0; index < timers_.size(); ++index) {
     Timer& timer = timers_[index];
     if (!timer.due) timer.begin(now, wall_millis);
-    if (slept >= kShortestSleepMillis) {
-      timer.due = *timer.due + Millis{-slept};
-      timer.not_before =
-          now + Millis{std::min(timer.info.schedule.every_millis, kReconnectGraceMillis)};
-    }
+    if (slept >= kShortestSleepMillis) timer.due = *timer.due + Millis{-slept};
     if (now < timer.next_start()) continue;
     timer.info.running = true;
     started.push_back(index);
@@ -124,15 +119,6 @@ void Scheduler::finish(std::size_t index, const SyncReport& report, Instant now,
   Timer& timer = timers_[index];
   const std::string_view outcome =
       report.code == Code::kCommitted ? to_text(report.outcome) : to_text(report.code);
-  // Agents that took part before the restart may still be reconnecting, so try once more.
-  const bool first = std::exchange(timer.recovered_period_start, std::nullopt).has_value();
-  if (first && report.outcome == RoundOutcome::kNoAgents && timer.info.runs > 0 &&
-      outcome != timer.info.last_outcome &&
-      timer.next_after(now) > now + Millis{kNoAgentsRetryMillis}) {
-    timer.info.running = false;
-    timer.not_before = now + Millis{kNoAgentsRetryMillis};
-    return;
-  }
   changed_ = changed_ || outcome != timer.info.last_outcome ||
              timer.info.schedule.every_millis >= kStoreIntervalMillis ||
              now - stored_at_ >= Millis{kStoreIntervalMillis};

@@ -28,7 +28,7 @@ class Scheduler {
                      const std::vector<StoredSchedule>& stored = {});
 
   // Marks the schedules that are due as running and returns their indexes. A new schedule is due
-  // one interval after the first call. No run starts before agents have had time to reconnect.
+  // one interval after the first call.
   [[nodiscard]] std::vector<std::size_t> start_due(Instant now, std::int64_t wall_millis);
   void finish(std::size_t index, const SyncReport& report, Instant now, std::int64_t wall_millis);
   // Drops the explanations of the last results, which can quote an offer.
@@ -45,7 +45,6 @@ class Scheduler {
     ScheduleInfo info;
     std::optional<std::int64_t> recovered_period_start = {};  // wall time
     std::optional<Instant> due = {};  // in the schedule's rhythm; set by begin()
-    Instant not_before = {};
 
     void begin(Instant now, std::int64_t wall_millis);
     // The first start time after `now`.

@@ -14,62 +14,64 @@
 namespace waggle {
 namespace {
 
+using coord::AssignedName;
+using coord::Members;
+
 using ShareId = std::pair<PathHash, AgentId>;
-using Newcomers = std::map<ShareId, std::vector<const Session*>>;  // by counter and owning agent
+using Newcomers = std::map<ShareId, std::vector<AgentId>>;  // by counter and owning agent
 
 // A process that offers to a key takes over the shares that its name has there.
-void note_offers(Sessions& sessions, const Round& round, std::uint64_t key_hash,
-                 const std::vector<RoundInput>& answers) {
+void note_offers(Members& members, std::uint64_t key_hash, const std::vector<RoundInput>& answers) {
   for (const RoundInput& answer : answers) {
-    AssignedName* const name = sessions.assigned(round.swarm, answer.agent);
+    const AssignedName* const name = members.assigned(answer.agent);
     if (name == nullptr || answer.kind != AnswerKind::kOffer) continue;
     for (auto share = name->shares.lower_bound({key_hash, 0});
          share != name->shares.end() && share->first.first == key_hash; ++share)
-      share->second = Instant::never();
+      members.note_share(answer.agent, share->first);
   }
 }
 
-// Records each share that an assigned name begins, and returns the sessions that began them.
-Newcomers note_new_shares(Sessions& sessions, const Round& round, std::uint64_t key_hash,
+// Records each share that an assigned name begins, and returns the members that began them.
+Newcomers note_new_shares(Members& members, std::uint64_t key_hash,
                           const MergeState::Shares& before, const MergeState::Shares& after) {
   std::set<PathHash> fractions;
   for (const auto& [id, total] : after) fractions.insert(fraction_path(id.first));
   Newcomers newcomers;
   for (const auto& [id, total] : after) {
     if (fractions.contains(id.first) || before.find(id) != before.end()) continue;
-    AssignedName* const name = sessions.assigned(round.swarm, id.second);
-    if (name == nullptr) continue;
-    sessions.note_share(*name, {key_hash, id.first});
-    if (const Session* session = sessions.holder(round.swarm, id.second))
-      newcomers[{id.first, owner_of_instance(id.second)}].push_back(session);
+    if (members.assigned(id.second) == nullptr) continue;
+    members.note_share(id.second, {key_hash, id.first});
+    if (members.is_connected(id.second))
+      newcomers[{id.first, owner_of_instance(id.second)}].push_back(id.second);
   }
   return newcomers;
 }
 
 // Returns the new name of each share that changes hands.
-std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& round,
+std::map<ShareId, AgentId> find_successors(Members& members, const Round& round,
                                            std::uint64_t key_hash, const MergeState::Shares& before,
                                            Newcomers newcomers) {
   std::multimap<Instant, ShareId, std::greater<>> departed;  // the latest first
   for (const auto& [id, total] : before) {
     if (!newcomers.contains({id.first, owner_of_instance(id.second)})) continue;
-    const AssignedName* const name = sessions.assigned(round.swarm, id.second);
+    const AssignedName* const name = members.assigned(id.second);
     if (name == nullptr) continue;
     const auto share = name->shares.find({key_hash, id.first});
     if (share == name->shares.end()) continue;
     if (share->second != Instant::never())
       departed.emplace(share->second, id);
-    else if (!sessions.holder(round.swarm, id.second) && !round.answer_of(id.second))
-      departed.emplace(name->heard, id);
+    else if (members.session_of(id.second) == nullptr && !round.answer_of(id.second))
+      departed.emplace(members.last_heard(id.second), id);
   }
 
   std::map<ShareId, AgentId> successors;
   for (const auto& [silent_since, id] : departed) {
     auto& candidates = newcomers.at({id.first, owner_of_instance(id.second)});
-    const auto successor = std::ranges::find_if(
-        candidates, [&](const Session* session) { return session->opened >= silent_since; });
+    const auto successor = std::ranges::find_if(candidates, [&](const AgentId& one) {
+      return members.assigned(one)->joined >= silent_since;
+    });
     if (successor == candidates.end()) continue;
-    successors[id] = successors[{fraction_path(id.first), id.second}] = (*successor)->agent;
+    successors[id] = successors[{fraction_path(id.first), id.second}] = *successor;
     candidates.erase(successor);
   }
   return successors;
@@ -77,18 +79,18 @@ std::map<ShareId, AgentId> find_successors(Sessions& sessions, const Round& roun
 
 }  // namespace
 
-RecordPtr hand_over_shares(Sessions& sessions, const Round& round, const Key& key,
+RecordPtr hand_over_shares(coord::Members& members, const Round& round, const Key& key,
                            const RoundQuestion& question, const MergeState& joined) {
-  if (!sessions.has_assigned_names() || joined.shares.empty()) return nullptr;
+  if (!members.has_assigned_names() || joined.shares.empty()) return nullptr;
   const std::uint64_t key_hash = hash128(key.value()).low;
-  note_offers(sessions, round, key_hash, question.answers);
+  note_offers(members, key_hash, question.answers);
   const Record* const current = question.present;
   const MergeState::Shares none{};
   const bool has_state = current != nullptr && current->live() && current->merge_state;
   const MergeState::Shares& before = has_state ? current->merge_state->shares : none;
   if (joined.shares.size() <= before.size()) return nullptr;
-  Newcomers newcomers = note_new_shares(sessions, round, key_hash, before, joined.shares);
-  const auto successors = find_successors(sessions, round, key_hash, before, std::move(newcomers));
+  Newcomers newcomers = note_new_shares(members, key_hash, before, joined.shares);
+  const auto successors = find_successors(members, round, key_hash, before, std::move(newcomers));
   if (!has_state || successors.empty()) return nullptr;
   std::vector<MergeState::Shares::value_type> shares(before.begin(), before.end());
   for (auto& [id, total] : shares)

@@ -32,9 +32,17 @@ void LostAgents::on_session_ended(const Session& ended, const Session* successor
   if (successor != nullptr || (ended.left && !ended.lost) || ended.revoked ||
       is_reserved_agent(ended.agent))
     return;
+  add(condition_of(ended));
+}
+
+void LostAgents::restore() {
+  for (const auto& [agent, heard] : members_.awaited()) add({.agent = agent, .heard = heard});
+}
+
+void LostAgents::add(const AgentCondition& last) {
   if (lost_.size() == kMaxLostAgents) forget(by_time_.begin()->second);
-  lost_.emplace(ended.agent, Loss{step_.now(), condition_of(ended)});
-  by_time_.emplace(step_.now(), ended.agent);
+  by_time_.emplace(step_.now(), last.agent);
+  lost_.emplace(last.agent, Loss{step_.now(), last});
 }
 
 void LostAgents::sweep() {

@@ -1,7 +1,8 @@
 #pragma once
 
 // Remembers agents whose session ended without a goodbye, so that monitoring keeps reporting them.
-// An agent is forgotten when it returns, after ten minutes, or when the coordinator restarts.
+// An agent is forgotten when it returns, or after ten minutes. After a restart, the lost agents are
+// the members that have not returned.
 
 #include <cstdint>
 #include <map>
@@ -9,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/state/members.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/state/swarm_service.h"
 
@@ -27,12 +29,14 @@ struct AgentCondition {
 
 class LostAgents final : public SwarmService {
  public:
-  LostAgents(StepContext& step, SwarmId swarm) : step_(step), swarm_(std::move(swarm)) {}
+  LostAgents(StepContext& step, SwarmId swarm, const Members& members)
+      : step_(step), swarm_(std::move(swarm)), members_(members) {}
 
   // The connected agents, followed by the lost ones. The health of both depends on how long they
   // have been silent, but a lost agent is never healthy.
   [[nodiscard]] std::vector<AgentCondition> with_connected() const;
 
+  void restore() override;
   void on_session_ended(const Session& ended, const Session* successor) override;
   void sweep() override;
 
@@ -43,10 +47,12 @@ class LostAgents final : public SwarmService {
   };
 
   [[nodiscard]] AgentCondition condition_of(const Session& session) const;
+  void add(const AgentCondition& last);
   void forget(const AgentId& agent);
 
   StepContext& step_;
   SwarmId swarm_;
+  const Members& members_;
   std::map<AgentId, Loss> lost_;
   std::set<std::pair<Instant, AgentId>> by_time_;
 };

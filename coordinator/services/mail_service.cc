@@ -54,13 +54,10 @@ std::string substitute_id(const AgentId& instance, const std::string& id) {
 
 }  // namespace
 
-MailService::MailService(StepContext& step, Ledger& ledger, AccessControl& access)
-    : step_(step),
-      ledger_(ledger),
-      access_(access),
-      mailboxes_(step, ledger),
-      directory_(step, ledger,
-                 [this](const AgentId& agent) { return mailboxes_.all().contains(agent); }) {}
+MailService::MailService(StepContext& step, Ledger& ledger, Members& members, AccessControl& access)
+    : step_(step), ledger_(ledger), members_(members), access_(access), mailboxes_(step, ledger) {
+  members_.set_has_mail([this](const AgentId& agent) { return mailboxes_.all().contains(agent); });
+}
 
 Outcome MailService::apply(const Session& session, const Mutation& mutation, const Author& author) {
   const Entry& entry = mutation.entries.front();
@@ -110,11 +107,10 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   if (std::optional<Outcome> outcome = check_delivery(session, entry, to, message))
     return *std::move(outcome);
   if (std::optional<Outcome> full = mailboxes_.check_room(entry, 1)) return *std::move(full);
-  directory_.note_active(message.from);
-  directory_.start_storing();
+  members_.note_active(message.from);
   ledger_.commit({mailboxes_.deliver(to, body_of(entry), message)}, author);
   Outcome outcome = ledger_.committed();
-  if (!directory_.has_left(to)) return outcome;
+  if (!members_.has_left(to)) return outcome;
   // It passes through the instance's mailbox, which keeps the order and recognizes repetitions.
   forward(to);
   report_delivery(
@@ -126,12 +122,7 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
 Outcome MailService::broadcast(const Session& session, const Entry& entry,
                                const std::string& capability, const StoredMessage& message,
                                const Author& author) {
-  if (!directory_.was_restored())
-    if (std::optional<Outcome> later = check_rejoined(entry)) {
-      later->retry_millis = (step_.rejoin_ends() - step_.now()).count;
-      return *std::move(later);
-    }
-  std::vector<AgentId> audience = directory_.audience(capability);
+  std::vector<AgentId> audience = members_.audience(capability);
   std::erase(audience, message.from);
   if (audience.empty() && !capability.empty())
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
@@ -164,8 +155,7 @@ Outcome MailService::broadcast(const Session& session, const Entry& entry,
   if (!recipients.empty()) {
     if (std::optional<Outcome> full = mailboxes_.check_room(entry, recipients.size()))
       return *std::move(full);
-    directory_.note_active(message.from);
-    directory_.start_storing();
+    members_.note_active(message.from);
   }
   // The commits of one mutation become durable together.
   const std::size_t per_commit = std::clamp<std::size_t>(
@@ -189,18 +179,10 @@ bool MailService::is_known_writer(const AgentId& agent) const {
 }
 
 bool MailService::find_recipient(const AgentId& agent) {
-  return directory_.knows(agent) || (is_known_writer(agent) && directory_.note(agent));
-}
-
-// The sender repeats a write that gets this code.
-std::optional<Outcome> MailService::check_rejoined(const Entry& entry) const {
-  if (!step_.is_rejoining(ledger_.id())) return std::nullopt;
-  return ledger_.refusal(entry.key, Code::kUnavailable, Reason::kNone,
-                         "the coordinator has just started, and members are still reconnecting");
+  return members_.knows(agent) || (is_known_writer(agent) && members_.note(agent));
 }
 
 Outcome MailService::unknown_recipient(const Entry& entry, const AgentId& agent) const {
-  if (std::optional<Outcome> later = check_rejoined(entry)) return *std::move(later);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
                          fmt::format("there is no agent '{}' in swarm '{}'; an agent gets a "
                                      "mailbox when it joins, describes itself or receives",
@@ -213,7 +195,7 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
   const Key key = message_key(to, message.id);
   if (Violation text = access_.check(session, Act::kWrite, key.value()))
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(text));
-  if (to == message.from ? !directory_.note_active(to) : !find_recipient(to))
+  if (to == message.from ? !members_.note_active(to) : !find_recipient(to))
     return unknown_recipient(entry, to);
   if (const RecordPtr earlier = ledger_.find(key)) {
     const StoredMessage stored = stored_message(key, *earlier);
@@ -231,13 +213,11 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
                       "different id",
                       to.value(), message.id));
   }
-  if (!directory_.has_left(to) || !mailboxes_.has_room(to, body_of(entry).size()))
-    return mailboxes_.check_mailbox(entry, to, directory_.is_present(to), earlier_copies);
-  if (!directory_.was_restored())
-    if (std::optional<Outcome> later = check_rejoined(entry)) return later;
+  if (!members_.has_left(to) || !mailboxes_.has_room(to, body_of(entry).size()))
+    return mailboxes_.check_mailbox(entry, to, members_.is_present(to), earlier_copies);
   const AgentId owner = owner_of_instance(to);
   if (find_recipient(owner))
-    return mailboxes_.check_mailbox(entry, owner, directory_.is_present(owner), earlier_copies);
+    return mailboxes_.check_mailbox(entry, owner, members_.is_present(owner), earlier_copies);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kUnknownRecipient,
                          fmt::format("'{}' has left, and there is no agent '{}' to take its "
                                      "messages",
@@ -248,10 +228,9 @@ std::optional<Outcome> MailService::check_delivery(const Session& session, const
 
 void MailService::forward(const AgentId& instance) {
   const AgentId owner = owner_of_instance(instance);
-  if (!mailboxes_.all().contains(instance) || !directory_.has_left(instance) || !step_.writable() ||
+  if (!mailboxes_.all().contains(instance) || !members_.has_left(instance) || !step_.writable() ||
       !find_recipient(owner))
     return;
-  directory_.store();
   for (std::size_t moved = 0; moved < kForwardedPerStep && mailboxes_.all().contains(instance);
        ++moved) {
     const Key key = message_key(instance, mailboxes_.all().at(instance).ids.begin()->second);
@@ -298,9 +277,8 @@ Result<AgentId> MailService::open(const Session& session, const AwaitQuery& quer
   }
   mailboxes_.expire();
   if (query.subject != AwaitSubject::kMessages || session.role == Role::kObserver) return agent;
-  if (session.role == Role::kClient ? !directory_.note_receiver(agent) : !directory_.note(agent))
+  if (session.role == Role::kClient ? !members_.note_receiver(agent) : !members_.note(agent))
     return failed(Code::kRejected, directory_full_text());
-  directory_.start_storing();
   return agent;
 }
 
@@ -383,10 +361,9 @@ Outcome MailService::describe(const Session& session, const Entry& entry, const 
     return refused(Code::kRejected, Reason::kInvalid, std::move(valid.error().text));
   Register value{ContentType::kJson, to_json(profile)};
   if (value == register_of(before.get())) return ledger_.unchanged();
-  if (!directory_.note_active(agent))
+  if (!members_.note_active(agent))
     return refused(Code::kRejected, Reason::kTooMany, directory_full_text());
-  directory_.set_capabilities(agent, std::move(profile.capabilities));
-  directory_.start_storing();
+  members_.set_capabilities(agent, std::move(profile.capabilities));
   ledger_.commit({{key, ledger_.system_record(std::move(value), {})}}, author);
   return ledger_.committed();
 }
@@ -404,7 +381,7 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
     denial = access_.check(session, Act::kWrite, key.value());
   if (denial)
     return ledger_.refusal(entry.key, Code::kDenied, Reason::kNotAllowed, *std::move(denial));
-  std::vector<AgentId> removed = directory_.with_instances(agent);
+  std::vector<AgentId> removed = members_.with_instances(agent);
   if ((removed.empty() && !is_known_writer(agent)) || !address_of(entry.key).id.empty())
     return ledger_.unchanged();
 
@@ -413,8 +390,7 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
     if (const auto found = mailboxes_.all().find(one); found != mailboxes_.all().end())
       for (const auto& [version, id] : found->second.ids) messages.push_back(message_key(one, id));
   mailboxes_.discard(messages);
-  for (const AgentId& one : removed) directory_.forget(one);
-  directory_.store();
+  for (const AgentId& one : removed) members_.forget(one);
   std::erase(removed, agent);
   ledger_.commit_in_chunks(removed, [this](const AgentId& instance) {
     return Change{profile_key(instance), ledger_.system_record(std::nullopt, {})};
@@ -429,6 +405,7 @@ Outcome MailService::forget(const Session& session, const Entry& entry, const Au
 // ---- hooks -------------------------------------------------------------------------------------
 
 void MailService::restore() {
+  std::vector<Key> old_entries;
   for (const std::string_view prefix : {kMailKeys, kProfileKeys}) {
     for (const Key& key : ledger_.state().keys_after(prefix, {}, SIZE_MAX)) {
       const RecordPtr record = ledger_.find(key);
@@ -436,40 +413,32 @@ void MailService::restore() {
       const MailAddress address = address_of(key);
       if (prefix == kProfileKeys) {
         if (std::optional<Profile> profile = profile_of(record.get()))
-          directory_.set_capabilities(address.agent, std::move(profile->capabilities));
+          members_.set_capabilities(address.agent, std::move(profile->capabilities));
       } else if (address.id.empty()) {
-        directory_.restore(address.agent, *record);
+        // Older versions kept the list of members in these records.
+        members_.import(address.agent,
+                        register_of(record.get()) == Register{ContentType::kText, "member"});
+        old_entries.push_back(key);
       } else {
         mailboxes_.restore(key, *record);
       }
     }
   }
+  mailboxes_.restore_deliveries();
+  if (!step_.writable()) return;
+  ledger_.commit_in_chunks(old_entries, [this](const Key& key) {
+    return Change{key, ledger_.system_record(std::nullopt, {})};
+  });
 }
 
 void MailService::sweep() {
   mailboxes_.expire();
-  directory_.expire_members();
-  directory_.store();
   // A copy, because forwarding empties mailboxes.
   for (const AgentId& instance : std::set(mailboxes_.instances())) forward(instance);
 }
 
-void MailService::on_session_opened(const Session& session) {
-  directory_.note(session.agent, true);
-  directory_.store();
-}
-
-// A member that was lost stays one until MailDirectory::expire_members(), as it is expected back.
-void MailService::on_session_ended(const Session& ended, const Session* successor) {
-  if (ended.role != Role::kMember || successor != nullptr || !(ended.left || ended.revoked)) return;
-  directory_.note(ended.agent, false);
-  directory_.store();
+void MailService::on_session_ended(const Session& ended, const Session* /*successor*/) {
   forward(ended.agent);
-}
-
-void MailService::on_clear() {
-  mailboxes_.clear();
-  directory_.on_clear();
 }
 
 }  // namespace waggle::coord

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/services/mail_directory.h"
 #include "coordinator/services/mailboxes.h"
 #include "coordinator/state/ledger.h"
+#include "coordinator/state/members.h"
 #include "coordinator/state/swarm_service.h"
 #include "features/mail/mail.h"
 #include "protocol/messages/queries.h"
@@ -18,7 +18,7 @@ namespace waggle::coord {
 // profiles.
 class MailService final : public SwarmService, public KeyspaceHandler {
  public:
-  MailService(StepContext& step, Ledger& ledger, AccessControl& access);
+  MailService(StepContext& step, Ledger& ledger, Members& members, AccessControl& access);
 
   // The mailbox that a query names, if the session may read it. Receiving makes it a recipient.
   [[nodiscard]] Result<AgentId> open(const Session& session, const AwaitQuery& query);
@@ -32,9 +32,9 @@ class MailService final : public SwarmService, public KeyspaceHandler {
 
   void restore() override;
   void sweep() override;
-  void on_session_opened(const Session& session) override;
   void on_session_ended(const Session& ended, const Session* successor) override;
-  void on_clear() override;
+  void on_clear() override { mailboxes_.clear(); }
+  void flush() override { mailboxes_.store_deliveries(); }
   void check_invariants() const override { mailboxes_.check_invariants(); }
 
  private:
@@ -49,10 +49,8 @@ class MailService final : public SwarmService, public KeyspaceHandler {
 
   // True for an agent that has written, perhaps before a restart, and has not been removed.
   [[nodiscard]] bool is_known_writer(const AgentId& agent) const;
-  // True if messages can be sent to it. Adds a known writer to the directory.
+  // True if messages can be sent to it. Adds a known writer to the members.
   [[nodiscard]] bool find_recipient(const AgentId& agent);
-  // Returns a temporary refusal while members may still be reconnecting after a start.
-  [[nodiscard]] std::optional<Outcome> check_rejoined(const Entry& entry) const;
   [[nodiscard]] Outcome unknown_recipient(const Entry& entry, const AgentId& agent) const;
   // Returns nothing if the message can be added to this mailbox. A repetition is not a failure.
   // `earlier_copies` are those of the same broadcast that were accepted for other mailboxes.
@@ -68,9 +66,9 @@ class MailService final : public SwarmService, public KeyspaceHandler {
 
   StepContext& step_;
   Ledger& ledger_;
+  Members& members_;
   AccessControl& access_;
   Mailboxes mailboxes_;
-  MailDirectory directory_;
 };
 
 }  // namespace waggle::coord

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "features/mail/limits.h"
 #include "protocol/instance.h"
@@ -98,8 +99,11 @@ void Mailboxes::read(const AgentId& agent, const AwaitQuery& query, QueryResult&
     // An expired message is still here while the disk is full.
     if (message.expires_wall_millis != 0 && message.expires_wall_millis <= step_.wall_millis())
       return;
-    Deliveries& deliveries = mailbox.deliveries[record->version];
-    if (!receive || std::exchange(deliveries.latest, receive) != receive) ++deliveries.count;
+    Deliveries& deliveries = deliveries_[key];
+    if (!receive || std::exchange(deliveries.latest, receive) != receive) {
+      ++deliveries.count;
+      unstored_.insert(key);
+    }
     message.deliveries = deliveries.count;
     record->metadata = to_metadata(message);
     bytes += size_of(*record->value);
@@ -123,7 +127,7 @@ Change Mailboxes::remove(const Key& key, const Record& record, bool acknowledged
   const auto found = mailboxes_.find(address_of(key).agent);
   Mailbox& mailbox = found->second;
   mailbox.ids.erase(record.version);
-  mailbox.deliveries.erase(record.version);
+  if (deliveries_.erase(key) > 0) unstored_.insert(key);
   mailbox.bytes -= size_of(*record.value);
   quota_used_ -= size_of(*record.value) + kMessageOverheadBytes;
   if (!message.reply_to.empty()) mailbox.replies.erase({message.reply_to, record.version});
@@ -159,7 +163,35 @@ void Mailboxes::restore(const Key& key, const Record& record) {
   mailboxes_.at(address_of(key).agent).acknowledged_wall_millis = step_.wall_millis();
 }
 
+void Mailboxes::restore_deliveries() {
+  for (const AuxRow& row : ledger_.take_restored(AuxTable::kDeliveries)) {
+    const Key key(row.key);
+    ByteReader in("deliveries", row.value);
+    const Deliveries stored{in.number(),
+                            Receive{Incarnation(in.fixed64()), RequestId(in.number())}};
+    if (const RecordPtr record = ledger_.find(key); record && record->live() && !in.failed())
+      deliveries_[key] = stored;
+    else
+      unstored_.insert(key);
+  }
+}
+
+void Mailboxes::store_deliveries() {
+  if (!step_.writable()) return;
+  for (const Key& key : std::exchange(unstored_, {})) {
+    ByteWriter out;
+    if (const auto found = deliveries_.find(key); found != deliveries_.end()) {
+      const auto [process, request] = found->second.latest.value_or(Receive());
+      out.number(found->second.count);
+      out.fixed64(process.value());
+      out.number(request.value());
+    }
+    step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kDeliveries, key.value(), out.take()});
+  }
+}
+
 void Mailboxes::clear() {
+  for (const auto& [key, deliveries] : std::exchange(deliveries_, {})) unstored_.insert(key);
   mailboxes_.clear();
   instances_.clear();
   expiring_.clear();

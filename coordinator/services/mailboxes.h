@@ -27,15 +27,10 @@ class Mailboxes {
  public:
   static constexpr std::size_t kPageBytes = std::size_t{1} << 20;
 
-  using Receive = std::pair<SessionId, RequestId>;
-  struct Deliveries {
-    std::uint64_t count = 0;  // since the coordinator's start
-    std::optional<Receive> latest;
-  };
+  using Receive = std::pair<Incarnation, RequestId>;  // with the process that made it
   struct Mailbox {
     std::map<Revision, std::string> ids;
     std::set<std::pair<std::string, Revision>> replies;  // by the message that they answer
-    std::map<Revision, Deliveries> deliveries;
     std::size_t bytes = 0;
     std::int64_t acknowledged_wall_millis = 0;  // of the latest acknowledgement, or the start
   };
@@ -70,10 +65,18 @@ class Mailboxes {
   void expire();
 
   void restore(const Key& key, const Record& record);
+  // Call it after the messages have been restored.
+  void restore_deliveries();
+  void store_deliveries();
   void clear();
   void check_invariants() const;
 
  private:
+  struct Deliveries {
+    std::uint64_t count = 0;
+    std::optional<Receive> latest;
+  };
+
   void index(const Key& key, const Record& record, const StoredMessage& message);
 
   StepContext& step_;
@@ -81,6 +84,8 @@ class Mailboxes {
   std::map<AgentId, Mailbox> mailboxes_;
   std::set<AgentId> instances_;
   std::set<std::pair<std::int64_t, Key>> expiring_;  // by wall time
+  std::map<Key, Deliveries> deliveries_;
+  std::set<Key> unstored_;  // their rows differ from deliveries_
   std::uint64_t quota_used_ = 0;
 };
 

@@ -130,7 +130,10 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
     unwatch_task(id, wait);
     add_tasks(id, wait.query, result);
   } else {
-    mail_.mailboxes().read(wait.query.mailbox, wait.query, result, id);
+    const Session* const session = step_.sessions().by_id(id.first);
+    mail_.mailboxes().read(
+        wait.query.mailbox, wait.query, result,
+        Mailboxes::Receive{session != nullptr ? session->process_id() : Incarnation(), id.second});
     if (result.changes.empty() && !time_is_up) return 0;
     if (result.changes.empty()) result.code = Code::kTimeout;
   }

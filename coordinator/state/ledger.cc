@@ -42,6 +42,11 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
 
 void Ledger::restore(const Key& key, const RecordPtr& record) {
   state_.restore(key, record);
+  step_.clock() = HlcClock(std::max({step_.clock().last(), record->hlc, record->stamp()}));
+}
+
+std::vector<AuxRow> Ledger::take_restored(AuxTable table) {
+  return std::exchange(restored_aux_[table], {});
 }
 
 std::string Ledger::state_full_text() const {

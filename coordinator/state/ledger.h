@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -48,6 +49,9 @@ class Ledger {
   void restore_earlier(const Key& key, RecordPtr record) {
     state_.restore_earlier(key, std::move(record));
   }
+  // Keeps a row until the service that owns its table takes it, in SwarmService::restore().
+  void restore(AuxRow row) { restored_aux_[row.table].push_back(std::move(row)); }
+  [[nodiscard]] std::vector<AuxRow> take_restored(AuxTable table);
 
   [[nodiscard]] const SwarmState& state() const { return state_; }
   [[nodiscard]] const SwarmId& id() const { return state_.id(); }
@@ -159,6 +163,7 @@ class Ledger {
   Writers writers_;
   History history_;
   LogEncoder encoder_;
+  std::map<AuxTable, std::vector<AuxRow>> restored_aux_;
   std::vector<Commit> unpublished_;
   Revision published_;  // the head when the last group ended
   std::function<bool()> has_audience_;

@@ -5,12 +5,9 @@
 
 #include "base/hash.h"
 #include "protocol/actor.h"
-#include "protocol/features.h"
 
 namespace waggle {
 namespace {
-
-constexpr std::size_t kAssignedNotesMax = 100'000;
 
 // The identity of a forwarded token is decoded again for each message.
 bool same_identity(const IdentityPtr& a, const IdentityPtr& b) {
@@ -38,21 +35,6 @@ Session& Sessions::open(Session session) {
     if (holder != holders_.end()) close(SessionId(holder->second));
     holders_[{session.swarm, session.agent}] = session.id;
   }
-  if (assigned_notes_ >= kAssignedNotesMax) {
-    assigned_.clear();
-    assigned_notes_ = 0;
-  }
-  if (session.role == Role::kMember) {
-    if ((session.features & kFeatureAssignedName) == 0) {
-      assigned_.erase({session.swarm, session.agent});
-    } else {
-      const auto [entry, is_new] = assigned_.try_emplace({session.swarm, session.agent});
-      if (is_new) ++assigned_notes_;
-      AssignedName& name = entry->second;
-      if (std::exchange(name.process, session.process) != session.process)
-        for (auto& [counter, left] : name.shares) left = std::min(left, name.heard);
-    }
-  }
   by_peer_[session.peer] = session.id;
   return by_id_[session.id] = std::move(session);
 }
@@ -65,7 +47,6 @@ void Sessions::close(SessionId id) {
     by_peer_.erase(peer);
   const auto holder = holders_.find({session.swarm, session.agent});
   if (holder != holders_.end() && holder->second == id) holders_.erase(holder);
-  if (AssignedName* name = assigned(session.swarm, session.agent)) name->heard = session.heard;
   if (session.role != Role::kClient) ended_.push_back(std::move(found->second));
   by_id_.erase(found);
 }
@@ -108,16 +89,6 @@ Session* Sessions::by_nonce(const SwarmId& swarm, Nonce nonce) {
 Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
   const auto found = holders_.find({swarm, agent});
   return found == holders_.end() ? nullptr : &by_id_.at(found->second);
-}
-
-AssignedName* Sessions::assigned(const SwarmId& swarm, const AgentId& agent) {
-  const auto found = assigned_.find({swarm, agent});
-  return found == assigned_.end() ? nullptr : &found->second;
-}
-
-void Sessions::note_share(AssignedName& name, AssignedName::Counter counter) {
-  if (assigned_notes_ < kAssignedNotesMax && name.shares.emplace(counter, Instant::never()).second)
-    ++assigned_notes_;
 }
 
 std::vector<SessionId> Sessions::expired(Instant now) const {

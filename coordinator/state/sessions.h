@@ -8,8 +8,8 @@
 //                \--(a later session of the same agent)--> fenced
 //
 // Health by silence, at the 5 s beat: < 15 s healthy, < 30 s degraded, < 45 s critical, then
-// failed: the session ends and the id is free. A session is volatile: after a restart of the
-// coordinator all are gone and everyone says hello again.
+// failed: the session ends and the id is free. Sessions are not stored: after a restart of the
+// coordinator everyone says hello again, and state/members.h says who is expected.
 
 #include <cstdint>
 #include <map>
@@ -55,6 +55,7 @@ struct Session {
   bool left = false;       // it said goodbye
   bool lost = false;       // see Bye
   bool revoked = false;    // its key was: it can't come back
+  bool rejoins = false;    // the coordinator ended it and told the agent to join again
   bool wrote_all = false;  // its newest beat lists no writer: what it wrote can't come again
   int beats_behind = 0;    // beats in a row with its broadcast leg behind
   bool leg_lost = false;   // so that it is not attached any more
@@ -78,20 +79,13 @@ struct Session {
 
   // The id that its records carry.
   [[nodiscard]] const AgentId& writer() const { return acts_for.empty() ? agent : acts_for; }
+  // Stays the same when the peer reconnects, if its hello names a process.
+  [[nodiscard]] Incarnation process_id() const {
+    return process ? process : Incarnation(id.value());
+  }
   // The id under which it holds claims and real-time keys. That is never sent as an id, so it
   // includes a name of any length.
   [[nodiscard]] AgentId holder_id() const;
-};
-
-// A name whose latest member had kFeatureAssignedName.
-struct AssignedName {
-  using Counter = std::pair<std::uint64_t, std::uint64_t>;  // the hashes of its key and its path
-
-  Incarnation process;  // of its latest member
-  Instant heard;        // when its last closed session was last heard from
-  // The counters in which such members began its share, and when the process that last offered to
-  // each was last heard from. That is `never` for `process`.
-  std::map<Counter, Instant> shares;
 };
 
 class Sessions {
@@ -111,10 +105,6 @@ class Sessions {
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.
   Session* holder(const SwarmId& swarm, const AgentId& agent);
-  [[nodiscard]] bool has_assigned_names() const { return !assigned_.empty(); }
-  // Null if the user chose the name, or if that is not known.
-  AssignedName* assigned(const SwarmId& swarm, const AgentId& agent);
-  void note_share(AssignedName& name, AssignedName::Counter counter);
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);
@@ -131,6 +121,7 @@ class Sessions {
   [[nodiscard]] const std::map<SessionId, Session>& all() const { return by_id_; }
   // Those that ended since it was asked last, but clients'.
   [[nodiscard]] std::vector<Session> take_ended() { return std::exchange(ended_, {}); }
+  [[nodiscard]] const std::vector<Session>& ended() const { return ended_; }
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   [[nodiscard]] std::vector<const Session*> of_swarm(const SwarmId& swarm) const;
   // True if the swarm has a member or an observer.
@@ -142,8 +133,6 @@ class Sessions {
   std::vector<Session> ended_;
   std::map<PeerId, SessionId> by_peer_;
   std::map<std::pair<SwarmId, AgentId>, SessionId> holders_;
-  std::map<std::pair<SwarmId, AgentId>, AssignedName> assigned_;
-  std::size_t assigned_notes_ = 0;  // names and shares added since `assigned_` was emptied
 };
 
 }  // namespace waggle

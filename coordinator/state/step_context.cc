@@ -16,8 +16,6 @@ namespace {
 
 constexpr std::int64_t kErrorReplyIntervalMillis = 200;
 constexpr std::size_t kMaxErrorReplyPeers = 4'096;
-// The stored clock bound runs this far ahead, so that few groups have to rewrite it.
-constexpr std::uint64_t kHlcReserveMillis = 10'000;
 
 }  // namespace
 
@@ -27,7 +25,6 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
       start_(random_.id<StartId>()),
       store_(recovered.store),
       store_dirty_(!store_.epoch || options_.new_epoch),
-      hlc_(recovered.store.hlc_bound),
       space_{options_.not_writable.empty(), options_.not_writable},
       sessions_(options_.beat) {
   if (store_dirty_) {
@@ -36,15 +33,22 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
   }
   if (options_.new_epoch && options_.bump_wall_millis)
     bump_revisions(store_, recovered.swarms, *options_.bump_wall_millis);
-  for (const SwarmRow& swarm : recovered.swarms) {
-    if (has_kept_epoch(swarm)) kept_epochs_[swarm.swarm] = epoch_of(store_, swarm);
-    if (!swarm.deleted) recovered_.insert(swarm.swarm);
+  for (SwarmRow& swarm : recovered.swarms) {
+    if (store_dirty_ && options_.own_epochs) take_own_epoch(store_, swarm);
+    recovered_[swarm.swarm] = {epoch_of(store_, swarm), swarm.deleted};
   }
 }
 
 Epoch StepContext::epoch(const SwarmId& swarm) const {
-  const auto kept = kept_epochs_.find(swarm);
-  return kept == kept_epochs_.end() ? store_.epoch : kept->second;
+  if (const auto found = recovered_.find(swarm); found != recovered_.end())
+    return found->second.epoch;
+  return options_.own_epochs ? own_epoch(store_.epoch, swarm) : store_.epoch;
+}
+
+bool StepContext::restarted_within(const SwarmId& swarm, Millis period) const {
+  if (uptime() >= period) return false;
+  const auto found = recovered_.find(swarm);
+  return found != recovered_.end() && !found->second.deleted;
 }
 
 void StepContext::begin(const Now& now, Actions& actions) {
@@ -60,16 +64,9 @@ void StepContext::store_schedules(std::vector<StoredSchedule> schedules) {
 }
 
 void StepContext::finish_group() {
-  const bool store_changed = std::exchange(schedules_dirty_, false) || store_dirty_;
-  if (!rows().empty() || store_changed) {
-    if (store_changed || hlc_.last() > store_.hlc_bound) {
-      store_.hlc_bound =
-          std::max(store_.hlc_bound, Hlc::of(hlc_.last().millis() + kHlcReserveMillis, 0));
-      rows().insert(rows().begin(), store_);
-      store_dirty_ = false;
-    }
-    actions_->persist.sync = true;
-  }
+  if (schedules_dirty_ || store_dirty_) rows().insert(rows().begin(), store_);
+  schedules_dirty_ = store_dirty_ = false;
+  if (!rows().empty()) actions_->persist.sync = true;
   for (auto& [session, pending] : results_) send_results(session, pending);
   results_.clear();
   group_bytes_ = 0;

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,14 +35,9 @@ class StepContext {
   [[nodiscard]] Instant now() const { return now_.monotonic; }
   [[nodiscard]] std::int64_t wall_millis() const { return now_.wall_millis; }
   [[nodiscard]] Millis uptime() const { return now() - started_at_.value_or(now()); }
-  // See admission/rejoin_period.h.
-  [[nodiscard]] Instant rejoin_ends() const {
-    return started_at_.value_or(now()) + (recovered_.empty() ? Millis{} : options_.rejoin_period);
-  }
-  // True for a swarm that was recovered at the start, until `grace` after the rejoin period.
-  [[nodiscard]] bool is_rejoining(const SwarmId& swarm, Millis grace = {}) const {
-    return now() < rejoin_ends() + grace && recovered_.contains(swarm);
-  }
+  // True during the first `period` after a start that recovered the swarm.
+  [[nodiscard]] bool restarted_within(const SwarmId& swarm, Millis period) const;
+  // Not stored: at a start it is raised to the newest timestamp among the records.
   [[nodiscard]] HlcClock& clock() { return hlc_; }
   [[nodiscard]] Prng& random() { return random_; }
 
@@ -52,7 +46,7 @@ class StepContext {
     return options_.policies.of(key);
   }
   [[nodiscard]] Sessions& sessions() { return sessions_; }
-  // That of the store, unless the swarm has moved here from another shard.
+  // See protocol/swarm_epoch.h. The swarm need not exist yet.
   [[nodiscard]] Epoch epoch(const SwarmId& swarm) const;
   [[nodiscard]] const StoreRow& store() const { return store_; }
   // Stores them with the current group.
@@ -108,13 +102,17 @@ class StepContext {
     std::vector<MutationResult> results;
   };
 
+  struct Recovered {
+    Epoch epoch;
+    bool deleted = false;
+  };
+
   void send_results(SessionId session, PendingResults& pending);
 
   const CoordinatorOptions options_;
   Prng random_;
   StartId start_;
   StoreRow store_;
-  std::map<SwarmId, Epoch> kept_epochs_;  // see protocol/swarm_epoch.h
   bool store_dirty_;
   bool schedules_dirty_ = false;
   HlcClock hlc_;
@@ -126,7 +124,7 @@ class StepContext {
   DurationHistogram round_durations_;
   std::uint64_t purges_ = 0;
   std::optional<Instant> started_at_;
-  std::set<SwarmId> recovered_;
+  std::map<SwarmId, Recovered> recovered_;
 
   Now now_;
   Actions* actions_ = nullptr;

@@ -58,7 +58,7 @@ struct KeyRule {
   // a conflict, or applied.
   bool apply_late_writes = false;
   // Above 500: its keys are written by proposals only, approved by at least so many of 1000 of all
-  // members, or of `voters` where they are named.
+  // members, or of `voters` where they are named. With kQuorum, `voters` are those of its rounds.
   std::uint32_t vote_permille = 0;
   std::vector<std::string> voters = {};
   std::chrono::milliseconds claim_grace{0};  // a claim stays so long without its holder
@@ -74,6 +74,8 @@ struct KeyRule {
   std::function<Expected<void>(const StateItem&)> validate = {};
   // Makes `schema` check strings whose "format" is date, date-time, email, uri or uuid.
   bool check_formats = false;
+  // With kQuorum: a round decides nothing while its roster has fewer voters.
+  std::uint32_t min_voters = 0;
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).

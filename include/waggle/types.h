@@ -228,6 +228,7 @@ struct KeySync {
   std::uint32_t differs = 0;
   std::vector<RejectedOffer> unused = {};  // at most 16
   std::optional<StateItem> preview = {};   // dry run: the new value, if it is at most 4 KiB
+  std::string text = {};  // a remark for people, for example that an agent's total fell
 };
 struct SyncResult {
   SyncOutcome outcome = SyncOutcome::kUnchanged;  // the worst of the keys
@@ -240,6 +241,7 @@ struct SyncResult {
   std::chrono::milliseconds elapsed{0};
   std::vector<KeySync> keys;
   std::string text;
+  std::vector<std::string> failed = {};  // the missing members whose handler failed
   [[nodiscard]] bool settled() const {
     return outcome == SyncOutcome::kResolved || outcome == SyncOutcome::kUnchanged;
   }

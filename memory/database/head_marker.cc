@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "memory/database/store_directory.h"
 #include "protocol/revision_bump.h"
+#include "protocol/swarm_epoch.h"
 
 namespace waggle {
 namespace {
@@ -171,7 +172,8 @@ std::string lost_since(const Heads& marker, const RecoveredHeads& recovered) {
     // The marker may be of an epoch that was ended on purpose, with less than it says. One that the
     // swarm never went through is of a later history than the recovered one.
     bool known = false;
-    for (const EpochEnd& end : found->second.lineage) known |= end.epoch == marker.epoch;
+    for (const EpochEnd& end : found->second.lineage)
+      known |= end.epoch == marker.epoch || end.epoch == own_epoch(marker.epoch, swarm);
     if (!known) return have;
   }
   return {};

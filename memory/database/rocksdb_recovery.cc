@@ -160,8 +160,11 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
   if (family == kLogFamily && database.has_log()) return {};
   const std::string incoming = incoming_prefix(database, at);
   const RocksdbDatabase::Visit visible = [&](std::string_view key, std::string_view value) {
-    const bool hidden = family == "meta" ? key == store_keys::kIncoming
-                                         : !incoming.empty() && key.starts_with(incoming);
+    const bool is_aux = family == "meta" && key.starts_with(store_keys::kAuxPrefix);
+    const std::string_view row = key.substr(is_aux ? store_keys::kAuxPrefix.size() : 0);
+    const bool hidden = family == "meta" && !is_aux
+                            ? key == store_keys::kIncoming
+                            : !incoming.empty() && row.starts_with(incoming);
     return hidden ? Status() : visit(key, value);
   };
   if (family == "outcomes") {

@@ -26,7 +26,8 @@ RowRange starting_with(std::string prefix) {
 std::vector<std::pair<std::string_view, RowRange>> ranges_of(const SwarmId& swarm) {
   const std::string prefix = store_keys::state(swarm, Key());
   std::vector<std::pair<std::string_view, RowRange>> ranges;
-  ranges.emplace_back(kMeta, starting_with(std::string(store_keys::kAmendedPrefix) + prefix));
+  for (const std::string_view kind : {store_keys::kAmendedPrefix, store_keys::kAuxPrefix})
+    ranges.emplace_back(kMeta, starting_with(std::string(kind) + prefix));
   for (const std::string& family : coordinator_database().families)
     ranges.emplace_back(family, starting_with(prefix));
   return ranges;
@@ -83,7 +84,6 @@ SwarmTransfer::ReadRows reader_of(ShardCopy& copy) {
 }
 
 void take_over_store_row(const StoreRow& source, const SwarmId& swarm, StoreRow& target) {
-  target.hlc_bound = std::max(target.hlc_bound, source.hlc_bound);
   std::erase_if(target.schedules, [&](const StoredSchedule& one) { return one.swarm == swarm; });
   for (const StoredSchedule& schedule : source.schedules)
     if (schedule.swarm == swarm && target.schedules.size() < limits::kSchedules)

@@ -85,6 +85,8 @@ Status RowAudit::add_meta(std::string_view key, std::string_view value) {
     const Result<SwarmRow> row = stored_rows::swarm(key, value);
     if (!row) return std::unexpected(row.error());
     return add_row(*row);
+  } else if (key.starts_with(keys::kAuxPrefix) && !keys::read_aux(key)) {
+    return std::unexpected(stored_rows::bad_key(key));
   }
   return {};  // a later Waggle may add rows that need no new format
 }

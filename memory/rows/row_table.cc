@@ -83,6 +83,13 @@ void RowTable::apply_row(const HistoryRow& row) {
     history_.erase({row.swarm, row.key, row.version});
 }
 
+void RowTable::apply_row(const AuxRow& row) {
+  if (row.value.empty())
+    aux_.erase({row.swarm, row.table, row.key});
+  else
+    aux_.insert_or_assign({row.swarm, row.table, row.key}, row);
+}
+
 void RowTable::apply_row(const IdentityRow& row) {
   identity_ = row;
 }
@@ -124,6 +131,7 @@ Result<CoordinatorState> RowTable::load_coordinator() const {
     const auto& [swarm, key, version] = at;
     state.history.push_back(HistoryRow{swarm, key, version, shared.record});
   }
+  for (const auto& [at, row] : aux_) state.aux.push_back(row);
   if (Status whole = check_digests(state); !whole) return std::unexpected(whole.error());
   return state;
 }
@@ -138,6 +146,7 @@ AgentState RowTable::load_agent() const {
   for (const auto& [key, shared] : replica_)
     state.replica.push_back(ReplicaRow{key, shared.record});
   for (const auto& [at, row] : outbox_) state.outbox.push_back(row);
+  for (const auto& [at, row] : aux_) state.aux.push_back(row);
   std::sort(state.outbox.begin(), state.outbox.end(), sends_before);
   return state;
 }

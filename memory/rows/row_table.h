@@ -57,6 +57,7 @@ class RowTable {
   void apply_row(const ReceiptRow& row);
   void apply_row(const ConflictRow& row);
   void apply_row(const HistoryRow& row);
+  void apply_row(const AuxRow& row);
   void apply_row(const IdentityRow& row);
   void apply_row(const OutboxRow& row);
   void apply_row(const ReplicaRow& row);
@@ -72,6 +73,7 @@ class RowTable {
   std::map<KeyAt, std::map<std::pair<Revision, std::uint32_t>, Receipt>> receipts_;
   std::map<std::pair<SwarmId, ConflictId>, ParkedConflict> conflicts_;
   std::map<std::tuple<SwarmId, Key, Revision>, SharedRecord> history_;
+  std::map<std::tuple<SwarmId, AuxTable, std::string>, AuxRow> aux_;
 
   IdentityRow identity_;
   HeldState held_;

@@ -124,6 +124,12 @@ std::string version(const VersionAt& at) {
   return out;
 }
 
+std::string aux(const AuxRow& row) {
+  std::string out(kAuxPrefix);
+  put_name(out, row.swarm.value());
+  return out + static_cast<char>(row.table) + row.key;
+}
+
 std::string outbox(const OutboxAt& at) {
   std::string out;
   put_number<8>(out, at.incarnation.value());
@@ -191,6 +197,15 @@ std::optional<VersionAt> read_version(std::string_view bytes) {
   Reader reader(bytes);
   return reader.finish(
       VersionAt{SwarmId(reader.name()), Key(reader.key()), Revision(reader.number<8>())});
+}
+
+std::optional<AuxRow> read_aux(std::string_view bytes) {
+  if (!bytes.starts_with(kAuxPrefix)) return std::nullopt;
+  Reader reader(bytes.substr(kAuxPrefix.size()));
+  return reader.finish(AuxRow{SwarmId(reader.name()),
+                              static_cast<AuxTable>(reader.number<1>()),
+                              std::string(reader.rest()),
+                              {}});
 }
 
 std::optional<OutboxAt> read_outbox(std::string_view bytes) {

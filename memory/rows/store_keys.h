@@ -13,6 +13,7 @@
 //   meta        "store"                                                 StoreRow
 //   meta        "swarm/" swarm                                          SwarmRow
 //   meta        "amended/" name(swarm) key                              Record without a value
+//   meta        "aux/" name(swarm) table(1) key                         AuxRow::value
 //   state       name(swarm) key                                         Record
 //   writers     name(swarm) name(agent) incarnation(8)                  WriterRow
 //   outcomes    name(swarm) name(agent) incarnation(8) seq(8)           Outcomes, from that seq on
@@ -55,6 +56,7 @@ inline constexpr std::string_view kPurged = "purged";  // present until the file
 // Holds name(swarm) while that swarm is copied here; see replicated/swarm_transfer.h.
 inline constexpr std::string_view kIncoming = "incoming";
 inline constexpr std::string_view kAmendedPrefix = "amended/";
+inline constexpr std::string_view kAuxPrefix = "aux/";
 inline constexpr std::string_view kSwarmPrefix = "swarm/";
 
 struct StateAt {
@@ -105,6 +107,7 @@ struct Range {
 [[nodiscard]] std::string receipt(const SwarmId& swarm, const ReceiptPlace& place);
 [[nodiscard]] std::string conflict(const ConflictAt& at);
 [[nodiscard]] std::string version(const VersionAt& at);
+[[nodiscard]] std::string aux(const AuxRow& row);
 [[nodiscard]] std::string outbox(const OutboxAt& at);
 [[nodiscard]] std::string value(std::string_view space, std::string_view key);
 
@@ -121,6 +124,7 @@ struct Range {
 [[nodiscard]] std::optional<ReceiptAt> read_receipt(std::string_view bytes);
 [[nodiscard]] std::optional<ConflictAt> read_conflict(std::string_view bytes);
 [[nodiscard]] std::optional<VersionAt> read_version(std::string_view bytes);
+[[nodiscard]] std::optional<AuxRow> read_aux(std::string_view bytes);  // without the value
 [[nodiscard]] std::optional<OutboxAt> read_outbox(std::string_view bytes);
 [[nodiscard]] std::optional<ValueAt> read_value(std::string_view bytes);
 

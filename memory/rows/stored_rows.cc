@@ -50,6 +50,13 @@ Error bad_value(std::string_view key, const Error& error) {
           "the value of '" + shown(key) + "': " + error.text};
 }
 
+Result<AuxRow> aux(std::string_view key, std::string_view value) {
+  std::optional<AuxRow> row = keys::read_aux(key);
+  if (!row) return std::unexpected(bad_key(key));
+  row->value = value;
+  return *std::move(row);
+}
+
 Result<SwarmRow> swarm(std::string_view key, std::string_view value) {
   Result<SwarmRow> row = decode<SwarmRow>(key, value);
   if (row) row->swarm = SwarmId(key.substr(keys::kSwarmPrefix.size()));

@@ -33,6 +33,9 @@ template <typename T>
   return decoded;
 }
 
+// Of `meta`, in both kinds of store.
+[[nodiscard]] Result<AuxRow> aux(std::string_view key, std::string_view value);
+
 // ---- of a coordinator
 // Of `meta`. REQUIRES: the key begins with store_keys::kSwarmPrefix.
 [[nodiscard]] Result<SwarmRow> swarm(std::string_view key, std::string_view value);

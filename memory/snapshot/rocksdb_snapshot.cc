@@ -92,7 +92,10 @@ class RowImport {
   [[nodiscard]] Result<Heads> finish(const RestoreRequest& request) {
     begin_epoch(store_, swarms_, request.epoch);
     end_kept_epochs(swarms_);
-    if (request.bump_wall_millis) bump_revisions(store_, swarms_, *request.bump_wall_millis);
+    if (request.bump_wall_millis) {
+      bump_revisions(store_, swarms_, *request.bump_wall_millis);
+      for (SwarmRow& swarm : swarms_) take_own_epoch(store_, swarm);
+    }
     Heads heads;
     heads.epoch = request.epoch;
     std::vector<Row> rows = {store_};

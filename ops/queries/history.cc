@@ -30,8 +30,10 @@ Result<bool> is_in_history(ClientExecutor& executor, Revision version, Revision 
   if (std::ranges::none_of(lineage, skips) ||
       std::ranges::count(lineage, revision, &EpochEnd::last) > 0)
     return true;
-  // The coordinator knows where the current epoch began, but not the earlier ones.
-  if (revision < lineage.back().last) return false;
+  // Older coordinators did not record where an epoch began.
+  const auto epoch =
+      std::ranges::find_if(lineage, [&](const EpochEnd& end) { return revision < end.last; });
+  if (epoch != lineage.end() && !epoch->first) return false;
   const Result<QueryResult> known = executor.query(GetQuery{{}, revision});
   if (!known) return std::unexpected(known.error());
   return true;

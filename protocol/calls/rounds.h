@@ -19,6 +19,7 @@ struct OfferCommand {
   std::optional<Register> value;  // empty: withdraw the offer
   OfferHints hints = {};
   std::optional<Revision> base = {};  // empty: the version that the application last received
+  std::string invalid = {};           // only in a handler's report: why this item cannot be read
 };
 // The application's answer to StateRequested. Its offers count for that round only.
 struct StateReplyCommand {

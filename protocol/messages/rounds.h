@@ -56,6 +56,7 @@ struct StateResponse {
   std::optional<AnswerDelta> delta = {};  // empty: `answers` is the whole answer
   // Not an answer: the round reports the member as missing, but need not wait for it.
   bool handler_failed = false;
+  bool incomplete = false;  // the agent left out offers of its handler that were invalid
 };
 struct OfferOutcome {
   Key key;
@@ -111,6 +112,7 @@ struct KeyReport {
   std::uint32_t unused = 0;
   std::vector<UnusedOffer> unused_offers = {};  // the first limits::kUnusedOffersListed
   std::optional<Value> preview = {};  // dry run: the value that would be committed, if it is small
+  std::string text = {};              // what else the caller should know, for people
 };
 struct SyncReport {
   static constexpr MessageKind kKind{19, "sync_report"};
@@ -127,6 +129,7 @@ struct SyncReport {
   std::vector<AgentId> late;  // answered only after being asked again
   std::int64_t elapsed_millis = 0;
   std::vector<KeyReport> keys;
+  std::vector<AgentId> failed = {};  // the missing members whose handler failed
 };
 
 }  // namespace waggle

@@ -53,6 +53,7 @@ struct Welcome {
   Level level = Level::kNone;          // the durability of its store; kNone: not stated
   // The longest duration of a round whose caller gives no timeout; 0: not stated.
   std::int64_t longest_round_millis = 0;
+  Revision revision_base = {};  // where a restore made the current epoch begin; 0: not stated
   // How the policies merge the texts of trees, as rules of resolver/merge_rule.h by prefix. The
   // longest prefix of a key applies. Empty if all merge by line.
   std::map<std::string, std::string> tree_merges{};
@@ -94,8 +95,8 @@ struct Bye {
   bool lost = false;
 };
 
-// The sender no longer waits for a claim, task or message. It has no answer: if it is lost, the
-// wait ends because it is not repeated.
+// The sender no longer waits for a claim, task, message or round. It has no answer: if it is lost,
+// a wait ends because it is not repeated, and a round runs to its end. Request 0 withdraws nothing.
 struct Withdraw {
   static constexpr MessageKind kKind{41, "withdraw"};
   SessionId session;

@@ -4,6 +4,8 @@
 #include <type_traits>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/parse_number.h"
 #include "crdt/rules/merge_small.h"
 #include "resolver/join/join.h"
@@ -38,7 +40,20 @@ std::optional<Value> with_sum(const Value* current, std::int64_t sum) {
   return increment(sum, counter).value;
 }
 
+constexpr std::size_t kFallsNamed = 3;
+
 }  // namespace
+
+void FallenTotals::add(const AgentId& agent, Amount from, Amount to) {
+  if (++count_ <= kFallsNamed)
+    named_ += fmt::format("{}the total of {} fell from {} to {}", count_ > 1 ? "; " : "",
+                          agent.value(), to_text(from), to_text(to));
+}
+
+std::string FallenTotals::text() const {
+  return count_ <= kFallsNamed ? named_
+                               : fmt::format("{}; {} more fell", named_, count_ - kFallsNamed);
+}
 
 std::optional<Join> join_counter_totals(ValueType type, const Record* current,
                                         const std::vector<RoundInput>& inputs) {
@@ -68,6 +83,7 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
     if (!is_small(before) || (type == ValueType::kGrowCounter && *total < before))
       return std::nullopt;
     sum += *total - before;
+    if (known && *total < before) join.falls.add(agent, before, *total);
     if (known && *total == before)
       join.repeated.push_back(i);
     else

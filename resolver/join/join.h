@@ -22,11 +22,24 @@ struct RoundInput {
   RecordPtr earlier_offer = {};
 };
 
+// The totals for a counter that are lower than the same agents' previous ones.
+class FallenTotals {
+ public:
+  void add(const AgentId& agent, Amount from, Amount to);
+  // Names the first few. Empty if there are none.
+  [[nodiscard]] std::string text() const;
+
+ private:
+  std::string named_;
+  std::size_t count_ = 0;
+};
+
 struct Join {
   std::optional<Value> value;  // empty: the key is still absent
   MergeState state;
   std::vector<UnusedOffer> unused;
   std::vector<std::size_t> repeated = {};  // indexes of inputs that are known to add nothing
+  FallenTotals falls = {};
 };
 
 // Joins registers. In JSON, numbers join by maximum, arrays by sorted union and objects field by

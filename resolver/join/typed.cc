@@ -109,6 +109,7 @@ class OfferJoiner {
       return joined;
     join_.value = std::move(value_);
     new_shares_.insert(new_shares_.end(), changes_.shares.begin(), changes_.shares.end());
+    for (const auto& [from, to] : falls_) join_.falls.add(author_.agent, from, to);
     for (const auto& [path, stamp] : changes_.stamps) join_.state.stamps[path] = stamp;
     return {};
   }
@@ -169,6 +170,9 @@ class OfferJoiner {
     if (step < 0 && target.type == ValueType::kGrowCounter)
       return refuse(Reason::kInvalid, fmt::format("a grow-counter total cannot fall from {} to {}",
                                                   to_text(previous), to_text(*total)));
+    if (step < 0 &&
+        join_.state.shares.find({target.path, author_.agent}) != join_.state.shares.end())
+      falls_.emplace_back(previous, *total);
     changes_.shares[{target.path, author_.agent}] = total->whole();
     if (!total->is_whole() || !previous.is_whole())
       changes_.shares[{fraction_path(target.path), author_.agent}] =
@@ -312,6 +316,7 @@ class OfferJoiner {
   SetObjects objects_;
   std::optional<Value> value_;
   MergeState changes_;
+  std::vector<std::pair<Amount, Amount>> falls_;
   std::vector<std::string> names_;  // path of the field being joined
 };
 

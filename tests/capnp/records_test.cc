@@ -115,7 +115,7 @@ BOOST_AUTO_TEST_CASE(cut_or_lengthened_bytes_are_corrupt) {
 
 BOOST_AUTO_TEST_CASE(bytes_of_another_kind_are_corrupt) {
   const std::string cursor = encode_stored(HeldState{{Epoch(1), Revision(2)}, 0});
-  const std::string store = encode_stored(StoreRow{Epoch(1), Hlc{2}});
+  const std::string store = encode_stored(StoreRow{Epoch(1)});
   BOOST_CHECK(corrupt<StoreRow>(cursor));
   BOOST_CHECK(corrupt<HeldState>(store));
   BOOST_CHECK(corrupt<std::vector<Outcome>>(encode_stored(Record())));

@@ -178,7 +178,7 @@ class Case(unittest.TestCase):
     """A test with a directory of its own; what it starts is ended with it."""
 
     maxDiff = None
-    # Outlasts the pauses of a busy machine. An idle agent notices a restart after one heartbeat.
+    # Outlasts the pauses of a busy machine.
     heartbeat = "2s"
 
     def setUp(self):

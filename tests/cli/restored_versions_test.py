@@ -111,7 +111,7 @@ class RestoredVersions(program.Case):
         self.out("snapshot", "restore", "later.wsnap", "--store", "last")
         self.start_on("last")
         self.assert_lost(lost, *self.reads_at(lost))
-        self.assert_lost(lost_next, ("state", "get", "owner", "--at", lost_next))
+        self.assert_lost(lost_next, *self.reads_at(lost_next))
         self.assertEqual(self.json("state", "get", "owner", "--at", kept)["value"], "first")
 
     def test_the_history_of_a_rollback_or_of_a_new_swarm_has_no_lost_revision(self):

@@ -57,16 +57,6 @@ BOOST_AUTO_TEST_CASE(all_of_an_electorate_always_reach_it) {
 BOOST_AUTO_TEST_CASE(an_empty_electorate_reaches_nothing) {
   BOOST_TEST(!reaches(0, 0, {}));
   BOOST_TEST(!reaches(5, 0, {1}));
-  BOOST_TEST(!can_still_reach(0, 0, 0, {}));
-}
-
-BOOST_AUTO_TEST_CASE(missing_votes_can_still_reach_it_when_all_of_them_would) {
-  for (std::uint64_t electorate = 1; electorate <= 30; ++electorate)
-    for (std::uint64_t votes = 0; votes <= electorate; ++votes)
-      for (std::uint64_t missing = 0; votes + missing <= electorate; ++missing)
-        for (const std::uint32_t permille : {501U, 510U, 667U, 900U, 1000U})
-          BOOST_REQUIRE(can_still_reach(votes, missing, electorate, {permille}) ==
-                        reaches_by_definition(votes + missing, electorate, permille));
 }
 
 BOOST_AUTO_TEST_CASE(the_default_is_a_majority_of_small_swarms) {

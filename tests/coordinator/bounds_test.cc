@@ -388,50 +388,6 @@ BOOST_AUTO_TEST_CASE(a_parked_write_of_a_forgotten_writer_is_not_parked_again) {
 
 // ---- clocks ------------------------------------------------------------------------------------
 
-BOOST_AUTO_TEST_CASE(the_bound_of_stamps_is_stored_ahead_of_them_and_never_goes_back) {
-  CoreBench bench;
-  const Welcome a = bench.join("a");
-  StoreRow stored;
-  std::size_t rows = 0;
-  std::uint64_t seq = 0;
-  const auto write = [&](CoreBench& one, const Welcome& welcome) {
-    ++seq;
-    Mutation mutation = CoreBench::put(seq, "x", std::to_string(seq), welcome, seq - 1);
-    mutation.hlc = Hlc::of(static_cast<std::uint64_t>(one.now.wall_millis), seq);
-    BOOST_TEST((decided(one, "a", welcome, mutation).code == Code::kCommitted));
-    for (const StoreRow* row : one.rows<StoreRow>()) {
-      BOOST_TEST((row->hlc_bound > stored.hlc_bound));
-      BOOST_TEST((row->epoch == welcome.epoch));
-      stored = *row;
-      ++rows;
-    }
-    BOOST_TEST((mutation.hlc <= stored.hlc_bound));
-  };
-  for (int n = 0; n < 100; ++n) {
-    write(bench, a);
-    bench.now.wall_millis += 300;
-  }
-  BOOST_TEST(rows >= 2u);
-  BOOST_TEST(rows <= 5u);  // reserved ahead: not one for each batch
-
-  // A restart on a machine whose clock is behind.
-  CoordinatorState state;
-  state.store = stored;
-  SwarmRow swarm = state_of(bench).stored_row();
-  swarm.digest.reset();
-  state.swarms = {swarm};
-  CoreBench again(CoreBench::defaults(), state);
-  const Welcome restarted = again.join("a");
-  BOOST_TEST((restarted.epoch == a.epoch));
-  const std::uint64_t behind = static_cast<std::uint64_t>(again.now.wall_millis);
-  BOOST_TEST((Hlc::of(behind, 0) < stored.hlc_bound));
-  Mutation early = CoreBench::put(1, "y", "1", restarted, 100);
-  early.incarnation = Incarnation(78);
-  early.hlc = Hlc::of(behind, 1);
-  BOOST_TEST((decided(again, "a", restarted, early).code == Code::kCommitted));
-  BOOST_TEST(again.rows<StoreRow>().empty());
-}
-
 BOOST_AUTO_TEST_CASE(a_clock_a_year_ahead_is_told_the_time_and_counted) {
   CoreBench bench;
   const Welcome a = bench.join("a");

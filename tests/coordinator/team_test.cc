@@ -19,19 +19,12 @@ Outcome send_message(WriteBench& bench, std::string_view to, const std::string& 
   return bench.write("a", *send_entry({id, AgentId(to)}, "1"));
 }
 
-BOOST_AUTO_TEST_CASE(a_broadcast_after_a_restart_waits_for_the_members) {
+BOOST_AUTO_TEST_CASE(a_broadcast_after_a_restart_reaches_the_members_that_have_not_returned) {
   WriteBench before;
   before.connect("b");
   before.put_json("b", "k", "1");
-  CoordinatorOptions options = CoreBench::defaults();
-  options.rejoin_period = Millis{2'000};
-  WriteBench bench(options, before.stored());
+  WriteBench bench(CoreBench::defaults(), before.stored());
   bench.connect("a");
-  const Outcome early = send_message(bench, kAllMembers, "m");
-  BOOST_TEST((early.code == Code::kUnavailable && early.retry_millis == 2'000));
-  --bench.seqs["a"];
-  bench.connect("b");
-  bench.wait_with(2'000, {"a", "b"});
   BOOST_TEST(send_message(bench, kAllMembers, "m").changed);
   BOOST_TEST(bench.exists("~mailbox/b/m"));
 }

@@ -104,6 +104,7 @@ class StoredJournal final : public Journal {
   }
   static void reread(ForgetRow&) {}
   static void reread(LogRow&) {}
+  static void reread(AuxRow&) {}
 
   void land() {
     for (Row& row : waiting_->rows) std::visit([](auto& typed) { reread(typed); }, row);

@@ -252,7 +252,8 @@ class CoordinatorStream {
       case 3:
         return settle(rows, name, swarm);
       case 4:
-        rows.emplace_back(StoreRow{Epoch(7), Hlc::of(prng_.below(1'000'000), 0)});
+        rows.emplace_back(
+            StoreRow{.epoch = Epoch(7), .revision_base = Revision(prng_.below(1'000'000))});
         return;
       default:
         return commit(rows, name, swarm);

@@ -36,7 +36,8 @@ set(mutated_sources
   agent/agent.cc agent/following/full_follower.cc agent/writing/outbox.cc coordinator/reads.cc
   coordinator/services/claim_service.cc coordinator/services/key_writer.cc
   coordinator/services/proposal_service.cc coordinator/services/write_pipeline.cc
-  coordinator/state/step_context.cc coordinator/state/swarm_state.cc coordinator/state/writers.cc
+  coordinator/state/ledger.cc coordinator/state/step_context.cc coordinator/state/swarm_state.cc
+  coordinator/state/writers.cc
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
   crdt/value_parts.cc runtime/io/host.cc resolver/concurrent.cc resolver/round.cc
   agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc

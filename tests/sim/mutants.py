@@ -48,8 +48,9 @@ MUTANTS = [
         ("coordinator/state/swarm_state.cc", "tombstones_.begin()->first <= floor",
          "tombstones_.begin()->first <= floor.next()"),
         ("coordinator/state/swarm_state.cc", "row_.floor = std::max(row_.floor, version);", ";")]),
-    ("the bound of the clock is not recovered", "HLC not persisted", [
-        ("coordinator/state/step_context.cc", "recovered.store.hlc_bound", "Hlc{}")]),
+    ("the clock is not recovered", "HLC not persisted", [
+        ("coordinator/state/ledger.cc",
+         "std::max({step_.clock().last(), record->hlc, record->stamp()})", "Hlc{}")]),
     ("a stamp from the future is believed", "HLC guard off", [
         ("coordinator/services/write_pipeline.cc",
          "HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())", "false")]),

@@ -38,6 +38,7 @@ std::string resolve_offers(const std::string& rule, const std::string& calls,
   question.policy = &policy;
   std::set<std::string> agents;
   for (const OfferCommand& offer : offers) {
+    if (!offer.invalid.empty()) throw CodedError(Code::kRejected, offer.invalid);
     const auto& [agent, version] = sources.at(question.answers.size());
     if (agent.empty() || agents.insert(agent).second) ++question.roster;
     question.answers.push_back(

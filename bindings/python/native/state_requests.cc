@@ -2,19 +2,13 @@
 
 #include <utility>
 
-#include "ops/operation.h"
 #include "ops/record_json.h"
+#include "ops/reports.h"
 
 namespace waggle::python {
 
 Offers parse_offers(const Json& calls) {
-  std::vector<OfferCommand> offers;
-  for (const Json& call : *calls.array()) {
-    auto request = cli::make_request(call, AgentId("python"));
-    if (!request) return std::unexpected(request.error());
-    offers.push_back(get_as<OfferCommand>(request->command.value()));
-  }
-  return offers;
+  return cli::parse_report({calls.array()->begin(), calls.array()->end()}, AgentId("python"));
 }
 
 void StateRequests::on_request(std::function<void()> wake) {

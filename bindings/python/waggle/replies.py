@@ -652,6 +652,7 @@ class RoundKey(TypedDict):
     unused: NotRequired[int]
     unused_offers: NotRequired[list[UnusedOffer]]
     reason: NotRequired[str]
+    text: NotRequired[str]
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
@@ -676,6 +677,7 @@ class SyncReply(Reply):
     expected: int
     answered: list[str]
     missing: list[str]
+    failed: list[str]
     late: list[str]
     elapsed_ms: int
 
@@ -692,7 +694,7 @@ class SyncReply(Reply):
     def __getitem__(self, name: Literal["revision", "expected", "elapsed_ms"]) -> int: ...
 
     @overload
-    def __getitem__(self, name: Literal["answered", "missing", "late"]) -> list[str]: ...
+    def __getitem__(self, name: Literal["answered", "missing", "failed", "late"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: Literal["keys"]) -> list[RoundKey]: ...

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "ops/call_queue.h"
+#include "ops/reports.h"
 #include "protocol/calls/claims.h"
 
 namespace waggle::gateway::http {
@@ -66,15 +67,9 @@ Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
     return StateAnswer{request_id, failed(Code::kInternal, "the client could not answer")};
   const Json::Array* const list = offers->array();
   if (list == nullptr) return failed(Code::kRejected, R"("offers": expected a list of objects)");
-  StateAnswer answer{request_id, {}};
-  for (const Json& one : *list) {
-    Result<Request> offer = make_request(*find_operation("offer"), one, agent);
-    if (!offer)
-      return failed(Code::kRejected,
-                    fmt::format("offer {}: {}", answer.offers->size() + 1, offer.error().text));
-    answer.offers->push_back(get_as<OfferCommand>(*std::move(offer->command)));
-  }
-  return answer;
+  Result<std::vector<OfferCommand>> report = cli::parse_report({list->begin(), list->end()}, agent);
+  if (!report) return std::unexpected(report.error());
+  return StateAnswer{request_id, std::move(report)};
 }
 
 ReceivedCommand versions_in(const Json::Array& changes) {

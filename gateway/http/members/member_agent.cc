@@ -44,6 +44,7 @@ AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices&
     options.partial->subscriptions.push_back(ProposalNotices::subscription());
   options.delivers_state_requests = wanted.answers_state_requests;
   options.lost_claims = wanted.lost_claims;
+  options.remote_application = true;
   options.explicit_tokens = wanted.explicit_tokens;
   options.open_port = services.port_opener(member.swarm(), member.who());
   return options;

@@ -33,6 +33,7 @@ RoundKey: What a round did with one key. A dry run adds the value that it would 
   unused? integer: Number of offers that could not be used
   unused_offers? UnusedOffer[]: Some of those offers
   reason? string: Why the first of them was not used
+  text? string: A remark for people, for example that an agent's total fell
   ...TypedValue?
 
 SyncReply: The report of a sync round
@@ -45,6 +46,7 @@ SyncReply: The report of a sync round
   expected integer: Number of members asked
   answered string[]: Members that answered
   missing string[]: Members that did not answer
+  failed? string[]: Those of them whose state-request handler failed
   late string[]: Members that answered the second request
   elapsed_ms integer: Duration of the round
   keys RoundKey[]: The result for each key

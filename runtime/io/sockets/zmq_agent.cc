@@ -40,6 +40,7 @@ Status ZmqAgentTransport::dial() {
     answers_.clear();
   }
   handshake_.close();
+  connection_ = Connection::kNew;
   Result<Socket> dealer =
       Socket::open(context_, zmq::socket_type::dealer,
                    {.send_high_water = options_.send_messages,
@@ -115,12 +116,20 @@ bool ZmqAgentTransport::has_work() {
   if (probes_.has_work()) return true;
   if (hello_ != nullptr) return (dealer_.events() & (ZMQ_POLLIN | ZMQ_POLLOUT)) != 0;
   // Checked before each sleep, because any call on the socket can consume a disconnect's signal.
-  if (locator_.enabled() && (dealer_.events() & ZMQ_POLLOUT) == 0) {
+  const int events = dealer_.events();
+  if ((events & ZMQ_POLLOUT) != 0) {
+    if (std::exchange(connection_, Connection::kUp) == Connection::kLost)
+      own_.emplace_back(ConnectionChanged{.up = true});
+  } else if (connection_ == Connection::kUp) {
+    connection_ = Connection::kLost;
+    own_.emplace_back(ConnectionChanged{.up = false});
+  }
+  if (locator_.enabled() && (events & ZMQ_POLLOUT) == 0) {
     const Instant planned = locator_.next_probe();
     locator_.on_disconnected(monotonic_now());
     if (locator_.next_probe() < planned) return true;
   }
-  return dealer_.may_receive() && (dealer_.events() & ZMQ_POLLIN) != 0;
+  return !own_.empty() || (events & ZMQ_POLLIN) != 0;
 }
 
 // Without a loop nobody says that a descriptor spoke, so every socket is looked at.
@@ -277,6 +286,7 @@ void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) 
       compression);
   const bool fits = bytes.size() <= limits::kFrameBytes;
   if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
+    if (hello) connection_ = Connection::kUp;
     ++counters_.frames_out;
     counters_.bytes_out += bytes.size();
   } else if (hello && fits) {

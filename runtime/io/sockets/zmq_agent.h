@@ -10,6 +10,7 @@
 //                   attached the nonce is given up: for each subscriber that goes, libzmq walks
 //                   through all topics of all the others.
 //   Redial      --> a new DEALER
+//   a reconnect --> the core receives ConnectionChanged, unless a hello has left since
 //   a redirect  --> a new DEALER to the owner. The core then receives a Refused that names the
 //                   owner, and says hello again. See runtime/io/failover/owner_locator.h.
 //   no way to it --> a new DEALER to a node that forwards; broadcasts then come by the DEALER too
@@ -120,6 +121,8 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   NodeProbes probes_;
   Instant next_outage_report_;
   Socket dealer_;
+  enum class Connection : std::uint8_t { kNew, kUp, kLost };  // a full queue also counts as lost
+  Connection connection_ = Connection::kNew;
   HandshakeWatch handshake_;  // of dealer_, and closed after it
   FrameInbox answers_;
   Socket sub_;

@@ -31,7 +31,7 @@ constexpr int kKeepaliveIdleSeconds = 10;
 constexpr int kKeepaliveSeconds = 5;  // from one probe to the next
 constexpr int kKeepaliveProbes = 4;
 constexpr int kReconnectMillis = 100;
-constexpr int kReconnectMaxMillis = 2'000;
+constexpr int kReconnectMaxMillis = 800;  // rounds wait this long for the members after an outage
 // ZMQ_ZAP_ENFORCE_DOMAIN: in zmq.h only of a build with draft functions, but in every 4.3 library.
 constexpr zmq::sockopt::integral_option<93, int, true> kZapEnforceDomain;
 constexpr int kBacklog = 4'096;  // a whole swarm comes back at once

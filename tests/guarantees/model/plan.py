@@ -10,12 +10,10 @@ from .spec.calls import run
 from .spec.strategies import voter
 from .spec.swarm import Swarm
 from .spec.values import EDITS
-from .steps import (CLIENT, EVENTS, HTTP_MEMBERS, WRITES, Actor, ConflictOf, RevisionAfter, Setup,
-                    Step, TimeAfter, VersionAfter, is_conditional, is_local)
+from .steps import (CLIENT, EVENTS, HTTP_MEMBERS, LIBRARIES, WRITES, Actor, ConflictOf,
+                    RevisionAfter, Setup, Step, TimeAfter, VersionAfter, is_conditional, is_local)
 
-STEPS = 70
 QUEUED_MAX = 4  # the results that the model must follow multiply with each queued write
-LIBRARIES = ("json_lines", "python")  # these have data directories and subscriptions
 TYPED_WRITES = {
     "register": ("put", "put", "put", "patch"),
     "counter": ("incr",),
@@ -115,18 +113,21 @@ def is_possible_while_waiting(swarm, member, op):
 
 
 class Planner:
+    STEPS = 70
+    LEFT_OUT = ()  # of WEIGHTS
+
     def __init__(self, seed, front_ends, faulty_network):
         self._random = random.Random(seed)
         self.setup = self._draw_setup(front_ends, seed if faulty_network else None)
         self._swarm = Swarm.start(self.setup)
         self._weights = {op: weight for op, weight in WEIGHTS.items()
-                         if op in ALWAYS or self._chance(0.5)}
+                         if (op in ALWAYS or self._chance(0.5)) and op not in self.LEFT_OUT}
         self._elements = (chr(code) for code in itertools.chain(
             range(ord("a"), ord("z")), range(ord("A"), ord("Z")), itertools.count(0x1F400)))
         self._number = 0
 
     def steps(self):
-        while self._number < STEPS:
+        while self._number < self.STEPS:
             step = self._draw_step()
             if None in step.calls or not is_possible(self.setup, self._swarm, step):
                 continue

@@ -17,6 +17,7 @@ WRITES = ("put", "patch", "delete", "incr", "add", "remove", "max", "min", "once
 EVENTS = ("report", "pause", "resume", "restart", "leave", "join", "go_offline",
           "restart_coordinator")
 CLIENT = "~client"
+LIBRARIES = ("json_lines", "python")  # these have data directories and subscriptions
 HTTP_MEMBERS = ("typescript", "mcp_http")
 
 

@@ -2689,6 +2689,8 @@ export type SyncReply = {
   answered: string[];
   /** Members that did not answer */
   missing: string[];
+  /** Those of them whose state-request handler failed */
+  failed?: string[];
   /** Members that answered the second request */
   late: string[];
   /** Duration of the round */
@@ -4437,6 +4439,8 @@ export type RoundKey = {
   unused_offers?: UnusedOffer[];
   /** Why the first of them was not used */
   reason?: string;
+  /** A remark for people, for example that an agent's total fell */
+  text?: string;
   /** Type of the value */
   type?: ValueType;
   /** Text, JSON, a number, a boolean, or the elements of a set (sorted) or list */

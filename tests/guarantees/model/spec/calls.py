@@ -127,13 +127,13 @@ def do_resume(swarm, member, call):
 
 
 def do_restart(swarm, member, call):
-    """Only the replica and the queued writes survive. Their answers go to nobody."""
+    """The replica, the bases of reports and queued writes survive. Answers go to nobody."""
     swarm.claims = {pattern: claim for pattern, claim in swarm.claims.items()
                     if claim[0] != member.name}
     partial = member.subscriptions
     swarm.members[member.name] = successor = Member(
         member.name, member.remembers, partial and {SUBSCRIPTION}, member.confirms_reads,
-        report=member.report)
+        durable=member.durable, report=member.report, reported=member.reported if member.durable else {})
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
@@ -164,7 +164,6 @@ def do_go_offline(swarm, member, call):
 
 def do_restart_coordinator(swarm, member, call):
     """Nothing is lost."""
-    swarm.restarted = swarm.now
 
 
 HANDLERS = {name.removeprefix("do_"): function

@@ -1,6 +1,5 @@
 """Offers, reports and the course of a round: docs/features/sync-rounds.md."""
 
-import itertools
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 
@@ -23,12 +22,18 @@ class WaitingRound:
 
 
 def base_of(swarm, member, key, view):
-    unread = view if member.holds(key) else Seen(Record())
+    known = member.holds(key) or (member.remembers and key not in member.wrote_last)
+    unread = view if known else Seen(Record())
     base = member.received.get(key, unread)
     overwrites = [one for one in member.queued(key) if one.call["op"] in OVERWRITES]
     # A queued put or deletion of a key that was never received is based on the view.
     if key in member.bases and not (overwrites and member.holds(key) and base is unread):
         base = member.bases[key].then(*overwrites)
+    # Behind a patch of a version that was not received, only the earlier writes are certain.
+    for at, one in enumerate(base.own[:-1]):
+        if one.call["op"] == "patch" and one.seen and one.seen.record != base.record:
+            base = swarm.choose([base, replace(base, own=base.own[:at])])
+            break
     return view if view.value() is None and swarm.may_recreate(member, key, base) else base
 
 
@@ -125,42 +130,25 @@ def run_round(swarm, call, started):
     return {"outcomes": outcomes, "late": late, "in_time": offering - late}
 
 
-def reordered(swarm, key, offers):
-    """After a restart, offers may carry the coordinator's time, which gives them no order."""
-    kind = kind_of(key)
-    timed = kind.type == "map" or (kind.type == "register" and {"lww", "fww"} & {*kind.strategies})
-    tied = [one for one in offers if swarm.restarted and one.stamp > swarm.restarted
-            and not one.is_report and one.stamp[1] != float("inf")]
-    if not timed or len(tied) < 2:
-        return offers
-    stamps = iter(swarm.choose(list(itertools.permutations(one.stamp for one in tied))))
-    return [replace(one, stamp=next(stamps)) if one in tied else one for one in offers]
-
-
 def decide(swarm, call, key, offers, late):
     roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
     current = swarm.current(key)
     usable = [one for one in offers if swarm.usable(swarm.members[one.member], key)]
-    holders = [name for name, member in roster.items()
-               if member.holds(key) and (member.subscriptions is None or key in call["keys"])
-               and name not in {one.member for one in offers}
-               and "quorum" in kind_of(key).strategies
-               and arrived(swarm, key).version == current.version]
+    holders = [name for name in roster if name not in {one.member for one in usable}]
     ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
-    question = strategies.Question(current, reordered(swarm, key, usable), ancestors, holders,
-                                   list(roster))
+    question = strategies.Question(current, usable, ancestors, holders, list(roster))
     decision = strategies.decide(key, question, swarm.choose)
     usable = [one for one in usable if one not in decision.unused]
     record, outcomes = decision.record, set(decision.outcomes)
     changed = shown(key, record.value) != shown(key, current.value)
-    if changed:
+    if changed and not decision.merged:
         outcomes = {"resolved"}
     if len(usable) < len(offers) or (late and "no_quorum" in outcomes):
         outcomes |= {"rejected", "unchanged"}
     if not roster:
         outcomes.add("no_agents")
     claimed = any(fnmatchcase(key, pattern) for pattern in swarm.claims)
-    if claimed and decision.outcomes == ("parked",):
+    if claimed and decision.outcomes == ("parked",) and not changed:
         # Parking does not change the key, so the claim need not prevent it.
         claimed = swarm.choose([True, False])
         outcomes -= {"parked"} if claimed else set()
@@ -171,7 +159,7 @@ def decide(swarm, call, key, offers, late):
     if not claimed:
         if changed or (record != current and swarm.choose([False, True])):
             swarm.commit(key, record, COORDINATOR)
-            outcomes.add("resolved")
+            outcomes |= set() if decision.merged else {"resolved"}
         else:
             swarm.history[key][-1] = record
         if decision.outcomes == ("parked",):
@@ -182,7 +170,8 @@ def decide(swarm, call, key, offers, late):
         if not member or offer.member in late or (stays and offer in usable):
             continue
         member.offers.pop(key, None)
-        if offer in usable and not stays and decision.outcomes == ("unchanged",):
+        weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
+        if offer in weighed and not stays:
             note_weighed(swarm, member, key, offer)
     return outcomes
 

@@ -22,7 +22,7 @@ class Question:
     current: Record
     offers: list
     ancestors: dict  # of each member's offer
-    holders: list  # the members that have no offer, and answer with the current value
+    holders: list  # the members without a usable offer, who vote for the current value
     roster: list
 
 
@@ -33,6 +33,7 @@ class Decision:
     record: Record
     outcomes: tuple = ("unchanged",)
     unused: tuple = ()  # offers
+    merged: tuple = ()  # the offers that a parked conflict leaves out
 
 
 def voter(member, roster):
@@ -42,6 +43,20 @@ def voter(member, roster):
 
 
 def decide(key, question, choose):
+    """If the result is invalid, the offers that are invalid by themselves are left out."""
+    def decide_among(offers):
+        return decide_if_valid(key, replace(question, offers=offers), choose)
+
+    if decision := decide_among(question.offers):
+        return decision
+    invalid = [one for one in question.offers if not decide_among([one])]
+    decision = invalid and decide_among([one for one in question.offers if one not in invalid])
+    if not decision:
+        return Decision(question.current, ("rejected",))
+    return replace(decision, unused=(*decision.unused, *invalid))
+
+
+def decide_if_valid(key, question, choose):
     kind, current, offers = kind_of(key), question.current, question.offers
     if not offers:
         return Decision(current)
@@ -50,7 +65,7 @@ def decide(key, question, choose):
     else:
         decision = Decision(join_typed(kind.type, current, offers, choose))
     value = shown(key, decision.record.value)
-    return decision if value is None or kind.allows(value) else Decision(current, ("rejected",))
+    return decision if value is None or kind.allows(value) else None
 
 
 def latest_first(offers, choose):
@@ -120,16 +135,14 @@ def decide_register(strategies, question, choose):
                         return Decision(current)
                     return taking(side.value, choose(agreeing))
             undecided = ("no_quorum",)
-        if strategy in ("merge", "vector") and outdated:
-            continue
-        if strategy == "vector":
+        if strategy == "vector" and not outdated:
             fresh = [one for one in offers if not exists or one.base.base()[0] == current.version]
             changes = [one for one in fresh if not (one.is_report and one.value == current.value)]
             if changes and all(one.value == changes[0].value for one in changes):
                 return taking(changes[0].value, *changes)
             if not changes and any(one.is_report and one.value == current.value for one in offers):
                 return Decision(current)
-        if strategy == "merge":
+        if strategy == "merge" and not outdated:
             results = [merge_in_turn(current.value, order, question.ancestors)
                        for order in itertools.permutations(offers)]
             merged = {canonical(value): value for value in results}
@@ -137,6 +150,18 @@ def decide_register(strategies, question, choose):
                 return taking(value, current, *offers)
             if "lww" in strategies and exists and None not in question.ancestors.values():
                 return taking(merge_by_timestamp(question, choose), current, *offers)
+        if strategy == "merge" and (clean := mergeable(question, outdated)):
+            value = merge_in_turn(current.value, clean, question.ancestors)
+            decision = taking(value, current, *clean)
+            if strategies == ("merge",):
+                return replace(decision, unused=tuple(one for one in offers if one not in clean))
+            if "manual" in strategies and value != current.value:
+                return replace(decision, outcomes=("parked",), merged=tuple(clean))
+            if "lww" in strategies:
+                last = decide_register(("lww",), question, choose).record
+                takes_other = any((one.value, one.stamp) == (last.value, last.stamp)
+                                  for one in offers if one not in clean)
+                return Decision(last) if takes_other else decision
         if strategy == "manual" and not equal(current, offers, choose):
             return Decision(current, ("parked",))
     if (exists or undecided != ("no_quorum",)) and equal(current, offers, choose):
@@ -166,6 +191,15 @@ def merge_in_turn(value, offers, ancestors):
         if value != theirs:
             return None
     return value
+
+
+def mergeable(question, outdated):
+    """The offers that overlap neither the current value's changes nor another offer's."""
+    def fit(*offers):
+        return merge_in_turn(question.current.value, offers, question.ancestors) is not None
+
+    offers = [one for one in question.offers if one not in outdated and fit(one)]
+    return [one for one in offers if all(fit(other, one) for other in offers if other is not one)]
 
 
 def merge_by_timestamp(question, choose):

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from ..keys import kind_of, may_read, may_write
-from ..steps import is_conditional, keys_of
+from ..steps import LIBRARIES, is_conditional, keys_of
 from .strategies import voter
 from .values import OVERWRITES, Record, Refused, Seen, canonical, shown
 
@@ -17,6 +17,7 @@ class Member:
     remembers: bool  # whether its front end has a view, and tracks what the application received
     subscriptions: set  # None for a full replica
     confirms_reads: bool = False  # a read counts as received only for calls made after its answer
+    durable: bool = False  # whether it has a data directory
     unconfirmed: dict = field(default_factory=dict)  # such reads of this step
     link: str = "online"  # or paused, offline or gone
     replica: dict = None  # None while it follows the coordinator
@@ -57,7 +58,6 @@ class Swarm:
     members: dict  # including the client of the commands
     parked: set = field(default_factory=set)
     claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern
-    restarted: tuple = None  # when the coordinator was; its clock then runs ahead
     waiting: object = None  # a round that waits for offers
     now: tuple = field(default=(0, 0), repr=False)  # the id of the current call, and its timestamp
     choose: object = field(default=None, repr=False)
@@ -67,7 +67,7 @@ class Swarm:
     def start(cls, setup):
         return cls({key: [Record()] for key in setup.keys}, {
             actor.name: Member(actor.name, actor.remembers, actor.subscriptions,
-                               actor.front_end == "typescript")
+                               actor.front_end == "typescript", actor.front_end in LIBRARIES)
             for actor in setup.actors})
 
     def current(self, key):

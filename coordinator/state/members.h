@@ -1,0 +1,129 @@
+#pragma once
+
+// The stored list of a swarm's agents. It gives the roster of rounds and proposals, the recipients
+// of messages, and the history of the names that were assigned to instances.
+//
+// A member is awaited while it is expected to attach again: after a restart of the coordinator, and
+// while its session is replaced. It stays in the roster until it has been silent for as long as a
+// connected member may be. Time during which no coordinator ran is not silence.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/member_entry.h"
+
+namespace waggle::coord {
+
+class Members final : public SwarmService {
+ public:
+  // How long a returning agent may take to publish its entities again.
+  static constexpr Millis kRepublishTime{250};
+
+  Members(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
+
+  // ---- The roster.
+
+  // The attached members that are healthy or degraded, and the awaited ones, sorted.
+  [[nodiscard]] std::vector<AgentId> roster() const;
+  // When each was last heard from.
+  [[nodiscard]] const std::map<AgentId, Instant>& awaited() const { return awaited_; }
+  // Null unless it has a session as a member.
+  [[nodiscard]] const Session* session_of(const AgentId& agent) const;
+  // True if it has a session as a member, or is awaited.
+  [[nodiscard]] bool is_connected(const AgentId& agent) const;
+  // The instances of an agent share one vote. Without keys, "worker~1" and "worker~2" may well be
+  // separate agents, so they share it only while "worker" is connected.
+  [[nodiscard]] AgentId voter_of(const AgentId& member) const;
+  // An agent's entities end with its session, so nobody knows where an awaited publisher is.
+  [[nodiscard]] Status check_positions_known() const;
+  void note_publisher(const Session& session);
+  void on_attached(const Session& member);
+
+  // ---- Recipients of messages.
+
+  // `has_mail` tells whether an agent has unacknowledged messages, and so must not be evicted.
+  void set_has_mail(std::function<bool(const AgentId&)> has_mail) {
+    has_mail_ = std::move(has_mail);
+  }
+  [[nodiscard]] bool knows(const AgentId& agent) const { return entries_.contains(agent); }
+  // True for an instance that is not a member. Nobody can be expected to use its name again.
+  [[nodiscard]] bool has_left(const AgentId& agent) const;
+  // True if it is connected, or has received by command in the last ten minutes.
+  [[nodiscard]] bool is_present(const AgentId& agent) const;
+  // The known ones among the agent itself and its instances.
+  [[nodiscard]] std::vector<AgentId> with_instances(const AgentId& agent) const;
+  // The members, and the agents with a profile but not instances that have left. With a capability,
+  // only those that declare it.
+  [[nodiscard]] std::vector<AgentId> audience(const std::string& capability) const;
+
+  // Makes the agent known. Returns false if there is no room, which never happens to a connected
+  // member.
+  bool note(const AgentId& agent);
+  // Like note(), for an agent that sends or describes itself. An instance that does so is a member.
+  bool note_active(const AgentId& agent);
+  // Like note(), for an agent that has no session and joins by receiving.
+  bool note_receiver(const AgentId& agent);
+  // Adds an agent that an older version has listed, unless it is known.
+  void import(const AgentId& agent, bool joined);
+  void set_capabilities(const AgentId& agent, std::set<std::string> capabilities);
+  // A member with a session stays known, and loses only its profile.
+  void forget(const AgentId& agent);
+
+  // ---- Assigned names.
+
+  [[nodiscard]] bool has_assigned_names() const { return has_assigned_names_; }
+  // Null if the user chose the name.
+  [[nodiscard]] const AssignedName* assigned(const AgentId& agent) const;
+  // When the name's last closed session was last heard from. REQUIRES: it is assigned.
+  [[nodiscard]] Instant last_heard(const AgentId& agent) const;
+  // The name's current process has offered to this counter. REQUIRES: it is assigned.
+  void note_share(const AgentId& agent, AssignedName::Counter counter);
+
+  // Adds the rows of the entries that have changed, unless the disk is full.
+  void store();
+
+  void restore() override;
+  [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
+  void on_stall(Millis duration) override;
+  void on_session_opened(const Session& session) override;
+  void on_session_ended(const Session& ended, const Session* successor) override;
+  void on_clear() override;
+
+ private:
+  struct Known : MemberEntry {
+    std::optional<std::set<std::string>> capabilities = {};  // set if it has a profile
+    std::uint64_t last_used = 0;
+    bool stored = false;
+  };
+
+  [[nodiscard]] Millis absence(const MemberState& state) const;
+  // Changes a known agent's state, and marks its row if that made a difference.
+  void update(const AgentId& agent, const std::function<void(MemberState&)>& change);
+  void mark_present(MemberState& state, bool receives) const;
+  void note_assigned_name(const Session& session);
+  // Records how long a connected member has been silent, or that it is gone.
+  void check_silence(const AgentId& agent, MemberState& state);
+  void evict_idle();
+
+  StepContext& step_;
+  Ledger& ledger_;
+  std::function<bool(const AgentId&)> has_mail_;
+  std::map<AgentId, Known> entries_;
+  std::map<AgentId, Instant> awaited_;
+  std::set<AgentId> changed_;  // their rows differ from entries_
+  std::uint64_t uses_ = 0;
+  std::size_t shares_noted_ = 0;
+  bool has_assigned_names_ = false;
+  Instant next_check_;
+  Instant next_expiry_;
+  Instant positions_known_at_;
+};
+
+}  // namespace waggle::coord
