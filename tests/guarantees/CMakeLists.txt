@@ -24,6 +24,7 @@ function(waggle_guarantee_script name source)
 endfunction()
 waggle_guarantee_script(guarantees run.py)
 waggle_guarantee_script(model run_model.py)
+waggle_guarantee_script(invariance run_invariance.py)
 set(run "${CMAKE_CURRENT_BINARY_DIR}/run_guarantees")
 
 # One entry per fault, so that only one of them starts PostgreSQL.
@@ -46,6 +47,11 @@ waggle_add_test(guarantees_model_typescript
 waggle_add_test(guarantees_model_remote
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --seed 4
     --front-end mcp typescript mcp_http)
+waggle_add_test(guarantees_invariance
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 4
+    --variation restart partial interval no_replica)
+waggle_add_test(guarantees_invariance_takeover
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)
 waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity)"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

@@ -7,7 +7,7 @@ import urllib.parse
 
 from local_cluster import LocalCluster
 from postgres import Postgres
-from program import PROGRAM, environment
+from program import PATIENCE, PROGRAM, environment
 from proxy import Proxy, free_ports
 
 # Sessions end after 4.5 s of silence. The workloads tolerate that on a busy machine.
@@ -39,6 +39,11 @@ class Coordinator:
     def kill_and_restart(self):
         self._process.end()
         self._process = self._serve()
+
+    def stop_and_restart(self):
+        self._process.process.terminate()
+        self._process.process.wait(PATIENCE)
+        self.kill_and_restart()
 
     def check_running(self):
         if (code := self._process.process.poll()) is not None:
@@ -80,12 +85,12 @@ def shared_database():
 class Cluster:
     """Two nodes. The lease is short, so a busy machine can cause additional takeovers."""
 
-    def __init__(self, case, policies, options):
+    def __init__(self, case, policies, options, heartbeat=HEARTBEAT):
         database = shared_database()
         database.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
                      "WHERE application_name = 'waggle'", "DROP SCHEMA IF EXISTS waggle CASCADE")
         config = case.directory / "serve.toml"
-        config.write_text(f'[timing]\nheartbeat = "{HEARTBEAT}"\n{policies}')
+        config.write_text(f'[timing]\nheartbeat = "{heartbeat}"\n{policies}')
         self._cluster = LocalCluster(
             PROGRAM, database, case.directory,
             [*options, "--config", config, "--cluster-lease", "1s", "--http", "127.0.0.1:0",

@@ -25,7 +25,8 @@ class SmallWorld {
   static constexpr std::size_t kDevices = 3;
 
   struct Setup {
-    std::optional<IntervalOptions> interval = {};  // of device 0
+    std::optional<IntervalOptions> interval = {};       // of device 0
+    std::optional<PartialReplicaOptions> partial = {};  // of device 0
     Policies policies = {};
     bool asks_application = false;
     bool power_failures = true;  // a restart loses a random part of what was not synced
@@ -84,10 +85,17 @@ class SmallWorld {
     options.swarm = SwarmId("hive");
     options.agent = AgentId(machine.name());
     if (n == 0) options.interval = setup_.interval;
+    if (n == 0) options.partial = setup_.partial;
     options.asks_application = setup_.asks_application;
     auto core = std::make_unique<Agent>(std::move(options), machine.store().durable().load_agent());
     agents_[n] = core.get();
     machine.start(std::move(core));
+  }
+
+  // As the transport does when its socket has a new connection.
+  void notice_reconnect(std::size_t n, std::int64_t after_millis) {
+    timeline_.after(after_millis,
+                    [this, n] { machines_[n].arrive(ConnectionChanged{.up = true}); });
   }
 
   void set_offline(std::size_t n, bool offline) {

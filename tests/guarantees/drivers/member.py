@@ -44,6 +44,10 @@ class Channel:
                                  + "".join(self._process.err.rest()))
         return reply
 
+    def has_reply(self, call):
+        with self._received:
+            return call["id"] in self._replies
+
     def kill(self):
         self._process.end()
 
@@ -99,6 +103,11 @@ class MemberDriver(Driver):
         calls = self._numbered(calls)
         self._channel.send(self.encode_unawaited(calls, None))
         return [functools.partial(self._reply, self._channel, call) for call in calls]
+
+    def has_arrived(self, reply):
+        """Takes one of the functions that start() has returned."""
+        channel, call = reply.args
+        return channel.has_reply(call)
 
     def leave(self):
         self._channel.close()

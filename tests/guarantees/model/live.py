@@ -51,7 +51,7 @@ class Network:
 class Participant:
     """An actor's process, and its link to the coordinator."""
 
-    def __init__(self, case, coordinator, network, actor, proxy_number):
+    def __init__(self, case, coordinator, network, actor, proxy_number, replica):
         self.actor = actor
         self.link = "online"
         self.http_addresses = network.http_addresses[actor.front_end]
@@ -64,7 +64,7 @@ class Participant:
         self._replace_proxy()
         case.addCleanup(lambda: self._proxy and self._proxy.close())
         self.driver = DRIVERS[actor.front_end](
-            case, self, actor.name, REPLICAS["partial" if actor.partial else "full"], durable=True,
+            case, self, actor.name, REPLICAS["partial"] if actor.partial else replica, durable=True,
             report=self._report if actor.handler else "")
 
     def _replace_proxy(self):
@@ -113,13 +113,13 @@ class Participant:
 
 
 class LiveSwarm:
-    def __init__(self, case, setup):
+    def __init__(self, case, setup, service=Coordinator, replica=REPLICAS["full"]):
         """Everything that is started here ends with `case`, a program.Case."""
         self._case = case
         rules = case.directory / "rules.toml"
         rules.write_text(ACCESS_RULES)
         rules.chmod(0o600)
-        self._coordinator = Coordinator(
+        self._coordinator = service(
             case, '[coordinator]\ndurability = "written"\n' + policies(setup.keys),
             ["--access-rules", rules], HEARTBEAT)
         self._network = Network(case, self._coordinator, setup.network_seed)
@@ -127,7 +127,7 @@ class LiveSwarm:
         proxied = [actor for actor in setup.actors if actor.proxied]
         self._members = {
             actor.name: Participant(case, self._coordinator, self._network, actor,
-                                    actor.proxied and proxied.index(actor))
+                                    actor.proxied and proxied.index(actor), replica)
             for actor in setup.actors if actor.front_end != "commands"}
         self._replies = {}  # functions that wait for them, by the id of the call
         self._after = {}  # the revision, time and versions after each step

@@ -1,0 +1,1 @@
+"""Compares the product with itself. See docs/internals/reliability.md."""

@@ -1,0 +1,124 @@
+"""Runs a script plainly and under a variation, and compares the answers and states."""
+
+import contextlib
+import json
+from fnmatch import fnmatchcase
+
+import program
+from drivers.http_api import send
+from model.check import Mismatch, Run, summary, values_in
+from model.live import LiveSwarm
+from model.steps import CLIENT, EVENTS, WRITES, Step, keys_of
+
+from .variations import Variation
+
+# What an application acts on. Revisions, tokens, times and prose may differ.
+COMPARED = ("code", "handed_back", "value", "values", "changed", "outcome", "outcomes", "keys",
+            "reverted", "skipped", "holders")
+# The reason with which an agent refuses a call that needs more than its replica holds.
+NOT_HELD = "subscribe to it first"
+
+
+def answer_to(call, reply):
+    found = summary(call, reply)
+    if call["op"] == "sync":
+        found["keys"] = {one["key"]: one.get("value") for one in reply.get("keys", ())}
+    return {name: found[name] for name in COMPARED if name in found}
+
+
+class VariedSwarm(LiveSwarm):
+    """Awaits each call, except the writes of an offline agent."""
+
+    def __init__(self, case, setup, variation):
+        super().__init__(case, setup, variation.service, variation.replica)
+        self._faults = dict(variation.faults)
+        self.refused = []  # the steps that the replica does not allow
+
+    def take(self, step):
+        """Returns the step's answer, if there is one, and the state after it."""
+        [call] = step.calls
+        if fault := self._faults.get(step.number):
+            getattr(self._coordinator, fault)()
+        answer = None
+        if call["op"] == "shift":
+            answer = answer_to({"op": "sync"}, self._work_shift(call))
+        else:
+            self.start_step(step)
+            if call["op"] not in EVENTS and (reply := self._reply_unless_queued(step)):
+                answer = answer_to(call, reply)
+                if NOT_HELD in reply.get("text", ""):
+                    self.refused.append(step)
+        return {"answer": answer, "state": values_in(self.finish_step(step.number).values())}
+
+    def _reply_unless_queued(self, step):
+        member = self._members.get(step.actor)
+        reply = self._replies[step.number, 0]
+        queued = (member and member.link != "online" and step.calls[0]["op"] in WRITES
+                  and not member.driver.has_arrived(reply))
+        return None if queued else reply()
+
+    def _work_shift(self, call):
+        address = self._coordinator.http_addresses[0]
+        members = [{"Waggle-Member": self._query("members", id="kim")["member"]}
+                   for _ in range(call["instance"])]
+        send(address, "/v1/offer", {"key": call["key"], "value": call["value"], "crdt": "counter"},
+             members[-1])
+        report = send(address, "/v1/sync", {"keys": [call["key"]], "timeout": "20s"})
+        for member in members:
+            send(address, "/v1/members", None, member, "DELETE")
+        return report
+
+
+def run(setup, steps, variation):
+    """Returns what each step showed, and the steps that the replica refused."""
+    case = program.Case()
+    case.setUp()
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(case.doCleanups)
+        swarm = VariedSwarm(case, setup, variation)
+        return {step.number: swarm.take(step) for step in steps}, swarm.refused
+
+
+def plain_script(setup, steps, replica, varied, refused):
+    """The same calls for full replicas.
+
+    A refused call must have no effect. A write to a key that the replica does not hold is defined
+    to act on the current value, which a full replica does directly after a read.
+    """
+    for step in steps:
+        [call] = step.calls
+        if step in refused:
+            continue
+        answer = varied[step.number]["answer"]
+        if (replica.subscription and step.actor != CLIENT and call["op"] in WRITES
+                and (answer is None or answer["code"] == "committed")):
+            for key in keys_of({**call, "depends_on": ()}, setup.keys):
+                if not fnmatchcase(key, replica.subscription):
+                    yield Step(step.number - 0.25, step.actor, ({"op": "get", "key": key},))
+        yield step
+
+
+class Comparison:
+    def __init__(self):
+        self._plain = {}  # by script
+
+    def compare(self, variation, setup, steps):
+        try:
+            varied, refused = run(setup, steps, variation)
+            plain_steps = list(plain_script(setup, steps, variation.replica, varied, refused))
+            script = repr((setup, plain_steps))
+            if script not in self._plain:
+                self._plain[script] = run(setup, plain_steps, Variation())[0]
+        except AssertionError as error:
+            return Run(setup, steps, error)
+        for number, plain in self._plain[script].items():
+            for what in ("answer", "state"):
+                if number in varied and plain[what] != varied[number][what]:
+                    return Run(setup, [step for step in steps if step.number <= number], Mismatch(
+                        f"at step {number}, the {what} is\n    {text(varied[number][what])}\n"
+                        f"  but in the plain run it is\n    {text(plain[what])}"))
+        return Run(setup, steps)
+
+
+def text(value):
+    return json.dumps(value, ensure_ascii=False, sort_keys=True)

@@ -1,0 +1,63 @@
+"""Draws scripts with the model test's generator. Each has one result, whatever the timing."""
+
+import random
+from dataclasses import replace
+
+from model.keys import FIELD_MAX
+from model.plan import Planner
+from model.steps import Step
+
+FRONT_ENDS = ("json_lines", "python", "commands")
+# Under lww, a round waits for every member. Otherwise timing would decide whose offer is late.
+EVERYONE_ANSWERS = "app/open/everyone/lww"
+SHIFTS = "app/open/shifts/counter"
+
+
+class ScriptPlanner(Planner):
+    """Makes one call at a time. What a variation changes is left out."""
+
+    STEPS = 50
+    LEFT_OUT = ("restart_coordinator", "subscribe")
+
+    def _draw_setup(self, front_ends, network_seed):
+        setup = super()._draw_setup(front_ends, network_seed)
+        return replace(setup, actors=tuple(replace(actor, partial=False, proxied=False)
+                                           for actor in setup.actors))
+
+    def _draw_step(self):
+        step = super()._draw_step()
+        return replace(step, calls=step.calls[:1])
+
+    def _draw_write(self, member, key):
+        """Whether a put is invalid or outdated first depends on reads that a replica may refuse."""
+        call = super()._draw_write(member, key)
+        if call["op"] == "put":
+            call["value"] = {name: min(one, FIELD_MAX) for name, one in call["value"].items()}
+        return call
+
+    def _draw_sync(self, key):
+        call = super()._draw_sync(key)
+        call.pop("min_offers", None)
+        return call | {"timeout": "20s"}
+
+
+def shifts(seed):
+    """An HTTP worker joins, offers its running total and leaves, under varying assigned names."""
+    draw, total = random.Random(seed), 0
+    while True:
+        total += draw.randint(1, 5)
+        yield draw.random() < 0.08 and {"op": "shift", "key": SHIFTS, "value": total,
+                                        "instance": draw.randint(1, 2)}
+
+
+def draw_script(seed):
+    planner = ScriptPlanner(seed, FRONT_ENDS, faulty_network=False)
+    steps = []
+    for step, shift in zip(planner.steps(), shifts(seed)):
+        [call] = step.calls
+        if call["op"] == "sync":
+            call = call | {"keys": [*call["keys"], EVERYONE_ANSWERS]}
+        steps.append(replace(step, calls=(call,)))
+        if shift:
+            steps.append(Step(step.number + 0.5, "kim", (shift,)))
+    return planner.setup, steps
