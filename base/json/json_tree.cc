@@ -5,6 +5,8 @@
 #include <cmath>
 #include <tuple>
 
+#include <fmt/format.h>
+
 #include "base/json/json_document.h"
 #include "base/parse_number.h"
 #include "base/text.h"
@@ -65,10 +67,11 @@ void write_json_text(std::string& out, std::string_view text, JsonForm form) {
 }
 
 // Languages differ in whether 100000.0 and -0.0 are integers, so both are written as one.
+// JavaScript writes an exponent only from 1e21 on.
 std::string canonical_number(const Json::Number& number) {
   if (!number.is_real || (number.text != "-0" && !number.text.contains("e+"))) return number.text;
   const double value = parse_number<double>(number.text).value_or(0);
-  return std::abs(value) <= 0x1p53 ? std::to_string(static_cast<std::int64_t>(value)) : number.text;
+  return std::abs(value) < 1e21 ? fmt::format("{:.0f}", value + 0.0) : number.text;
 }
 
 void write_json(std::string& out, const Json& json, JsonForm form) {

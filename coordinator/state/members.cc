@@ -311,7 +311,8 @@ void Members::store() {
   // The members of a deleted swarm have been evicted, but some may have been awaited.
   while (ledger_.state().row().deleted && !awaited_.empty())
     forget(AgentId(awaited_.begin()->first));
-  if (!step_.writable()) return;
+  // These few small rows may use the disk's reserve, or a restart would shrink the roster.
+  if (!step_.writable() && !step_.options().not_writable.empty()) return;
   for (const AgentId& agent : std::exchange(changed_, {})) {
     AuxRow row{ledger_.id(), AuxTable::kMembers, agent.value(), {}};
     if (const auto entry = entries_.find(agent); entry != entries_.end()) {

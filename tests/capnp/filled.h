@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 11;
 template <>
-inline constexpr int kFields<Welcome> = 17;
+inline constexpr int kFields<Welcome> = 18;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -69,7 +69,7 @@ inline constexpr int kFields<OfferBasis> = 3;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
-inline constexpr int kFields<StateResponse> = 6;
+inline constexpr int kFields<StateResponse> = 7;
 template <>
 inline constexpr int kFields<AnswerDelta> = 6;
 template <>
@@ -83,9 +83,9 @@ inline constexpr int kFields<RoundOptions> = 6;
 template <>
 inline constexpr int kFields<SyncRequest> = 4 + kFields<RoundOptions>;
 template <>
-inline constexpr int kFields<KeyReport> = 13;
+inline constexpr int kFields<KeyReport> = 14;
 template <>
-inline constexpr int kFields<SyncReport> = 13;
+inline constexpr int kFields<SyncReport> = 14;
 template <>
 inline constexpr int kFields<GetQuery> = 2;
 template <>
@@ -143,7 +143,7 @@ inline constexpr int kFields<ClaimResult> = 14;
 template <>
 inline constexpr int kFields<AwaitQuery> = 7;
 template <>
-inline constexpr int kFields<EpochEnd> = 2;
+inline constexpr int kFields<EpochEnd> = 3;
 template <>
 inline constexpr int kFields<Cursor> = 2;
 template <>
@@ -191,7 +191,7 @@ inline constexpr int kFields<Outcome> = 15;
 template <>
 inline constexpr int kFields<StoredSchedule> = 7;
 template <>
-inline constexpr int kFields<StoreRow> = 4;
+inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>

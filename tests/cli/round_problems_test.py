@@ -1,5 +1,6 @@
 """Named voters, and rounds in which an offer, a handler or the caller fails."""
 
+import http.client
 import itertools
 import json
 import signal
@@ -41,7 +42,7 @@ schema = '{"maximum":10}'
 class RoundCase(program.Case):
     def setUp(self):
         super().setUp()
-        self.serve("--memory", config=POLICIES)
+        self.coordinator = self.serve("--memory", "--http", "127.0.0.1:0", config=POLICIES)
 
     def members(self, *names):
         return [self.attached_agent(name) for name in names]
@@ -74,10 +75,11 @@ class Voters(RoundCase):
         self.assertEqual(self.json("sync", "three")["outcome"], "resolved")
 
     def test_equal_objects_agree_however_they_were_written(self):
-        self.reporter("ada", '{"key":"nest","value":{"x":1e5,"y":-0.0}}')
-        self.reporter("bob", '{"key":"nest","value":{"y":0,"x":100000}}')
+        self.reporter("ada", '{"key":"nest","value":{"x":1e5,"y":-0.0,"z":1e20}}')
+        self.reporter("bob", '{"key":"nest","value":{"y":0,"x":100000,"z":100000000000000000000}}')
         self.out("sync", "nest")
-        self.assertEqual(self.out("state", "get", "nest").strip(), '{"x":100000,"y":0}')
+        self.assertEqual(self.out("state", "get", "nest").strip(),
+                         '{"x":100000,"y":0,"z":100000000000000000000}')
 
 
 class BadOffers(RoundCase):
@@ -130,6 +132,15 @@ class Callers(RoundCase):
             self.until(lambda: self.json("status")["swarms"][0]["open_rounds"], "the round starts")
             caller.signal(ending)
             self.assertEqual(self.json("sync", "k", "--timeout", "25s")["outcome"], "unchanged")
+
+    def test_a_round_ends_with_its_http_caller(self):
+        self.members("ada")
+        caller = http.client.HTTPConnection(self.coordinator.ready["http"].partition("://")[2])
+        caller.request("POST", "/v1/sync", '{"keys":["k"],"min_offers":2,"timeout":"10m"}',
+                       {"Content-Type": "application/json"})
+        self.until(lambda: self.json("status")["swarms"][0]["open_rounds"], "the round starts")
+        caller.close()
+        self.assertEqual(self.json("sync", "k", "--timeout", "25s")["outcome"], "unchanged")
 
 
 if __name__ == "__main__":

@@ -38,8 +38,8 @@ BOOST_AUTO_TEST_CASE(of_a_key_only_those_are_kept_who_named_it) {
   BOOST_TEST(answer("b", {}));
   SwarmRow row;
   row.swarm = SwarmId("s");
-  const Settlement settlement =
-      rounds.settle(*rounds.find(RoundId(1)), SwarmState(row), History(SwarmId("s")), Slice{});
+  const Settlement settlement = rounds.settle(
+      *rounds.find(RoundId(1)), {SwarmState(row), History(SwarmId("s")), nullptr}, Slice{});
   std::string kept;
   for (const Settlement::Weighed& weighed : settlement.weighed) {
     kept += weighed.key.value() + ":";

@@ -34,7 +34,7 @@ BOOST_AUTO_TEST_CASE(one_swarm_leaves_room_for_the_rounds_of_others) {
     Round round;
     round.swarm = SwarmId(swarm);
     round.caller_session = SessionId(1);
-    round.request = RequestId(number);
+    round.call.request = RequestId(number);
     round.wanted = {Key("k" + std::to_string(number))};
     round.deadline = Instant{1'000};
     return rounds.add(std::move(round), 0).has_value();

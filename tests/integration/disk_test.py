@@ -48,6 +48,16 @@ class FullDisk(program.Case):
         agent.send({"op": "status", "id": number})
         return agent.wait_for("status", id=number)
 
+    def test_a_member_that_joins_meanwhile_is_still_one_after_a_restart(self):
+        serve = self.serve_on_disk()
+        self.out("state", "put", "k", "v")
+        self.refuse_writes()
+        self.attached_agent("a").signal(signal.SIGSTOP)
+        self.kill(serve)
+        self.disk.free()
+        self.serve_on_disk()
+        self.assertEqual(self.json("sync", "k", "--timeout", "200ms", code=6)["missing"], ["a"])
+
     def test_writes_are_refused_and_reads_go_on_until_space_is_freed(self):
         serve = self.serve_on_disk()
         self.out("state", "put", "k", "v")

@@ -128,7 +128,7 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(an_empty_batch_is_done, Owner, Stores) {
 
 BOOST_AUTO_TEST_CASE_TEMPLATE(every_row_of_a_coordinator_comes_back_as_it_was, Owner, Stores) {
   Coordinator<Owner> owner;
-  const StoreRow store{Epoch(11), Hlc::of(1'700'000'000'000, 3)};
+  const StoreRow store{Epoch(11), Revision(1'700'000'000'000)};
   SwarmRow swarm = swarm_row("bees", 8);
   swarm.lineage = {{Epoch(3), Revision(4)}, {Epoch(5), Revision(6)}};
   swarm.floor = Revision(2);

@@ -54,10 +54,19 @@ BOOST_AUTO_TEST_CASE(a_lineage_shows_what_the_first_bump_skipped) {
   const Revision second = bumped({}, kBumpTime + 1).head;
   const Lineage ended = {{Epoch(1), Revision(5)}, {Epoch(2), Revision(9)}, {Epoch(3), first}};
   for (const Revision kept : {Revision(), Revision(5), Revision(6), Revision(9), first, second})
-    BOOST_TEST(!was_skipped(ended, second, kept));
-  BOOST_TEST(was_skipped(ended, second, Revision(10)));
-  BOOST_TEST(was_skipped(Lineage(), first, Revision(1)));
-  BOOST_TEST(!was_skipped(Lineage(), Revision(5 * kMinRevisionBump), Revision(1)));
+    BOOST_TEST(!was_skipped(ended, second, second, kept));
+  BOOST_TEST(was_skipped(ended, second, second, Revision(10)));
+  BOOST_TEST(was_skipped(Lineage(), first, first, Revision(1)));
+  BOOST_TEST(!was_skipped(Lineage(), Revision(), Revision(5 * kMinRevisionBump), Revision(1)));
+}
+
+BOOST_AUTO_TEST_CASE(a_lineage_with_first_revisions_shows_what_each_bump_skipped) {
+  const Lineage ended = {{Epoch(1), Revision(5)}, {Epoch(2), Revision(120), Revision(100)}};
+  const auto skipped = [&](std::uint64_t revision) {
+    return was_skipped(ended, Revision(200), Revision(210), Revision(revision));
+  };
+  for (const std::uint64_t kept : {5, 100, 120, 200, 210}) BOOST_TEST(!skipped(kept));
+  for (const std::uint64_t lost : {6, 99, 121, 199}) BOOST_TEST(skipped(lost));
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -13,7 +13,8 @@ namespace {
 template <typename AnyRow>
 void append_row_fields(const AnyRow& row, std::string& bytes) {
   if constexpr (requires { encode_stored(row); }) bytes += encode_stored(row);
-  if constexpr (requires { row.key; }) bytes += row.key.value();
+  if constexpr (requires { row.key.value(); }) bytes += row.key.value();
+  if constexpr (requires { row.table; }) bytes += row.key + row.value;
   if constexpr (requires { row.agent; }) bytes += row.agent.value();
   if constexpr (requires { row.id; }) bytes += std::to_string(row.id.value());
   if constexpr (requires { row.seq; }) bytes += std::to_string(row.seq.value());

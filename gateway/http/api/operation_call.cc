@@ -12,10 +12,13 @@
 #include "gateway/http/api/request_journal.h"
 #include "gateway/http/auth/permissions.h"
 #include "protocol/calls/claims.h"
+#include "protocol/calls/rounds.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
 namespace {
+
+constexpr Millis kRoundCallerGoneAfter{5'000};
 
 ChainHash hash_of(std::initializer_list<std::string_view> parts) {
   CanonicalBytes bytes;
@@ -55,6 +58,12 @@ Response run_request(const Caller& caller, const Request& request, StableWriter*
   const auto run = [&] {
     // Other requests run to their end, so that a disconnection leaves no half-done work.
     if (may_wait(request)) (*client)->stop_when([&] { return caller.is_gone(Millis{0}); });
+    // The caller of a round gets time to reconnect and retry, as it does at the coordinator.
+    if (request.command && holds_alternative<SyncCommand>(*request.command))
+      (*client)->stop_when([&caller, present = monotonic_now()]() mutable {
+        if (!caller.is_gone(Millis{0})) present = monotonic_now();
+        return monotonic_now() - present > kRoundCallerGoneAfter;
+      });
     Result<Reply> reply = executor.execute(request);
     (*client)->stop_when({});
     return reply ? reply_response(*std::move(reply))
