@@ -248,8 +248,8 @@ const PolicySetting kPolicySettings[] = {
      "For \"quorum\" and `vote`: the agents that vote, whether they are connected or not.\n"
      "Default: all members.",
      [](Policy& policy, const RawValue& raw) { return as_voters(raw, policy.voters); }},
-    {"min_voters", "3",
-     "For \"quorum\": a round decides nothing while its roster has fewer voters. Default: 0.",
+    {"min_voters", "0",
+     "For \"quorum\": a round decides nothing while its roster has fewer voters.",
      [](Policy& policy, const RawValue& raw) -> Status {
        const auto* number = std::get_if<std::int64_t>(&raw.value);
        if (number == nullptr || *number < 0 || std::cmp_greater(*number, limits::kSessions))

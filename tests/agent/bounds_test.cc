@@ -399,7 +399,8 @@ BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_no_part_of_an_answer_that_is_too_
   StateRequest request = request_of_round_4();
   request.all = true;
   bench.hear(request);
-  BOOST_TEST((bench.up<StateResponse>() == nullptr));
+  const auto* const response = bench.up<StateResponse>();
+  BOOST_TEST((response != nullptr && response->handler_failed && response->answers.empty()));
   BOOST_REQUIRE(bench.told<Alarm>() != nullptr);
   BOOST_TEST(bench.told<Alarm>()->text.contains("the coordinator is too old"));
 }

@@ -82,13 +82,18 @@ class CommitGate(program.Case):
             if key != ENTITY:
                 self.must("put", key=key, value="@0" if key == CYCLE else CURRENT)
         self.must("presence_set", space="yard", entity="dock", position=[2, 2])
-        self.bot.end()
+        self.leave(self.bot)
         for key, value in WANTED.items():
             if key != ENTITY:
                 self.assertEqual(late.ask(id=key, op="put", key=key, value=value)["code"], "parked")
-        late.end()
+        self.leave(late)
         self.out("tree", "move", "loop", "child", "--parent", "top")
         self.current = self.values()
+
+    def leave(self, agent):
+        """A killed agent would still be a member after a restart."""
+        agent.close_input()
+        agent.wait()
 
     def restart(self, config):
         self.coordinator.end()

@@ -50,10 +50,8 @@ class Offers(RoundCase):
         self.assertEqual(self.value("n"), 128)
         self.out("state", "incr", "n", "1000")
         self.assertEqual(self.sync("n", 44, 44)["outcome"], "unchanged")
-        for process in (*self.agents, self.coordinator):
-            process.end()
-        self.serve(config=POLICIES)
-        self.agents = [self.attached_agent("a")]
+        self.coordinator.end()
+        self.serve(listen=self.endpoint, config=POLICIES)
         self.sync("n", 50)
         self.assertEqual(self.value("n"), 1134)
         self.assert_receipts_replay()
@@ -225,7 +223,8 @@ class Handlers(RoundCase):
         self.serve("--memory")
         agents = {"exit code 3": self.reporter("a", 1, "exit 3"),
                   "offer 2": self.reporter("b", 1, """echo '{"key":"k","value":1}'; echo oops""")}
-        self.expect(6, "sync", "jobs/done", "--timeout", "4s")
+        report = self.json("sync", "jobs/done", code=8)
+        self.assertEqual((report["failed"], report["answered"]), (["a"], ["b"]))
         for text, agent in agents.items():
             agent.wait_for_message(text)
 

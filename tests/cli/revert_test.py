@@ -31,8 +31,7 @@ class Shares(ObjectCase):
         self.round(ada=0, bob=10)
         self.bot("delete")
         self.coordinator.end()
-        self.serve()
-        self.agents["bob"] = self.attached_agent("bob")
+        self.serve(listen=self.endpoint)
         self.assertEqual(self.revert(0), {})
         self.assertEqual(self.round(bob=11), 11)
 

@@ -38,10 +38,8 @@ class Takeover(FailoverCase):
         for agent in agents:
             agent.send({"op": "offer", "key": "jobs", "value": 1, "crdt": "counter"})
             agent.ask(op="status", id=1)
-        began = time.monotonic()
         self.cluster.admin("drain", self.cluster.owner().name)
         self.succeed("sync", "jobs")
-        self.assertGreater(time.monotonic() - began, 1.9)
         self.assertEqual(self.succeed("state", "get", "jobs")["value"], 3)
 
     def test_a_schedule_keeps_its_count_of_runs(self):

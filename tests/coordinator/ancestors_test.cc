@@ -112,13 +112,14 @@ BOOST_AUTO_TEST_CASE(offers_of_a_round_are_parked_with_what_they_began_from) {
     bench.answer("b", round, {offers_json("jm/k", R"({"a":4,"b":1})", 2, second)});
     const std::vector<ParkedConflict> parked = bench.parked();
     BOOST_REQUIRE_EQUAL(parked.size(), 1u);
-    BOOST_TEST(parked[0].sides.size() == 3u);
+    // If only one offer is based on the current version, it is merged.
+    BOOST_TEST(parked[0].sides.size() == (first == second ? 3U : 2U));
     return parked[0].ancestor ? parked[0].ancestor->bytes : "(none)";
   };
   BOOST_TEST(parked_by(1, 1) == kBase);
   BOOST_TEST(parked_by(2, 2) == R"({"a":2,"b":1})");
-  BOOST_TEST(parked_by(1, 2) == "(none)");
-  BOOST_TEST(parked_by(2, 1) == "(none)");
+  BOOST_TEST(parked_by(1, 2) == kBase);
+  BOOST_TEST(parked_by(2, 1) == kBase);
   BOOST_TEST(parked_by(0, 0) == "(none)");
 }
 

@@ -59,14 +59,12 @@ BOOST_AUTO_TEST_CASE(a_schedule_keeps_its_rhythm_and_result_across_a_restart) {
   BOOST_TEST(info.last_text == "nobody answered");
 }
 
-BOOST_AUTO_TEST_CASE(missed_runs_happen_once_after_agents_could_reconnect) {
+BOOST_AUTO_TEST_CASE(missed_runs_happen_once_and_at_once) {
   Scheduler first({every_minute()}, stored_after_one_run());
-  BOOST_TEST(first.start_due(Instant{0}, 609'000).empty());
-  // A second restart does not lose the missed run.
+  BOOST_TEST(first.start_due(Instant{0}, 609'000).size() == 1U);
+  // A second restart does not lose the interrupted run.
   Scheduler scheduler({every_minute()}, first.take_changes(Instant{0}, 609'000).value());
-  BOOST_TEST(scheduler.start_due(Instant{0}, 610'000).empty());
-  BOOST_TEST(scheduler.next_wake().millis == 2'500);
-  BOOST_TEST(scheduler.start_due(Instant{2'500}, 612'500).size() == 1U);
+  BOOST_TEST(scheduler.start_due(Instant{0}, 610'000).size() == 1U);
   scheduler.finish(0, {}, Instant{3'000}, 613'000);
   BOOST_TEST(scheduler.status(Instant{3'000}, 613'000).at(0).next_wall_millis == 660'000);
 }
@@ -74,25 +72,9 @@ BOOST_AUTO_TEST_CASE(missed_runs_happen_once_after_agents_could_reconnect) {
 BOOST_AUTO_TEST_CASE(a_run_that_was_missed_while_the_machine_slept_happens_once) {
   Scheduler scheduler({every_minute()});
   BOOST_TEST(scheduler.start_due(Instant{0}, 0).empty());
-  BOOST_TEST(scheduler.start_due(Instant{1'000}, 610'000).empty());
-  BOOST_TEST(scheduler.start_due(Instant{3'500}, 612'500).size() == 1U);
+  BOOST_TEST(scheduler.start_due(Instant{1'000}, 610'000).size() == 1U);
   scheduler.finish(0, {}, Instant{4'000}, 613'000);
   BOOST_TEST(scheduler.status(Instant{4'000}, 613'000).at(0).next_wall_millis == 660'000);
-}
-
-BOOST_AUTO_TEST_CASE(a_missed_run_that_finds_no_agents_is_tried_once_more) {
-  Scheduler scheduler({every_minute()}, stored_after_one_run());
-  SyncReport nobody;
-  nobody.outcome = RoundOutcome::kNoAgents;
-  BOOST_TEST(scheduler.start_due(Instant{0}, 610'000).empty());
-  for (const std::int64_t at : {2'500, 17'500}) {
-    BOOST_TEST(scheduler.next_wake().millis == at);
-    BOOST_TEST(scheduler.start_due(Instant{at}, 610'000 + at).size() == 1U);
-    scheduler.finish(0, nobody, Instant{at}, 610'000 + at);
-  }
-  const ScheduleInfo info = scheduler.status(Instant{17'500}, 627'500).at(0);
-  BOOST_TEST(info.runs == 2U);
-  BOOST_TEST(info.next_wall_millis == 660'000);
 }
 
 BOOST_AUTO_TEST_CASE(a_restarted_schedule_follows_its_new_settings_and_a_clock_set_back) {

@@ -6,6 +6,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/element.h"
+#include "coordinator/state/member_entry.h"
 #include "crdt/amount.h"
 #include "features/mail/mail.h"
 #include "protocol/messages/queries.h"
@@ -23,7 +24,10 @@ BOOST_AUTO_TEST_CASE(a_broadcast_after_a_restart_reaches_the_members_that_have_n
   WriteBench before;
   before.connect("b");
   before.put_json("b", "k", "1");
-  WriteBench bench(CoreBench::defaults(), before.stored());
+  CoordinatorState stored = before.stored();
+  const coord::MemberEntry member{{.joined = true, .connected = true}, std::nullopt};
+  stored.aux.push_back({SwarmId("s"), AuxTable::kMembers, "b", encode_member(member, before.now)});
+  WriteBench bench(CoreBench::defaults(), stored);
   bench.connect("a");
   BOOST_TEST(send_message(bench, kAllMembers, "m").changed);
   BOOST_TEST(bench.exists("~mailbox/b/m"));

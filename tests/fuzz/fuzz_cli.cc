@@ -55,7 +55,7 @@ void try_json(std::string_view text) {
   WAGGLE_CHECK(negative_zero || again->dump() == line);
   const std::string canonical = json->canonical();
   WAGGLE_CHECK(negative_zero || parse_json(canonical)->canonical() == canonical);
-  if (document) WAGGLE_CHECK(to_json(*document) == canonical, "two canonical texts");
+  if (document) WAGGLE_CHECK(document->canonical() == canonical, "two canonical texts");
 }
 
 void check_written(const Entry& entry) {

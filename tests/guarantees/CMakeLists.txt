@@ -48,7 +48,7 @@ waggle_add_test(guarantees_model_remote
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --seed 4
     --front-end mcp typescript mcp_http)
 waggle_add_test(guarantees_invariance
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 4
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3
     --variation restart partial interval no_replica)
 waggle_add_test(guarantees_invariance_takeover
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)

@@ -437,7 +437,7 @@ BOOST_FIXTURE_TEST_CASE(a_restored_store_is_the_same_in_a_new_epoch, Saved) {
   begin_epoch(before->store, before->swarms, Epoch(8));
   BOOST_TEST(lines_of(*after) == lines_of(*before), boost::test_tools::per_element());
   for (const SwarmRow& swarm : after->swarms)
-    BOOST_TEST((swarm.lineage.back() == EpochEnd{Epoch(7), swarm.head}));
+    BOOST_TEST((swarm.lineage.back().epoch == Epoch(7) && swarm.lineage.back().last == swarm.head));
   const ReceiptScan receipts{SwarmId("bees"), {}, {}, 1000};
   BOOST_TEST(opened->receipts(receipts)->size() == store_->receipts(receipts)->size());
 }

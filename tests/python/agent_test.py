@@ -217,7 +217,8 @@ class AgentTest(Case):
             with self.assertRaises(waggle.RoundFailed) as caught:
                 bob.sync("k", timeout=3)
             self.assertTrue(raised.wait(PATIENCE))
-        self.assertEqual(caught.exception.outcome, "timeout")
+        self.assertEqual(caught.exception.outcome, "partial")
+        self.assertIn("handler of bob failed", str(caught.exception))
         bob.put("divisor", 2)
         self.assertEqual(bob.sync("k").outcome, "resolved")
         self.assertEqual(bob.get("k"), 3)

@@ -250,9 +250,9 @@ BOOST_AUTO_TEST_CASE(votes_are_weighed) {
   check_rows({{"A@1 B@1 B@1 B@1", "resolved a! [quorum(510)]"},
               {"A@1 - - -", "resolved a! [quorum(510)]"},
               {"same B@1 B@1 B@1", "unchanged [quorum(510)]"},
-              {"behind B@1 B@1 B@1", "no_quorum [quorum(510) otherwise keep]"},
+              {"behind B@1 B@1 B@1", "unchanged [quorum(510)]"},
               {"- B@1 B@1 B@1", "partial [quorum(510) otherwise keep]", false},
-              {"behind B@1 - -", "no_quorum [quorum(510) otherwise keep]"}},
+              {"behind B@1 - -", "unchanged [quorum(510)]"}},
              policy, &kCommitted);
 }
 

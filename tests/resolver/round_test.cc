@@ -159,8 +159,8 @@ BOOST_AUTO_TEST_CASE(quorum_takes_what_the_threshold_of_the_roster_holds) {
               {"P@1 same A@3", "unchanged [quorum(510)]"},
               {"A@1 B@2 C@3", "no_quorum [quorum(510) otherwise keep]"},
               {"A@1 B@2 same", "no_quorum [quorum(510) otherwise keep]"},
-              // Those that vote for nothing still count in the roster.
-              {"A@1 behind differs", "no_quorum [quorum(510) otherwise keep]"},
+              // A member without an offer votes for the current value, whatever it holds.
+              {"A@1 behind differs", "unchanged [quorum(510)]"},
               {"A@1 A@1 behind absent", "no_quorum [quorum(510) otherwise keep]"},
               {"A@1 A@1 A@1 absent", "resolved a! [quorum(510)]"},
               // An even split never reaches it.
@@ -181,9 +181,8 @@ BOOST_AUTO_TEST_CASE(quorum_is_over_when_no_missing_answer_can_change_it) {
               {"A@1 B@1 -", "partial [quorum(510) otherwise keep]", false},
               {"A@1 B@1 C@1 -", "no_quorum [quorum(510) otherwise keep]"},
               {"A@1 B@1 C@1 - -", "partial [quorum(510) otherwise keep]", false},
-              {"A@1 behind behind -", "no_quorum [quorum(510) otherwise keep]"},
-              // No quorum is possible, but a missing offer would make no_quorum of unchanged.
-              {"behind absent -", "partial", false},
+              {"A@1 behind behind -", "partial [quorum(510) otherwise keep]", false},
+              {"behind absent -", "unchanged"},
               {"- - -", "timeout", false}},
              policy_of(Strategy::kQuorum), &kCommitted);
 }
@@ -192,7 +191,7 @@ BOOST_AUTO_TEST_CASE(quorum_falls_back_to_lww_by_policy) {
   check_rows({{"A@2000 A@1 same", "resolved a! [quorum(510)]"},
               {"A@2000 B@3000 same", "resolved b! [quorum(510) otherwise lww]"},
               {"A@1 B@2 same", "unchanged [quorum(510) otherwise lww]"},
-              {"P@3000 A@2000 behind", "unchanged a [quorum(510) otherwise lww]"},
+              {"P@3000 A@2000 B@1", "unchanged a [quorum(510) otherwise lww]"},
               {"A@2000 B@3000 -", "partial b! [quorum(510) otherwise lww]", false},
               {"A@2000 A@2000 -", "resolved a! [quorum(510)]"},
               {"same behind absent", "unchanged"}},
@@ -438,7 +437,7 @@ Effect expected_effect(const Drawn& drawn) {
       stamped.emplace_back(std::stoull(word.substr(at + 1)), std::string(1, agent),
                            word.substr(0, at));
       ++votes[word.substr(0, at)];
-    } else if (word == "same" && stands != "(absent)") {
+    } else if (stands != "(absent)") {
       ++votes[stands];
     }
     ++agent;

@@ -108,6 +108,7 @@ class Script {
     maybe_restart();
     for (std::uint64_t left = random_.below(5); left > 0; --left) change_offer();
     if (random_.chance(1, 4)) write();
+    world_.run_for(500);
     if (random_.chance(1, 15) && variation_.claims) claim();
     if (random_.chance(1, 20)) clear();
     world_.run_for(500);

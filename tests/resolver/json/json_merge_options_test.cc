@@ -397,7 +397,7 @@ BOOST_AUTO_TEST_CASE(an_array_whose_items_can_not_be_told_apart_is_merged_item_b
     const std::string rest = "," + std::string(odd) + "]";
     const std::string ours = R"([{"c":1,"id":2},{"c":0,"id":3})" + rest;
     check(R"([{"c":0,"id":2},{"c":0,"id":3})" + rest, ours,
-          R"([{"c":0,"id":2},{"c":1,"id":3})" + rest, keyed(), {ours, {" both_changed"}});
+          R"([{"c":0,"id":2},{"c":1,"id":3},{"id":9})" + rest, keyed(), {ours, {" both_changed"}});
   }
   // 1 and "1" are two keys.
   check(R"([{"id":1},{"id":"1"}])", R"([{"id":1,"c":1},{"id":"1"}])",

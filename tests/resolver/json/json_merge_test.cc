@@ -490,9 +490,9 @@ BOOST_AUTO_TEST_CASE(an_array_beyond_the_bound_is_a_conflict_as_a_whole) {
     Json ours = base;
     ours.array()->front() = {true};
     Json theirs = base;
-    theirs.array()->back() = {false};
+    theirs.array()->pop_back();
     Json both = ours;
-    both.array()->back() = {false};
+    both.array()->pop_back();
     const JsonMerge merge = merge_json(base, ours, theirs);
     const bool within = size <= kJsonArrayItemsMax;
     BOOST_TEST((merge.value == (within ? both : ours)));
@@ -508,7 +508,7 @@ BOOST_AUTO_TEST_CASE(work_on_many_large_arrays_is_bounded_alike_for_both_sides) 
     for (int i = 0; i < 100; ++i) {
       Json items = numbers(0, 1500);
       if (from == 1) items.array()->front() = {true};
-      if (from == 2) items.array()->back() = {true};
+      if (from == 2) items.array()->pop_back();
       members.emplace(std::to_string(i), std::move(items));
     }
     return Json{members};

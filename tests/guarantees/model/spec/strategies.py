@@ -143,15 +143,12 @@ def decide_register(strategies, question, choose):
             if not changes and any(one.is_report and one.value == current.value for one in offers):
                 return Decision(current)
         if strategy == "merge" and not outdated:
-            results = [merge_in_turn(current.value, order, question.ancestors)
-                       for order in itertools.permutations(offers)]
-            merged = {canonical(value): value for value in results}
-            if (value := choose(list(merged.values()))) is not None:
+            if (value := choose(merges(question, offers))) is not None:
                 return taking(value, current, *offers)
             if "lww" in strategies and exists and None not in question.ancestors.values():
                 return taking(merge_by_timestamp(question, choose), current, *offers)
         if strategy == "merge" and (clean := mergeable(question, outdated)):
-            value = merge_in_turn(current.value, clean, question.ancestors)
+            value = choose([one for one in merges(question, clean) if one is not None])
             decision = taking(value, current, *clean)
             if strategies == ("merge",):
                 return replace(decision, unused=tuple(one for one in offers if one not in clean))
@@ -191,6 +188,13 @@ def merge_in_turn(value, offers, ancestors):
         if value != theirs:
             return None
     return value
+
+
+def merges(question, offers):
+    """The result for each order of the offers."""
+    results = [merge_in_turn(question.current.value, order, question.ancestors)
+               for order in itertools.permutations(offers)]
+    return list({canonical(value): value for value in results}.values())
 
 
 def mergeable(question, outdated):
