@@ -15,11 +15,11 @@ using round_script::Variation;
 
 BOOST_AUTO_TEST_CASE(restarts_and_replicas_change_no_result) {
   const std::map<std::string, Variation> variations = {
-      {"restarts", {.claims = false, .restarts = true}},
-      {"interval", {.claims = false, .interval = IntervalOptions{.flush_after = Millis{1}}}},
-      {"partial", {.claims = false, .partial = PartialReplicaOptions{{{"all", {"*"}}}}}}};
+      {"restarts", {.expiry = false, .restarts = true}},
+      {"interval", {.expiry = false, .interval = IntervalOptions{.flush_after = Millis{1}}}},
+      {"partial", {.expiry = false, .partial = PartialReplicaOptions{{{"all", {"*"}}}}}}};
   for (std::uint64_t seed = 1; seed <= round_script::seeds_or(40); ++seed) {
-    Script plain(seed, {.claims = false});
+    Script plain(seed, {.expiry = false});
     std::vector<std::string> expected(40);
     for (std::string& step : expected) step = plain.step();
     for (const auto& [name, variation] : variations) {

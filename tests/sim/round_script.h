@@ -74,7 +74,7 @@ inline std::string content_of(const Value& value) {
 
 struct Variation {
   bool incremental = true;  // false: members answer in full, as an older coordinator needs
-  bool claims = true;       // a restart renews their time to live
+  bool expiry = true;       // of claims and keys, which a restart delays
   bool restarts = false;    // of the coordinator, directly before calls
   std::optional<IntervalOptions> interval = {};
   std::optional<PartialReplicaOptions> partial = {};
@@ -109,7 +109,7 @@ class Script {
     for (std::uint64_t left = random_.below(5); left > 0; --left) change_offer();
     if (random_.chance(1, 4)) write();
     world_.run_for(500);
-    if (random_.chance(1, 15) && variation_.claims) claim();
+    if (random_.chance(1, 15) && variation_.expiry) claim();
     if (random_.chance(1, 20)) clear();
     world_.run_for(500);
     if (random_.chance(1, 25)) restart(random_.below(SmallWorld::kDevices + 1));
@@ -206,7 +206,8 @@ class Script {
   }
 
   Key random_key() {
-    if (random_.chance(1, 8)) return Key(random_.chance(1, 2) ? "counter/brief" : "counter/k");
+    if (random_.chance(1, 8))
+      return Key(random_.chance(1, 2) && variation_.expiry ? "counter/brief" : "counter/k");
     const std::string_view prefix = random_.chance(1, 3)
                                         ? to_text(kStrategies[random_.below(kStrategies.size())])
                                         : to_text(kTypes[random_.below(kTypes.size())]);
@@ -269,12 +270,12 @@ class Script {
     world_.run_for(100);
   }
 
-  // The members notice one after the other.
+  // The members return one after the other.
   void maybe_restart() {
     if (!variation_.restarts || !faults_.chance(1, 5)) return;
     world_.restart_coordinator();
     for (std::size_t device = 0; device < SmallWorld::kDevices; ++device)
-      world_.notice_reconnect(device, faults_.between(0, 150));
+      world_.reconnect_after(device, faults_.between(0, 150));
   }
 
   void restart(std::size_t machine) {

@@ -92,10 +92,13 @@ class SmallWorld {
     machine.start(std::move(core));
   }
 
-  // As the transport does when its socket has a new connection.
-  void notice_reconnect(std::size_t n, std::int64_t after_millis) {
-    timeline_.after(after_millis,
-                    [this, n] { machines_[n].arrive(ConnectionChanged{.up = true}); });
+  // Nothing passes until the device's socket has a new connection, which its transport reports.
+  void reconnect_after(std::size_t n, std::int64_t millis) {
+    set_offline(n, true);
+    timeline_.after(millis, [this, n] {
+      set_offline(n, false);
+      machines_[n].arrive(ConnectionChanged{.up = true});
+    });
   }
 
   void set_offline(std::size_t n, bool offline) {

@@ -37,6 +37,9 @@ void StampTruth::take(const std::string& what, const Key& key, const Record& rec
     found("stamps", fmt::format("{}: stamped {} ms ahead of the coordinator", what,
                                 record.hlc.millis() + HlcClock::kDriftMillis - latest));
   if (!own || !is_own_key(key.value())) return;
+  if (std::exchange(start_, record.writer.incarnation) != record.writer.incarnation) own_ = {};
+  if (before != nullptr && before->writer.agent == record.writer.agent)
+    own_ = std::max(own_, before->hlc);
   if (record.hlc <= own_)
     found("stamps", fmt::format("{}: the coordinator's stamp went back by {} ms", what,
                                 own_.millis() - record.hlc.millis()));

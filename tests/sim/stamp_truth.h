@@ -6,7 +6,8 @@
 //   stands,
 //     whichever came first
 //   - no stamp that was more than the allowed drift ahead of the coordinator is in a commit
-//   - the coordinator's own stamps rise, over its restarts too, whatever its wall clock does
+//   - the coordinator's own stamps rise while it runs, and above the records that they replace,
+//     whatever its wall clock does
 //
 // One thread.
 
@@ -38,6 +39,7 @@ class StampTruth {
 
  private:
   Hlc own_;
+  Incarnation start_;           // of the coordinator that gave it
   std::int64_t wall_peak_ = 0;  // the latest wall time of any commit
 };
 
