@@ -557,12 +557,12 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
 }
 
 KnownVersion ReceivedVersions::known_version(const Key& key) const {
-  if (const auto found = keys_.find(key); found != keys_.end() && !follower_.covers(key)) {
-    // The coordinator knows the own write. The lowest version says only that the key existed.
-    const Received& written = found->second;
-    const bool existed = written.overwritten && !written.deleted && written.own_commit;
-    return {Revision(existed ? 1 : 0), {}, true};
-  }
+  // The coordinator knows an own put. The lowest version then says only that the key existed.
+  const auto lowest = [](const Received& known) {
+    return Revision(known.overwritten && !known.deleted && known.own_commit ? 1 : 0);
+  };
+  if (const auto found = keys_.find(key); found != keys_.end() && !follower_.covers(key))
+    return {lowest(found->second), {}, true};
   const Entry overwrite{key, {}, DeleteOp{}, {}};
   const Received* const received = tracks(key) ? find(overwrite) : nullptr;
   const Basis basis = received_basis(overwrite);
@@ -572,9 +572,9 @@ KnownVersion ReceivedVersions::known_version(const Key& key) const {
     return {held ? held->version : Revision(), basis.absent ? seen : Revision(),
             received != nullptr};
   }
-  if (received->absent) return {{}, seen, true, basis.unknown_from};
+  if (received->absent && !lowest(*received)) return {{}, seen, true, basis.unknown_from};
   const Revision version = received->version ? std::min(received->version, seen) : seen;
-  return {version, {}, true, basis.unknown_from};
+  return {std::max(version, lowest(*received)), {}, true, basis.unknown_from};
 }
 
 // The history now ends at `end`. Whatever follows it is new to the application.

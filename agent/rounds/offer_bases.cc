@@ -98,6 +98,9 @@ OfferBases::Base OfferBases::base_of(const OfferCommand& command) {
   if (const Base* const read = unsubscribed_.find(command.key);
       read != nullptr && (!known.received || revision(*read) >= revision(base)))
     base = *read;
+  else if (known.version && !follower_.covers(command.key) &&
+           link_.supports(kFeatureIncompleteAnswers))
+    base.basis.absent_at = link_.head();  // after an own put, a deletion up to now counts as seen
   if (base.basis.source == Source::kReplica && !follower_.covers(command.key)) {
     // As with a replica, the latest revision counts as seen.
     if (step_.options().remote_application)

@@ -22,7 +22,10 @@ bool is_report(const Word& word, Hlc round_time) {
 
 Author author_of(const RoundInput& input) {
   const Offer& offer = input.offer;
-  Author author{input.agent, {}, {}, {}, std::max(offer.based_on, offer.basis.absent_at), {}};
+  // Beside a received version, `absent_at` covers only deletions.
+  const bool received = offer.basis.source == Source::kReceived && offer.based_on;
+  const Revision seen = received ? offer.based_on : std::max(offer.based_on, offer.basis.absent_at);
+  Author author{input.agent, {}, {}, {}, seen, {}};
   if (offer.basis.own.seq) author.own_through.push_back(offer.basis.own);
   return author;
 }
@@ -40,7 +43,8 @@ bool knows(const RoundInput& input, const Author& author, const Record& present)
   // Only a write that replaced the whole value tells its writer what the key holds.
   // Nobody chose to remove a value that has expired, so an offer may bring it back.
   if (!present.live())
-    return author.own(present.writer) || present.metadata.contains("expired_after_ms");
+    return present.version <= input.offer.basis.absent_at || author.own(present.writer) ||
+           present.metadata.contains("expired_after_ms");
   return register_in(&present) != nullptr &&
          (author.own(present.writer) || follows_own_offer(input, present));
 }

@@ -36,6 +36,37 @@ class OfferCase(program.Case):
         self.assertEqual({one["result"] for one in receipts}, {"holds"}, (key, receipts))
 
 
+class AnyReplica(OfferCase):
+    def outcomes(self, *script):
+        """Takes the steps with a full replica, and on another key without one."""
+        found = []
+        for name, options in ("full", []), ("none", ["--partial"]):
+            agent, key = self.attached_agent(name, *options), f"vector/{name}"
+            for number, step in enumerate(script):
+                agent.ask(op="delta")
+                if step == "other puts":
+                    self.put(key, number)
+                elif step == "other deletes":
+                    self.out("state", "rm", key)
+                else:
+                    agent.ask(op=step, key=key, value=number)
+            found.append(self.sync(key))
+        return found
+
+    def test_an_offer_for_a_key_that_was_never_received_is_based_on_the_latest_revision(self):
+        self.assertEqual(self.outcomes("other puts", "offer"), ["resolved"] * 2)
+
+    def test_an_offer_after_an_own_put_has_not_seen_a_later_put(self):
+        self.assertEqual(self.outcomes("put", "other puts", "offer"), ["rejected"] * 2)
+
+    def test_an_offer_after_an_own_put_may_create_a_deleted_key_again(self):
+        self.assertEqual(self.outcomes("put", "other deletes", "offer"), ["resolved"] * 2)
+
+    def test_an_offer_after_an_own_put_does_not_undo_a_later_deletion(self):
+        self.assertEqual(self.outcomes("put", "other puts", "offer", "other deletes"),
+                         ["rejected"] * 2)
+
+
 class Offers(OfferCase):
     def setUp(self):
         super().setUp()
