@@ -3,7 +3,7 @@
 // A JSON text as a tree that can be built, merged and patched. It is written in two forms. A line
 // keeps the members in the order in which they were added, so that it reads well. The canonical
 // text is what Waggle stores (equal content, equal bytes): members sorted by their bytes, no white
-// space, whole numbers up to 2^53 as integers and others in their shortest form. Older versions
+// space, whole numbers below 1e21 as integers and others in their shortest form. Older versions
 // stored 100000.0 as 1e+05 and -0.0 as -0; to_json() keeps those spellings, which hashes cover.
 //
 // Safe against what comes from a wire: size and nesting are bounded, so every walk of the tree may

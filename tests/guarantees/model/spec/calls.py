@@ -133,7 +133,8 @@ def do_restart(swarm, member, call):
     partial = member.subscriptions
     swarm.members[member.name] = successor = Member(
         member.name, member.remembers, partial and {SUBSCRIPTION}, member.confirms_reads,
-        durable=member.durable, report=member.report, reported=member.reported if member.durable else {})
+        durable=member.durable, report=member.report,
+        reported=member.reported if member.durable else {})
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
