@@ -41,7 +41,7 @@ inline constexpr std::uint64_t kFeatureRebuilding = std::uint64_t{1} << 48;
 inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 // Withdraw, notices of revoked claims, and the output of a failed task.
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
-// StateResponse::incomplete.
+// StateResponse::incomplete, and OfferBasis::absent_at beside a received version.
 inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 53;
 // Writes without content; see is_empty_write().
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;

@@ -33,8 +33,10 @@ struct OfferBasis {
     kExplicit = 2,  // the application named it
   };
   Source source = Source::kReceived;
-  Revision absent_at = {};  // if the key was absent or not read: the revision that counts as seen
-  OwnThrough own = {};      // the author's own writes, which may be newer than the version
+  // If the key was absent or not read: the revision that counts as seen. Beside a received version,
+  // only the deletions up to it do.
+  Revision absent_at = {};
+  OwnThrough own = {};  // the author's own writes, which may be newer than the version
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
 };
 
