@@ -222,12 +222,8 @@ const PolicySetting kPolicySettings[] = {
     {"history", "16",
      "Number of earlier versions kept per key, 0 to 64. Default: 16 with \"merge\", otherwise\n"
      "0.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       const auto* number = std::get_if<std::int64_t>(&raw.value);
-       if (number == nullptr || *number < 0 || *number > 64)
-         return expected_but("a whole number from 0 to 64", raw);
-       policy.history = static_cast<std::uint32_t>(*number);
-       return {};
+     [](Policy& policy, const RawValue& raw) {
+       return store(as_whole(raw, 0, 64), policy.history);
      }},
     {"parked_for", "\"7d\"",
      "For \"manual\": how long a conflict waits before it is dismissed and the current value is\n"
@@ -250,12 +246,8 @@ const PolicySetting kPolicySettings[] = {
      [](Policy& policy, const RawValue& raw) { return as_voters(raw, policy.voters); }},
     {"min_voters", "0",
      "For \"quorum\": a round decides nothing while its roster has fewer voters.",
-     [](Policy& policy, const RawValue& raw) -> Status {
-       const auto* number = std::get_if<std::int64_t>(&raw.value);
-       if (number == nullptr || *number < 0 || std::cmp_greater(*number, limits::kSessions))
-         return expected_but(fmt::format("a whole number from 0 to {}", limits::kSessions), raw);
-       policy.min_voters = static_cast<std::uint32_t>(*number);
-       return {};
+     [](Policy& policy, const RawValue& raw) {
+       return store(as_whole(raw, 0, limits::kSessions), policy.min_voters);
      }},
     {"claim_grace", "\"30s\"",
      "How long a claim on these keys survives the loss of its holder's session.",
