@@ -279,7 +279,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
     fresh.resumed.assign(hello.incarnations.begin(), hello.incarnations.end() - 1);
   }
   fresh.nonce = step_.random().id<Nonce>();
-  fresh.opened = fresh.heard = step_.now();
+  fresh.heard = step_.now();
   fresh.cursor = hello.cursor;
   if (received.bytes > 0) fresh.sender = sender_of(received, hello);
   const Session& session = step_.sessions().open(std::move(fresh));
