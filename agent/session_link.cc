@@ -16,7 +16,7 @@ constexpr std::int64_t kGoodbyeMillis = 400;
 constexpr std::int64_t kHelloMillisMax = 8'000;
 constexpr std::int64_t kAttachMillisMax = 60'000;
 constexpr std::int64_t kForeignProtocolMillis = 5'000;
-constexpr std::int64_t kUnrelatedStoreMillis = 3'000;
+constexpr std::int64_t kUnusableCoordinatorMillis = 3'000;
 constexpr std::int64_t kRelayAfterMillis = 1'000;
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
@@ -43,7 +43,7 @@ SessionLink::SessionLink(Step& step, const Replica& replica, const Outbox& outbo
 }
 
 bool SessionLink::polls() const {
-  return step_.options().partial || (step_.options().interval && supports(kFeatureSubscriptions));
+  return step_.options().partial || step_.options().interval;
 }
 
 Revision SessionLink::end_of(Epoch earlier) const {
@@ -63,7 +63,7 @@ Status SessionLink::check_can_write() const {
 
 void SessionLink::send(MessagePtr message) {
   const auto& interval = step_.options().interval;
-  const bool compress = interval && welcomed() && supports(kFeatureTrees);
+  const bool compress = interval && welcomed();
   step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone});
 }
 
@@ -132,8 +132,7 @@ void SessionLink::end(Code code, const std::string& why) {
 }
 
 void SessionLink::withdraw(RequestId request) {
-  if (request && attached() && !lacks(kFeatureWorkerLifeCycle))
-    send(make_message(Withdraw{session(), request}));
+  if (request && attached()) send(make_message(Withdraw{session(), request}));
 }
 
 // The last heartbeat confirms the outcomes received. If it lists no incarnation, the coordinator
@@ -166,10 +165,8 @@ void SessionLink::handle(const Welcome& welcome) {
     send(make_message(Bye{welcome.session, leaves_as_lost_}));
     return end(Code::kCommitted, "left");
   }
-  if (step_.options().partial && (welcome.features & kFeatureSubscriptions) == 0) {
-    send(make_message(Bye{welcome.session}));
-    return end(Code::kUnsupported, "the coordinator is too old for subscriptions; upgrade it");
-  }
+  if (!is_supported_coordinator(welcome.features))
+    return stay_offline(welcome, {Code::kUnsupported, kCoordinatorTooOld});
   if (!accept_store(welcome)) return;
   session_ = welcome.session;
   disconnected_ = false;
@@ -211,13 +208,17 @@ bool SessionLink::accept_store(const Welcome& welcome) {
     return true;
   }
   step_.count("unrelated_stores");
-  send(make_message(Bye{welcome.session}));
-  const std::string text =
-      "the coordinator has a new store that is unrelated to this agent's data, so the agent stays "
-      "offline; check the coordinator's --data, or pass --accept-new-store to discard the replica";
-  if (std::exchange(last_error_, text) != text) report(Link::kLost, Code::kUnavailable, text);
-  hello_at_ = step_.in_about(kUnrelatedStoreMillis);
+  stay_offline(welcome, {Code::kUnavailable,
+                         "the coordinator has a new store that is unrelated to this agent's data, "
+                         "so the agent stays offline; check the coordinator's --data, or pass "
+                         "--accept-new-store to discard the replica"});
   return false;
+}
+
+void SessionLink::stay_offline(const Welcome& welcome, const Error& why) {
+  send(make_message(Bye{welcome.session}));
+  if (std::exchange(last_error_, why.text) != why.text) report(Link::kLost, why.code, why.text);
+  hello_at_ = step_.in_about(kUnusableCoordinatorMillis);
 }
 
 // Attaches over the request socket. A full replica keeps trying the broadcast socket.
@@ -227,7 +228,6 @@ void SessionLink::request_relay() {
   attach_by_ = welcomed_at + Millis{attach_millis_ + step_.random().between(0, attach_millis_ / 2)};
   attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
   relay_requested_ = true;
-  if (!supports(kFeatureSubscriptions)) return;
   if (!polls()) step_.count("relay_requests");
   send(make_message(RelayRequest{session_, polls() ? RelayMode::kRounds : RelayMode::kAll}));
 }
@@ -311,7 +311,7 @@ void SessionLink::handle(const ConnectionChanged& connection) {
     disconnected_ = disconnected_ || welcomed();
   else if (!welcomed())
     send_hello();
-  else if (supports(kFeatureWorkerLifeCycle))
+  else
     send(make_message(Withdraw{session_, {}}));
 }
 
@@ -400,10 +400,7 @@ void SessionLink::tick_session() {
     request_relay();
   } else if (attach_overdue) {
     step_.count("attach_timeouts");
-    rejoin(Code::kUnavailable,
-           supports(kFeatureSubscriptions)
-               ? "the coordinator did not confirm the session"
-               : "cannot connect to the broadcast socket; check that its port is reachable");
+    rejoin(Code::kUnavailable, "the coordinator did not confirm the session");
   }
   if (welcomed() && step_.now() >= next_beat_) send_heartbeat(outbox_.incarnations());
 }

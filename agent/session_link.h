@@ -37,8 +37,6 @@ class SessionLink final : public Component {
   [[nodiscard]] bool supports(std::uint64_t feature) const {
     return (welcome_.features & feature) != 0;
   }
-  // True if the coordinator is known to be too old for the feature.
-  [[nodiscard]] bool lacks(std::uint64_t feature) const { return welcomed() && !supports(feature); }
   // True if the agent fetches changes instead of receiving broadcasts.
   [[nodiscard]] bool polls() const;
   [[nodiscard]] Millis heartbeat() const { return Millis{heartbeat_millis_}; }
@@ -96,6 +94,7 @@ class SessionLink final : public Component {
   void send_heartbeat(std::vector<Incarnation> writers);
   void store_identity();
   [[nodiscard]] bool accept_store(const Welcome& welcome);
+  void stay_offline(const Welcome& welcome, const Error& why);
   void request_relay();
   void drop_session();
   void end(Code code, const std::string& why);

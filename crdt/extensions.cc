@@ -66,14 +66,6 @@ bool uses_extensions(const Op& op) {
   return has_long_element(op) || replaces_with(op, has_extension);
 }
 
-bool is_empty_write(const Op& op) {
-  if (const auto* field = std::get_if<FieldOp>(&op)) return is_empty_write(field->op->op);
-  if (const auto* add = std::get_if<SetAddOp>(&op)) return add->elements.empty();
-  if (const auto* remove = std::get_if<SetRemoveOp>(&op)) return remove->elements.empty();
-  const auto* edit = std::get_if<EditOp>(&op);
-  return edit != nullptr && is_empty_edit(*edit);
-}
-
 bool is_empty_edit(const EditOp& op) {
   if (op.edits.size() != 1 || op.edits.front().removed != 0) return false;
   const std::vector<std::string>& inserted = op.edits.front().inserted;

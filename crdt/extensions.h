@@ -14,7 +14,7 @@ namespace waggle {
 // key as a JSON register with this number.
 [[nodiscard]] std::optional<Amount> decimal_total(const Value& value);
 
-// True if an older coordinator cannot apply the operation.
+// True if the operation has a fraction or a long element.
 [[nodiscard]] bool uses_extensions(const Op& op);
 
 // True if the value, or the result of the operation, has no form that an older agent can read.
@@ -22,9 +22,7 @@ namespace waggle {
 [[nodiscard]] bool excludes_older_agents(const Value& value);
 [[nodiscard]] bool excludes_older_agents(const Op& op);
 
-// True if it has no elements, or is one edit that neither inserts nor removes. A coordinator
-// without kFeatureEmptyWrites takes such an operation for a malformed message.
-[[nodiscard]] bool is_empty_write(const Op& op);
+// True if it is one edit that neither inserts nor removes.
 [[nodiscard]] bool is_empty_edit(const EditOp& op);
 
 }  // namespace waggle

@@ -52,11 +52,6 @@ Result<AgentId> InstanceFinder::find(std::chrono::milliseconds wait) {
     Result<AgentId> id = instance_of(number == 1 ? first : owner_of_instance(first), number);
     if (!id || (!avoided_.contains(*id) && !roster->present.contains(*id) && try_lock(*id)))
       return id;
-    if (!roster->allows_instances)
-      return failed(Code::kUnsupported,
-                    fmt::format("agent '{}' is already running, and this coordinator is too old to "
-                                "let two processes share a key; upgrade it",
-                                first.value()));
   }
   return failed(Code::kOverloaded,
                 fmt::format("agent '{}' already has {} instances", first.value(), kInstancesMax));
@@ -80,15 +75,12 @@ Result<InstanceFinder::Roster> InstanceFinder::fetch_roster(ClientOptions option
   const auto client = connect_client(options);
   if (!client) return std::unexpected(client.error());
   Roster roster;
-  roster.allows_instances = ((*client)->welcome().features & kFeatureInstances) != 0;
-  if (roster.allows_instances) {
-    InspectQuery query;
-    query.view = "identity";
-    const auto identity = (*client)->query(query, kRosterMillisMax);
-    if (!identity && is_transient(identity.error().code)) return std::unexpected(identity.error());
-    if (const Result<Json> document = parse_json(identity ? identity->document : ""))
-      roster.key_owner = AgentId(Arguments(*document).text("agent"));
-  }
+  InspectQuery query;
+  query.view = "identity";
+  const auto identity = (*client)->query(query, kRosterMillisMax);
+  if (!identity && is_transient(identity.error().code)) return std::unexpected(identity.error());
+  if (const Result<Json> document = parse_json(identity ? identity->document : ""))
+    roster.key_owner = AgentId(Arguments(*document).text("agent"));
   // The query fails for a swarm that does not exist yet, which has no agents.
   const auto listed = (*client)->query(AgentsQuery{}, kRosterMillisMax);
   if (!listed && is_transient(listed.error().code)) return std::unexpected(listed.error());

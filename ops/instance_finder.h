@@ -42,7 +42,6 @@ class InstanceFinder {
   struct Roster {
     AgentId key_owner;
     std::set<AgentId> present;
-    bool allows_instances = true;
   };
 
   static Result<Roster> fetch_roster(ClientOptions options);

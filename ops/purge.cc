@@ -39,16 +39,6 @@ bool may_have_values(ClientExecutor& executor, const Key& key) {
   return found || !read;
 }
 
-// An older coordinator reports a purge as done too early.
-Status require_purge_progress(ClientExecutor& executor) {
-  const Result<QueryResult> status = executor.query(StatusQuery{});
-  if (!status) return std::unexpected(status.error());
-  if (status_counter(*status, "store_purge_pending") && !status_counter(*status, "store_purges"))
-    return failed(Code::kUnsupported,
-                  "the coordinator is too old to tell when a purge is done; upgrade it");
-  return {};
-}
-
 // Waits for the purges that were committed before the call, but not for later ones.
 Status wait_until_erased(ClientExecutor& executor, std::int64_t timeout_millis) {
   const auto deadline =
@@ -82,9 +72,6 @@ void mark_not_found(Reply& reply, const Key& key, const std::string& swarm) {
 
 Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
-  Status supported = require_history(executor);
-  if (supported && arguments.flag("wait")) supported = require_purge_progress(executor);
-  if (!supported) return std::unexpected(supported.error());
   const Key key(arguments.text("key"));
   const bool known = may_have_values(executor, key);
   // Purge even an unknown key: a proposal, or a file that predates the history, may hold its value.

@@ -54,9 +54,8 @@ Status check_requirement(ClientExecutor& executor, const Key& key, const Record&
 Result<Reply> call_restore(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   const Key key(arguments.text("key"));
-  Status possible = check_portable(key, "restored");
-  if (possible) possible = require_history(executor);
-  if (!possible) return std::unexpected(possible.error());
+  if (const Status possible = check_portable(key, "restored"); !possible)
+    return std::unexpected(possible.error());
   const std::vector<Key> parts = object_keys(key);
   const Result<std::map<Key, RecordPtr>> now = read_current(executor, parts);
   if (!now) return std::unexpected(now.error());

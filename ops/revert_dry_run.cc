@@ -76,9 +76,7 @@ Result<Reply> RevertDryRun::check(const ObjectWrite& object) {
   return Reply{};
 }
 
-// An older coordinator applies only the rules that come before its check of dependencies.
 Result<Reply> RevertDryRun::ask_coordinator(ObjectWrite group, std::string& tally) {
-  if ((executor_.client().welcome().features & kFeatureDependencies) == 0) return Reply{};
   mark_dry_run(group.front(), tally);
   Result<Reply> reply = commit_object(executor_, group);
   if (!reply) return reply;

@@ -23,20 +23,9 @@
 namespace waggle::cli {
 namespace {
 
-bool has_whole_objects(ClientExecutor& executor) {
-  return (executor.client().welcome().features & kFeatureWholeObjects) != 0;
-}
-
 Status prepare_import(ClientExecutor& executor, Entry& entry) {
-  if (!has_whole_objects(executor) &&
-      (is_own_key(entry.key.value()) || !check_metadata(entry.metadata)))
-    return failed(
-        Code::kUnsupported,
-        fmt::format("this coordinator is too old to import '{}'; upgrade it", entry.key.value()));
-  if (std::holds_alternative<DeleteOp>(entry.op)) return {};
   auto* put = std::get_if<PutOp>(&entry.op);
-  if (put == nullptr) return require_history(executor);
-  if (put->content != ContentType::kSealed) return {};
+  if (put == nullptr || put->content != ContentType::kSealed) return {};
   // A client with group keys would otherwise seal the ciphertext a second time.
   const Register opened =
       executor.client().sealing().open(entry.key, Register{put->content, put->bytes});
@@ -100,13 +89,8 @@ Result<std::map<Key, Json::Array>> find_absent_keys(ClientExecutor& executor,
   return absent;
 }
 
-Result<Json::Array> export_page(ClientExecutor& executor, std::vector<Change> changes,
+Result<Json::Array> export_page(ClientExecutor& executor, const std::vector<Change>& changes,
                                 const std::string& glob, std::set<std::string>& omitted) {
-  // An older coordinator has the shares only in its history, if it keeps one.
-  if (!has_whole_objects(executor))
-    if (const Status read = fetch_shares(executor, changes);
-        !read && read.error().code != Code::kUnsupported)
-      return std::unexpected(read.error());
   Result<std::map<Key, Json::Array>> absent = find_absent_keys(executor, changes, glob);
   if (!absent) return std::unexpected(absent.error());
   Json::Array records;

@@ -164,7 +164,7 @@ Reply messages_reply(Json body, const Arguments& /*arguments*/, const QueryResul
 void add_delivery(Json& out, const Arguments& arguments, const Outcome& outcome) {
   out.set("message_id", arguments.text("message_id"));
   if (exit_code(outcome.code) == 0)
-    out.set("recipients", recipient_count(outcome.recipients, outcome.changed, outcome.text));
+    out.set("recipients", recipient_count(outcome.recipients, outcome.changed));
 }
 
 }  // namespace waggle::cli

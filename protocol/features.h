@@ -43,7 +43,7 @@ inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
 // StateResponse::incomplete, and OfferBasis::absent_at beside a received version.
 inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 53;
-// Writes without content; see is_empty_write().
+// Set operations without elements, and edits that change nothing.
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
 inline constexpr std::uint64_t kFeatureFailedHandlers = std::uint64_t{1} << 58;
@@ -54,13 +54,22 @@ inline constexpr std::uint64_t kFeatureChainedTakes = std::uint64_t{1} << 60;
 inline constexpr std::uint64_t kFeatureLocalTime = std::uint64_t{1} << 61;
 // ListQuery::reverse, escaped and keys_only.
 inline constexpr std::uint64_t kFeatureListOptions = std::uint64_t{1} << 62;
-inline constexpr std::uint64_t kFeatures =
+
+// Clients need a coordinator with all of these, which is one of 0.3.0 or later.
+inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureEmptyWrites | kFeatureDependencies | kFeatureViews | kFeatureOfferHints |
     kFeatureSubscriptions | kFeatureHistory | kFeaturePresence | kFeatureRealtime |
     kFeatureInspection | kFeatureTrees | kFeatureMinOffers | kFeatureEntrySeen |
     kFeatureWholeObjects | kFeatureInstances | kFeatureCompactMessages | kFeatureTeams |
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
-    kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes | kFeatureIncompleteAnswers;
+    kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
+inline constexpr std::uint64_t kFeatures = kRequiredFeatures | kFeatureIncompleteAnswers;
+
+[[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
+  return (features & kRequiredFeatures) == kRequiredFeatures;
+}
+inline constexpr const char* kCoordinatorTooOld =
+    "the coordinator is too old: this client needs version 0.3.0 or later; upgrade it first";
 
 }  // namespace waggle

@@ -13,7 +13,6 @@
 
 #include "agent/agent.h"
 #include "base/check.h"
-#include "features/mail/mail.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
@@ -128,13 +127,6 @@ struct AgentRuntime::Parts {
     if (const auto* changed = get_if<StateChanged>(&delivery);
         hands_over_changes && changed != nullptr && !changed->changes.empty())
       (void)post(received(*changed));
-    if (const auto* settled = get_if<WriteSettled>(&delivery);
-        settled != nullptr && lacks_mail_support(settled->outcome)) {
-      WriteSettled refused{settled->request, settled->incarnation, settled->seq, {}};
-      refused.outcome.code = Code::kUnsupported;
-      refused.outcome.text = "the coordinator is too old for messages and profiles; upgrade it";
-      return deliver(refused);
-    }
     deliver(sealing ? sealing.open(delivery) : delivery);
     // An agent that ended looks at its sockets no more, and they would try to connect for ever.
     if (const auto* link = get_if<LinkChanged>(&delivery);

@@ -47,8 +47,7 @@ Result<MessagePtr> Conversation::next(Instant until) {
 }
 
 void Conversation::withdraw_if_stopped(RequestId request) {
-  if (session_ && (welcome_.features & kFeatureWorkerLifeCycle) != 0 && stop_ && stop_())
-    static_cast<void>(port_->send(Withdraw{session_, request}));
+  if (session_ && stop_ && stop_()) static_cast<void>(port_->send(Withdraw{session_, request}));
 }
 
 // Any other message is late, or is sent again in answer to the next question.
@@ -95,6 +94,10 @@ Status Conversation::join(Instant deadline) {
       if (*message == nullptr) continue;
       if (const auto* answer = get_if<Welcome>(message->get())) {
         welcome_ = *answer;
+        if (!is_supported_coordinator(answer->features)) {
+          static_cast<void>(port_->send(Bye{answer->session}));
+          return failed(Code::kUnsupported, kCoordinatorTooOld);
+        }
         session_ = answer->session;
         return {};
       }

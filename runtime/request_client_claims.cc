@@ -19,8 +19,6 @@ constexpr std::int64_t kWorthWaitingMillis = 1'000;
 Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t timeout_millis,
                                          const std::function<void(const ClaimResult&)>& waits) {
   Parts& p = *parts_;
-  if (request.paths.size() > 1 && (welcome().features & kFeaturePathLists) == 0)
-    return needs_upgrade("claims on several paths");
   if (!request.request) request.request = p.random.id<RequestId>();
   const bool taking = request.verb == ClaimVerb::kTake;
   const std::int64_t wait = taking ? std::min(request.wait_millis, limits::kClaimMillisMax) : 0;

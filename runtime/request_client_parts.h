@@ -20,12 +20,6 @@
 
 namespace waggle {
 
-// Version 0.1.0 announces no features. It would ignore a newer request, or part of it.
-inline std::unexpected<Error> needs_upgrade(std::string_view feature) {
-  return failed(Code::kUnsupported,
-                fmt::format("the coordinator is too old for {}; upgrade it", feature));
-}
-
 struct RequestClient::Parts {
   // A write sent with less time than this would most likely end with an unknown outcome.
   static constexpr std::int64_t kQuestionMillisMin = 500;

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/glob.h"
 #include "base/limits.h"
 #include "protocol/await_progress.h"
 #include "protocol/messages/admin.h"
@@ -58,12 +57,6 @@ Result<Answer> successful(Result<Answer> answer) {
 }  // namespace
 
 Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
-  if (welcome().features == 0 && std::holds_alternative<SchedulesQuery>(ask))
-    return needs_upgrade("schedules");
-  if (const auto* list = std::get_if<ListQuery>(&ask);
-      list != nullptr && (list->reverse || list->escaped || list->keys_only) &&
-      (welcome().features & kFeatureListOptions) == 0)
-    return needs_upgrade("listings in reverse, without values or with escapes");
   if (Status shape = check_question(ask); !shape) return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
   const bool waits = waits_for_revision(ask);
@@ -76,7 +69,6 @@ Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
 }
 
 Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_millis) {
-  if ((welcome().features & kFeatureTeams) == 0) return needs_upgrade("messages and waits");
   Parts& p = *parts_;
   const Instant start = Conversation::in(0);
   AwaitProgress progress(std::move(query), start);
@@ -120,7 +112,6 @@ Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeou
 }
 
 Result<DeleteSwarmResult> RequestClient::delete_swarm(bool force, std::int64_t timeout_millis) {
-  if (welcome().features == 0) return needs_upgrade("deleting a swarm");
   Parts& p = *parts_;
   const DeleteSwarmRequest request{{}, p.random.id<RequestId>(), force};
   const SessionId session = p.talk.session();
@@ -157,11 +148,6 @@ Result<std::string> RequestClient::ask_realtime(
 }
 
 Result<SyncReport> RequestClient::synchronise(const SyncRequest& request) {
-  if (welcome().features == 0 &&
-      (request.dry_run || !std::ranges::all_of(request.keys, is_plain_key, &Key::value)))
-    return needs_upgrade("globs and dry runs");
-  if (request.min_offers > 0 && (welcome().features & kFeatureMinOffers) == 0)
-    return needs_upgrade("min_offers");
   if (Status shape = check_sync_keys(request.keys, request.all); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;

@@ -6,43 +6,16 @@
 
 #include <fmt/format.h>
 
-#include "crdt/extensions.h"
-#include "crdt/reclaim.h"
-#include "protocol/mail_keys.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/writes.h"
 #include "protocol/shape.h"
 #include "protocol/signature.h"
-#include "protocol/time_to_live.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {
-namespace {
-
-bool has_ttl(const Entry& entry) {
-  return entry.metadata.contains(kTtlMetadata);
-}
-
-}  // namespace
 
 Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                      const std::optional<Cursor>& seen) {
-  if (welcome().features == 0 && std::ranges::any_of(entries, has_ttl))
-    return needs_upgrade("--ttl");
-  if ((welcome().features & kFeatureWholeObjects) == 0 &&
-      std::ranges::any_of(entries, reclaims_reserve, &Entry::op))
-    return needs_upgrade("reclaim");
-  if ((welcome().features & kFeatureDependencies) == 0 && has_dependencies(entries))
-    return needs_upgrade("writes with dependencies");
-  if ((welcome().features & kFeatureEmptyWrites) == 0 &&
-      std::ranges::any_of(entries, is_empty_write, &Entry::op))
-    return needs_upgrade("empty writes");
-  if ((welcome().features & kFeatureTeams) == 0) {
-    for (const Entry& entry : entries) {
-      if (is_mail_or_profile_key(entry.key.value())) return needs_upgrade("messages and profiles");
-      if (uses_extensions(entry.op)) return needs_upgrade("decimal amounts and long elements");
-    }
-  }
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;

@@ -90,9 +90,6 @@ bool ClaimClient::has_room_for(const std::optional<Register>& checkpoint) const 
 void ClaimClient::request(const ClaimCommand& command) {
   Status valid = link_.check_can_write();
   if (valid) valid = own_.check(command);
-  if (valid && is_path_list(command.pattern) && link_.lacks(kFeaturePathLists))
-    valid = failed(Code::kUnsupported,
-                   "the coordinator is too old for claims on several paths; upgrade it");
   if (valid && (calls_.size() >= limits::kClaims || !has_room_for(command.checkpoint)))
     valid = failed(Code::kOverloaded, "too many pending claim requests; retry later");
   if (!valid) return step_.fail(command.request, std::move(valid.error()));
@@ -144,9 +141,7 @@ bool ClaimClient::awaits_write(Call& call) const {
 }
 
 const Pending* ClaimClient::report_before(const Call& call) const {
-  if (!call.after_write || !call.takes_any_task() || !link_.attached() ||
-      !link_.supports(kFeatureChainedTakes))
-    return nullptr;
+  if (!call.after_write || !call.takes_any_task() || !link_.attached()) return nullptr;
   const auto is_earlier = [&](const Pending& write) { return write.call <= *call.after_write; };
   // Any other write may be retried or rebuilt after the coordinator has decided it.
   const auto is_obstacle = [&](const Pending& write) {

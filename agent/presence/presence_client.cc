@@ -65,8 +65,7 @@ std::optional<BlockCall> Client::block(const Call& call, std::uint64_t number) {
   return blocked;
 }
 
-void Client::flush(SessionId session, Form form, Instant now, Actions& actions) {
-  form_ = form;
+void Client::flush(SessionId session, Instant now, Actions& actions) {
   if (session != session_) change_session(session, now);
   if (now >= timeout_at_) time_out(now, actions);
   if (session_ && !paused_ && now >= acknowledge_at_) {
@@ -183,8 +182,6 @@ bool Client::add_merged_moves(PresenceRequest& request, Instant now, Actions& ac
   }
   request.writes = wire.updates.size();
   request.payload = encode(Call{std::move(wire)});
-  // Sent separately, only the moves of entities with newer settings fail.
-  if (!check_form(request.payload, form_)) complete_merged({Code::kUnsupported}, actions);
   return true;
 }
 
@@ -246,8 +243,6 @@ bool Client::add_call(Pending& next, PresenceRequest& request, Instant now, Acti
   } else if (const std::string bytes = encode(call); bytes.size() > kItemBytes) {
     complete(next, {Code::kRejected, "the call is too large; set fewer entities at once"}, now,
              actions);
-  } else if (const Status readable = check_form(bytes, form_); !readable) {
-    complete(next, {readable.error().code, readable.error().text}, now, actions);
   } else {
     request.payload += bytes;
     request.writes += writes_in(call);

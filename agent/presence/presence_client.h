@@ -26,9 +26,8 @@ class Client {
   void on_reply(const PresenceReply& reply, Instant now, Actions& actions);
   // False if the error is not about a presence request.
   bool on_error(const ErrorReply& error, Instant now, Actions& actions);
-  // Sends what is due. `session` is 0 while the agent is not connected. `form` is what its
-  // coordinator understands.
-  void flush(SessionId session, Form form, Instant now, Actions& actions);
+  // Sends what is due. `session` is 0 while the agent is not connected.
+  void flush(SessionId session, Instant now, Actions& actions);
   // Fails every call that has no response yet.
   void fail_all(const Error& error, Instant now, Actions& actions);
   [[nodiscard]] Instant next_wake() const;
@@ -79,7 +78,6 @@ class Client {
   Instant timeout_at_ = Instant::never();
 
   SessionId session_;
-  Form form_ = Form::kAny;
   RequestId request_{std::uint64_t{1} << 61};  // above the ids of the agent's other requests
   MessagePtr message_;                         // the request in flight
   Instant resend_at_ = Instant::never();

@@ -38,13 +38,8 @@ class PresenceService final : public Service {
     if (link_.ended()) {
       client_->fail_all({Code::kUnavailable, "the agent has left the swarm"}, step_.now(),
                         step_.actions());
-    } else if (link_.lacks(kFeaturePresence)) {
-      client_->fail_all(presence::unsupported_error(), step_.now(), step_.actions());
     } else {
-      presence::Form form = presence::Form::kAny;
-      if (link_.lacks(kFeatureLocalTime)) form = presence::Form::kExtended;
-      if (link_.lacks(kFeatureExtendedPresence)) form = presence::Form::kOriginal;
-      client_->flush(link_.session(), form, step_.now(), step_.actions());
+      client_->flush(link_.session(), step_.now(), step_.actions());
     }
   }
 

@@ -173,16 +173,6 @@ void Channel::close(const Error& error) {
   send_at_ = resend_at_ = Instant::never();
 }
 
-void Channel::refuse_predicted_updates() {
-  std::erase_if(pending_, [this](const auto& entry) {
-    if (!entry.second.update.predicted) return false;
-    if (mirror_) mirror_->retract(entry.first);
-    context_.deliveries.emplace_back(
-        CommandFailed{entry.second.request, unsupported_prediction_error()});
-    return true;
-  });
-}
-
 Instant Channel::next_wake() const {
   return mirror_ ? std::min(next_timeout(), mirror_->next_expiry()) : next_timeout();
 }

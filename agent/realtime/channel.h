@@ -32,9 +32,6 @@ class Channel {
   // Fails every open call and ends the subscription.
   void close(const Error& error);
 
-  // Fails the predicted updates, which this coordinator cannot take.
-  void refuse_predicted_updates();
-
   void time_out();
   void deliver_change();
   // Sends the unanswered updates again as soon as possible.

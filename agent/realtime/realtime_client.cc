@@ -72,10 +72,6 @@ void Client::close_all(const Error& error) {
   for (auto& [category, channel] : channels_) channel.close(error);
 }
 
-void Client::refuse_predicted_updates() {
-  for (auto& [category, channel] : channels_) channel.refuse_predicted_updates();
-}
-
 void Client::send(Channel& channel, ExpressActions& actions) {
   if (context_.now >= throttled_until_) {
     if (std::optional<UpPacket> packet = channel.take_packet()) {

@@ -24,7 +24,6 @@ class Client {
   // Returns false if the message is not about real-time traffic.
   bool on_message(const Message& message);
   void close_all(const Error& error);
-  void refuse_predicted_updates();
   void flush(ExpressActions& actions);
 
  private:

@@ -12,12 +12,6 @@ class RealtimeService final : public Service {
   bool on_command(const Command& command) override {
     const auto* call = get_if<RealtimeCommand>(&command);
     if (call == nullptr) return false;
-    // Refusing it later would leave a gap in the sequence numbers, which delays the next updates.
-    const auto* update = std::get_if<realtime::Update>(&call->call->what);
-    if (update != nullptr && update->predicted && link_.lacks(kFeatureRealtimePredictions)) {
-      step_.fail(call->request, realtime::unsupported_prediction_error());
-      return true;
-    }
     if (!client_) client_ = std::make_unique<realtime::Client>(step_.options().agent.value());
     client_->advance(link_.session(), step_.now());
     client_->submit(*call);
@@ -33,13 +27,7 @@ class RealtimeService final : public Service {
   void express(Instant now, ExpressActions& actions) override {
     if (!client_) return;
     client_->advance(link_.session(), now);
-    if (link_.ended()) {
-      client_->close_all({Code::kUnavailable, "the agent has left the swarm"});
-    } else if (link_.lacks(kFeatureRealtime)) {
-      client_->close_all(realtime::unsupported_error());
-    } else if (link_.lacks(kFeatureRealtimePredictions)) {
-      client_->refuse_predicted_updates();
-    }
+    if (link_.ended()) client_->close_all({Code::kUnavailable, "the agent has left the swarm"});
     client_->flush(actions);
   }
 

@@ -32,24 +32,14 @@ bool fits_one_message(const std::vector<Answer>& offers) {
   return offers.size() <= limits::kMessageOffers && bytes <= limits::kMessageOfferBytes;
 }
 
-Status check_answer(const std::vector<Answer>& offers, const SessionLink& link) {
+Status check_answer(const std::vector<Answer>& offers) {
   std::size_t bytes = 0;
-  for (const auto& [key, kind, offer] : offers) {
-    if (offer.hints != OfferHints{} && !link.supports(kFeatureOfferHints))
-      return failed(Code::kUnsupported,
-                    "the coordinator is too old for offers with crdt, timestamp or vector_clock");
-    bytes += offer_size(key, offer);
-  }
-  if (offers.size() > limits::kOffersPerAgent || bytes > limits::kOfferBytes)
-    return failed(Code::kRejected,
-                  fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
-                              "sync fewer keys per round",
-                              offers.size(), bytes, limits::kOffersPerAgent, limits::kOfferBytes));
-  if (link.supports(kFeatureCompactMessages) || fits_one_message(offers)) return {};
-  return failed(Code::kUnsupported,
-                fmt::format("the coordinator is too old for more than {} offers or {} bytes per "
-                            "round; upgrade it",
-                            limits::kMessageOffers, limits::kMessageOfferBytes));
+  for (const Answer& one : offers) bytes += offer_size(one.key, one.offer);
+  if (offers.size() <= limits::kOffersPerAgent && bytes <= limits::kOfferBytes) return {};
+  return failed(Code::kRejected,
+                fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
+                            "sync fewer keys per round",
+                            offers.size(), bytes, limits::kOffersPerAgent, limits::kOfferBytes));
 }
 
 Status check_base(const OfferCommand& offer) {
@@ -62,19 +52,6 @@ Status check_reported(const OfferCommand& offer) {
   if (!offer.invalid.empty()) return failed(Code::kRejected, offer.invalid);
   const Status valid = offer.value ? check_offer(offer.key, *offer.value, offer.hints) : Status();
   return valid ? check_base(offer) : valid;
-}
-
-// An older coordinator sees only the base version, so the agent's own result must count as that.
-void drop_basis(Answer& answer, const Replica& replica, const AgentId& agent) {
-  Offer& offer = answer.offer;
-  const RecordPtr held = replica.find(answer.key);
-  if (held && offer.basis.source != OfferBasis::Source::kExplicit) {
-    const auto winner = held->metadata.find(kOfferedBy);
-    if (held->writer.agent == agent ||
-        (winner != held->metadata.end() && winner->second == agent.value()))
-      offer.based_on = held->version;
-  }
-  offer.basis = {};
 }
 
 bool asks_for(const StateRequest& request, const Key& key) {
@@ -250,7 +227,6 @@ void RoundResponder::handle(const StateRequest& request) {
   }
   if (asked_.size() == limits::kOpenRounds) asked_.pop_front();
   asked_.push_back({.request = request, .asked_at = step_.now()});
-  if (request.hlc == Hlc{}) asked_.back().request.hlc = step_.timestamp();  // older coordinator
   ask_application(asked_.back(), request);
 }
 
@@ -260,7 +236,7 @@ void RoundResponder::report_failure(const AskedRound& asked) {
 }
 
 void RoundResponder::send_failure(RoundId round) {
-  if (!link_.welcomed() || !link_.supports(kFeatureFailedHandlers)) return;
+  if (!link_.welcomed()) return;
   StateResponse response{link_.session(), round, AnswerKind::kBehind, {}};
   response.handler_failed = true;
   link_.send(make_message(std::move(response)));
@@ -375,16 +351,13 @@ std::vector<Answer> RoundResponder::offers_for(const StateRequest& request,
 void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   std::vector<Answer> answers = offers_for(request, asked);
   // Sending only a part would let the round report success.
-  if (const Status fits = check_answer(answers, link_); !fits) {
+  if (const Status fits = check_answer(answers); !fits) {
     step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
     return send_failure(request.round);
   }
   note_answered(request, answers.size());
-  if (!link_.supports(kFeatureOfferBases))
-    for (Answer& answer : answers) drop_basis(answer, follower_.replica(), step_.options().agent);
   // Only the replies of a handler tend to repeat.
-  const bool as_delta =
-      link_.supports(kFeatureCompactMessages) && (asked != nullptr || !fits_one_message(answers));
+  const bool as_delta = asked != nullptr || !fits_one_message(answers);
 
   // Pending writes go first on the same connection, so that the round sees them as commits.
   submitter_.submit();
@@ -409,8 +382,6 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
     SentAnswerPtr sent = sender_.send(request, std::move(response));
     if (asked != nullptr) asked->note_sent(std::move(sent));
   } else {
-    for (Answer& answer : response.answers)
-      if (asked != nullptr && answer.offer.hlc == Hlc{}) answer.offer.hlc = asked->request.hlc;
     link_.send(make_message(std::move(response)));
   }
   link_.note_head(request.head);

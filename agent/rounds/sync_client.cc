@@ -42,10 +42,6 @@ void SyncClient::send(OpenSync& sync) {
   sync.resend_at = step_.in_about(kSyncResendMillis);
   if (!link_.attached()) return;
   const SyncCommand& command = sync.command;
-  if (unsupported(command)) {
-    sync.deadline = step_.now();
-    return;
-  }
   if (std::exchange(sync.sent_in, link_.session()) != link_.session())
     sync.deadline =
         step_.in(report_wait_millis(command.timeout_millis, link_.welcome().longest_round_millis));
@@ -91,11 +87,6 @@ Instant SyncClient::next_wake() const {
 
 void SyncClient::tick() {
   std::erase_if(open_, [this](OpenSync& sync) {
-    if (unsupported(sync.command)) {
-      step_.fail(sync.command.request,
-                 {Code::kUnsupported, "the coordinator is too old for min_offers; upgrade it"});
-      return true;
-    }
     if (step_.now() >= sync.deadline) {
       step_.fail(sync.command.request,
                  {Code::kTimeout, "the sync request timed out waiting for the coordinator"});

@@ -34,9 +34,6 @@ class SyncClient final : public Component {
   };
 
   [[nodiscard]] Status check(const SyncCommand& command) const;
-  [[nodiscard]] bool unsupported(const SyncCommand& command) const {
-    return command.min_offers > 0 && link_.lacks(kFeatureMinOffers);
-  }
   void send(OpenSync& sync);
   // False if the request is not open.
   bool close(RequestId request);

@@ -84,8 +84,6 @@ Status TreeService::read(const TreeCommand& command) {
 
 Status TreeService::edit(const TreeCommand& command) {
   if (Status allowed = link_.check_can_write(); !allowed) return allowed;
-  if (link_.lacks(kFeatureTrees))
-    return failed(Code::kUnsupported, "the coordinator is too old for trees; upgrade it");
   // A refused write can leave the view before its outcome arrives, which the index does not notice.
   if (const auto* change = std::get_if<tree::NodeUpdate>(&command.call->action)) {
     for (const tree::Field field : {tree::Field::kText, tree::Field::kMeta})

@@ -123,9 +123,6 @@ void WaitClient::tick() {
 
 void WaitClient::finish() {
   if (!link_.attached()) return;
-  if (link_.lacks(kFeatureTeams))
-    return on_ended({Code::kUnsupported,
-                     "the coordinator is too old to wait for messages or tasks; upgrade it"});
   for (auto& [request, wait] : waits_) {
     const bool was_behind = wait.after_write.has_value();
     if (awaits_write(wait) || step_.now() < wait.send_at) continue;

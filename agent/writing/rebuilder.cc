@@ -132,9 +132,7 @@ void Rebuilder::Pass::run(const std::vector<Refusal>& refusals) {
 Rebuilder::Pass::KeyState& Rebuilder::Pass::track(const Key& key, const Pending& refused) {
   const auto [slot, fresh] = keys_.try_emplace(key);
   KeyState& state = slot->second;
-  // An older coordinator may have applied the later writes already.
-  if (!fresh || owner_.link_.lacks(kFeatureRebuilding) || !owner_.rebuildable_.contains(key))
-    return state;
+  if (!fresh || !owner_.rebuildable_.contains(key)) return state;
   Outbox& outbox = owner_.outbox_;
   const Outbox::Place place = outbox.place_of(refused);
   std::vector<Pending*> writes = outbox.writes_of(key);

@@ -9,7 +9,6 @@
 #include "agent/reading/view.h"
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
-#include "crdt/extensions.h"
 #include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
 #include "protocol/keyspace.h"
@@ -43,33 +42,6 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   for (Entry& entry : mutation.entries)
     if (entry.key.value().starts_with(kVoteKeys)) add_proposal_terms(replica, entry);
   sign_puts(options.sign, options.swarm, options.agent, mutation);
-}
-
-Outcome unsupported_dependencies(const Mutation& mutation, const Outcome& refusal) {
-  Outcome outcome;
-  outcome.code = Code::kRejected;
-  outcome.revision = refusal.revision;
-  outcome.key = refusal.key;
-  outcome.text = kDependenciesUnsupported;
-  outcome.returned = returned_value(mutation.entries, refusal.key);
-  return outcome;
-}
-
-// An older coordinator drops a whole message with an empty write as malformed, and answers none of
-// its writes. It refuses a write to a claim's record in the ordinary way.
-void replace_empty_writes(std::vector<Entry>& entries) {
-  for (std::size_t i = 0; i < entries.size(); ++i)
-    if (is_empty_write(entries[i].op))
-      entries[i] = {Key(fmt::format("{}{}", kClaimKeys, i)), {}, DeleteOp{}, {}};
-}
-
-Outcome unsupported_empty_write(const Mutation& mutation, const Outcome& refusal) {
-  Outcome outcome;
-  outcome.code = Code::kRejected;
-  outcome.revision = refusal.revision;
-  outcome.key = std::ranges::find_if(mutation.entries, is_empty_write, &Entry::op)->key;
-  outcome.text = "the coordinator is too old for empty writes; upgrade it";
-  return outcome;
 }
 
 // A conditional edit is not parked, and the coordinator hands back at most one of its fields.
@@ -216,7 +188,7 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
   submit.session = link_.session();
   submit.epoch = link_.epoch();
   submit.confirmed = outbox_.confirmed();
-  submit.compact = link_.supports(kFeatureCompactMessages);
+  submit.compact = true;
   submit.mutations.reserve(batch.size());
   for (Pending* pending : batch) {
     pending->sent = true;
@@ -226,26 +198,10 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
   link_.send(make_message(std::move(submit)));
 }
 
-bool Submitter::is_unsupported(const Pending& pending) const {
-  return link_.lacks(kFeatureDependencies) && has_dependencies(pending.mutation.entries);
-}
-
-bool Submitter::is_unsupported_empty(const Pending& pending) const {
-  return link_.lacks(kFeatureEmptyWrites) &&
-         std::ranges::any_of(pending.mutation.entries, is_empty_write, &Entry::op);
-}
-
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
-  if (is_unsupported_empty(pending)) {
-    replace_empty_writes(mutation.entries);
-    mutation.kind = MutationKind::kPlain;
-  }
   if (pending.intent.superseded) mutation.kind = MutationKind::kWithdrawn;
-  // A write that was queued offline can meet a coordinator that cannot check its dependencies.
-  if (mutation.kind == MutationKind::kWithdrawn || is_unsupported(pending))
-    make_unsatisfiable(mutation);
-  if (!link_.supports(kFeatureRebuilding)) mutation.kind = MutationKind::kPlain;
+  if (mutation.kind == MutationKind::kWithdrawn) make_unsatisfiable(mutation);
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
   // waited offline keeps its old context.
@@ -253,7 +209,7 @@ Mutation Submitter::outgoing(const Pending& pending) {
     for (std::size_t i = 0; i < pending.blind.size(); ++i)
       if (pending.blind[i]) mutation.entries[i].seen = kSeenEverything;
   const Key& key = pending.mutation.entries.front().key;
-  if (!tree::is_tree_key(key) || !link_.supports(kFeatureTrees)) return mutation;
+  if (!tree::is_tree_key(key)) return mutation;
   // Only the first attempt is packed, so any resend also covers a base that the coordinator lacks.
   const Outbox::Place place = outbox_.place_of(pending);
   if (place <= packed_through_) return mutation;
@@ -299,10 +255,6 @@ void Submitter::handle(const SubmitResult& result) {
     if (outcome.final() || outcome.code == Code::kDuplicate) {
       if (pending->withdrawn() && outcome.final() && outcome.code != Code::kCommitted)
         settle(*pending, withdrawn_outcome(*pending, outcome));
-      else if (is_claim_key(outcome.key.value()) && is_unsupported_empty(*pending))
-        settle(*pending, unsupported_empty_write(pending->mutation, outcome));
-      else if (outcome.conflict == ConflictKind::kVersionMismatch && is_unsupported(*pending))
-        settle(*pending, unsupported_dependencies(pending->mutation, outcome));
       else
         settle(*pending, outcome);
       Seq& answered = answered_in_session_[one.incarnation];

@@ -22,9 +22,6 @@
 
 namespace waggle::agent_core {
 
-inline constexpr std::string_view kDependenciesUnsupported =
-    "the coordinator is too old for writes with dependencies; upgrade it";
-
 class Submitter final : public Component {
  public:
   Submitter(Step& step, SessionLink& link, Follower& follower, ClaimClient& claims, Outbox& outbox);
@@ -71,8 +68,6 @@ class Submitter final : public Component {
 
   void probe_for_gap();
   void send_batch(const std::vector<Pending*>& batch);
-  [[nodiscard]] bool is_unsupported(const Pending& pending) const;
-  [[nodiscard]] bool is_unsupported_empty(const Pending& pending) const;
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
   [[nodiscard]] static bool counts_as_committed(const Pending& pending, const Outcome& outcome);

@@ -6,8 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "crdt/extensions.h"
-#include "crdt/reclaim.h"
 #include "features/claims/claim_record.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
@@ -102,22 +100,12 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
 Status WriteClient::check(const std::vector<Entry>& entries) const {
   if (Status allowed = link_.check_can_write(); !allowed) return allowed;
   if (Status valid = check_entries(entries); !valid) return valid;
-  if (link_.lacks(kFeatureDependencies) && has_dependencies(entries))
-    return failed(Code::kUnsupported, std::string(kDependenciesUnsupported));
   for (const Entry& entry : entries) {
     if (is_claim_key(entry.key.value()))
       return failed(
           Code::kRejected,
           fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
-    if (reclaims_reserve(entry.op) && link_.lacks(kFeatureWholeObjects))
-      return failed(Code::kUnsupported,
-                    "the coordinator is too old to reclaim a reserve; upgrade it");
-    if (link_.lacks(kFeatureTeams) && uses_extensions(entry.op))
-      return failed(Code::kUnsupported,
-                    "the coordinator is too old for decimal amounts and long elements; upgrade it");
-    if (link_.lacks(kFeatureEmptyWrites) && is_empty_write(entry.op))
-      return failed(Code::kUnsupported, "the coordinator is too old for empty writes; upgrade it");
     if (!needs_current_value(entry)) continue;
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }
@@ -192,17 +180,13 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
     if (const RecordPtr held = replica.find(entry.key))
       (void)step_.hlc().observe(std::max(held->hlc, held->stamp()), step_.wall_millis());
   }
-  const Revision oldest = context.seen;
-  const bool edits_ahead = std::ranges::any_of(
-      mutation.entries, [&](const Entry& one) { return is_edit(one.op) && one.seen > oldest; });
-  if ((edits_in_this_history && (older_history || !unknown.empty())) ||
-      (edits_ahead && link_.lacks(kFeatureEntrySeen)))
+  if (edits_in_this_history && (older_history || !unknown.empty()))
     return failed(Code::kUnavailable,
                   "the group's keys were read at revisions that cannot be combined; read them "
                   "again and retry");
   if (older_history) {
     context.epoch = older_history->epoch;
-    context.seen = std::min(oldest, older_history->revision);
+    context.seen = std::min(context.seen, older_history->revision);
   } else if (behind) {
     context.heard = replica.cursor().revision;
   }

@@ -47,8 +47,7 @@ Expected<SentMessage> Mailbox::send(MessageDraft message, std::chrono::milliseco
   const Expected<WriteResult> written = agent_.commit(group_with(*std::move(entry)), timeout);
   if (Expected<void> stored = outcome_of(written); !stored)
     return std::unexpected(std::move(stored.error()));
-  return SentMessage{std::move(message.id),
-                     recipient_count(written->recipients, written->changed, written->text)};
+  return SentMessage{std::move(message.id), recipient_count(written->recipients, written->changed)};
 }
 
 Expected<WriteTicket> Mailbox::post(const MessageDraft& message) {
@@ -131,7 +130,7 @@ Expected<std::uint64_t> StateSynchronizer::broadcast_message(const std::string& 
     if (!outcome) return std::unexpected(outcome.error());
     if (Expected<void> stored = outcome_of(to_result(*outcome)); !stored)
       return std::unexpected(std::move(stored.error()));
-    recipients += recipient_count(outcome->recipients, outcome->changed, outcome->text);
+    recipients += recipient_count(outcome->recipients, outcome->changed);
   }
   return recipients;
 }

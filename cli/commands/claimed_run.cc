@@ -108,16 +108,14 @@ int LeavesLine::exit_code() const {
 }
 
 void LeavesLine::give_back(ClaimRequest request, const Result<ClaimResult>& result) {
-  // The client has withdrawn the request. Asking again could leave a second grant behind.
-  if (!result && (client_.welcome().features & kFeatureWorkerLifeCycle) != 0) return;
+  // Without a result, the client has withdrawn the request.
+  if (!result || result->code != Code::kCommitted) return;
   request.wait_millis = 0;
-  const auto taken = result ? result : client_.claim(request, kGiveBackMillis);
-  if (!taken || taken->code != Code::kCommitted) return;
   request.verb = ClaimVerb::kRelease;
   request.request = RequestId();
-  request.checkpoint = taken->checkpoint;
-  request.pattern = taken->pattern;
-  request.token = taken->token;
+  request.checkpoint = result->checkpoint;
+  request.pattern = result->pattern;
+  request.token = result->token;
   request.ttl_millis = 0;
   if (const auto released = client_.claim(request, kGiveBackMillis); !released)
     say(fmt::format("cannot release the claim, so it stays until it expires: {}",

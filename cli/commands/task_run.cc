@@ -97,11 +97,6 @@ class TaskWorker {
     Clock::time_point deadline = Clock::time_point::max();
   };
 
-  // An older coordinator stores neither a failure's output nor the token of a report.
-  [[nodiscard]] bool knows_life_cycle() const {
-    return (client_.welcome().features & kFeatureWorkerLifeCycle) != 0;
-  }
-
   bool reserve_task() {
     return !line_.arguments.has("count") || tally_.reserved++ < line_.arguments.natural("count");
   }
@@ -197,7 +192,6 @@ class TaskWorker {
   }
 
   std::string_view report_failure(int code, std::string_view output) {
-    if (!knows_life_cycle()) output = {};
     const std::string why = fmt::format("the command ended with exit code {}", code);
     return report_exit(*task_failed_report(why, true, std::nullopt, output));
   }
@@ -309,14 +303,7 @@ class TaskWorker {
   // The task's state, if this attempt was the last to change it.
   [[nodiscard]] std::optional<TaskState> own_report(const Result<Task>& current) const {
     if (!current || current->state == TaskState::kCancelled) return std::nullopt;
-    if (knows_life_cycle())
-      return current->reported_under == run_.token() ? std::optional(current->state) : std::nullopt;
-    const bool own =
-        current->state == TaskState::kDone
-            ? current->attempts == attempt_.earlier_failures && current->ended_by == name_
-            : current->attempts == attempt_.earlier_failures + 1 && !current->failures.empty() &&
-                  current->failures.back().by == name_;
-    return own ? std::optional(current->state) : std::nullopt;
+    return current->reported_under == run_.token() ? std::optional(current->state) : std::nullopt;
   }
 
   // Writes to standard error, because standard output belongs to the command.

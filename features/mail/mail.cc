@@ -17,8 +17,6 @@
 namespace waggle {
 namespace {
 
-constexpr std::string_view kDeliveredTo = "delivered to ";
-
 Entry guarded_entry(Key key, Op op, Metadata metadata = {}) {
   return {std::move(key), ExpectVersion{Revision(limits::kNumberMax)}, std::move(op),
           std::move(metadata)};
@@ -161,25 +159,15 @@ Result<Entry> forget_entry(const AgentId& agent) {
   return guarded_entry(profile_key(*name), DeleteOp{});
 }
 
-bool lacks_mail_support(const Outcome& outcome) {
-  return outcome.conflict == ConflictKind::kVersionMismatch &&
-         is_mail_or_profile_key(outcome.key.value());
-}
-
 void report_delivery(Outcome& outcome, std::size_t recipients, std::string_view remark) {
   static_assert(limits::kMailboxes + limits::kSessions <= UINT16_MAX);
   outcome.recipients = static_cast<std::uint16_t>(recipients);
-  outcome.text = fmt::format("{}{} agent{}{}{}", kDeliveredTo, recipients,
-                             recipients == 1 ? "" : "s", remark.empty() ? "" : "; ", remark);
+  outcome.text = fmt::format("delivered to {} agent{}{}{}", recipients, recipients == 1 ? "" : "s",
+                             remark.empty() ? "" : "; ", remark);
 }
 
-std::uint64_t recipient_count(std::uint64_t recipients, bool changed, std::string_view text) {
-  if (recipients > 0) return recipients;
-  std::uint64_t count = changed ? 1 : 0;
-  // A 0.2.0 coordinator sends only the text.
-  if (text.starts_with(kDeliveredTo))
-    std::from_chars(text.data() + kDeliveredTo.size(), text.data() + text.size(), count);
-  return count;
+std::uint64_t recipient_count(std::uint64_t recipients, bool changed) {
+  return recipients == 0 && changed ? 1 : recipients;
 }
 
 Metadata to_metadata(const StoredMessage& message) {

@@ -64,15 +64,10 @@ struct Recipients {
 [[nodiscard]] Result<Entry> describe_entry(const AgentId& agent, std::string changes_json);
 [[nodiscard]] Result<Entry> forget_entry(const AgentId& agent);
 
-// An older coordinator would store these writes as ordinary, public keys. They carry a condition
-// that it always refuses, and this recognizes that refusal.
-[[nodiscard]] bool lacks_mail_support(const Outcome& outcome);
-
 // Sets the number of recipients, and a text that starts with it, which 0.2.0 clients parse.
 void report_delivery(Outcome& outcome, std::size_t recipients, std::string_view remark);
 // The arguments are fields of the outcome of a sent message.
-[[nodiscard]] std::uint64_t recipient_count(std::uint64_t recipients, bool changed,
-                                            std::string_view text);
+[[nodiscard]] std::uint64_t recipient_count(std::uint64_t recipients, bool changed);
 
 // A message as it is stored.
 struct StoredMessage {

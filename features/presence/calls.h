@@ -21,10 +21,6 @@ inline constexpr Millis kCallTimeout{10'000};
 // The text of a kEnded event that is not an error.
 inline constexpr const char* kWatchExpired = "the watch expired";
 
-[[nodiscard]] inline Error unsupported_error() {
-  return {Code::kUnsupported, "this coordinator does not support presence; upgrade it"};
-}
-
 // Null means that nothing is set.
 using SettingsPtr = std::shared_ptr<const Settings>;
 

@@ -403,15 +403,6 @@ Form form_of(std::string_view item) {
   return item.starts_with(mark_of(Form::kExtended)) ? Form::kExtended : Form::kOriginal;
 }
 
-Status check_form(std::string_view call, Form known) {
-  if (form_of(call) <= known) return {};
-  return failed(Code::kUnsupported,
-                known == Form::kExtended
-                    ? "this coordinator does not support time zones or weekdays; upgrade it"
-                    : "this coordinator does not support context rules, anonymizers, propagation, "
-                      "trails, timetables or predicted updates; upgrade it");
-}
-
 std::string encode(const Call& call) {
   return Encoder::run(call);
 }

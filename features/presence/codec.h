@@ -28,8 +28,6 @@ enum class Form : std::uint8_t {
 };
 [[nodiscard]] Form form_for(std::uint64_t features);
 [[nodiscard]] Form form_of(std::string_view item);
-// Fails with kUnsupported unless a coordinator that reads `known` can read the call.
-[[nodiscard]] Status check_form(std::string_view call, Form known);
 
 // A request or a reply is the concatenation of its encoded items.
 [[nodiscard]] std::string encode(const Call& call);

@@ -42,12 +42,4 @@ struct Response {
   return {request, std::make_shared<const Response>(std::move(response))};
 }
 
-[[nodiscard]] inline Error unsupported_error() {
-  return {Code::kUnsupported, "the coordinator is too old for real-time updates; upgrade it"};
-}
-
-[[nodiscard]] inline Error unsupported_prediction_error() {
-  return {Code::kUnsupported, "the coordinator is too old for predicted updates; upgrade it"};
-}
-
 }  // namespace waggle::realtime

@@ -193,7 +193,7 @@ struct SyncOptions {
   bool dry_run = false;                       // commit nothing and consume no offer
   std::string area = {};  // ask only the agents in this region; see presence::region_name()
   // Waits within the timeout until this many members have offered. Otherwise the outcome is
-  // kNoQuorum, nothing is committed and the offers remain. An older coordinator gives kUnsupported.
+  // kNoQuorum, nothing is committed and the offers remain.
   std::uint32_t min_offers = 0;
 };
 

@@ -13,12 +13,6 @@
 namespace waggle::cli {
 namespace {
 
-Result<QueryResult> query_history(ClientExecutor& executor, Ask ask) {
-  if (const Status supported = require_history(executor); !supported)
-    return std::unexpected(supported.error());
-  return executor.query(std::move(ask));
-}
-
 // True if the revision is certainly part of the swarm's history, given that `version` is and that
 // the revision lies between it and the head. An error if a restore has lost it.
 Result<bool> is_in_history(ClientExecutor& executor, Revision version, Revision revision) {
@@ -50,11 +44,6 @@ std::vector<LogOperation> take_through(std::vector<LogOperation>& operations, Re
 
 }  // namespace
 
-Status require_history(ClientExecutor& executor) {
-  if ((executor.client().welcome().features & kFeatureHistory) != 0) return {};
-  return failed(Code::kUnsupported, "this coordinator is too old to keep history; upgrade it");
-}
-
 Result<Revision> parse_revision(ClientExecutor& executor, const std::string& text) {
   RequestClient& client = executor.client();
   const Result<Cursor> cursor = client.parse_cursor(text);
@@ -81,7 +70,7 @@ Result<LogExtent> read_log(ClientExecutor& executor, LogQuery query, std::uint64
   std::uint64_t left = limit == 0 ? UINT64_MAX : limit;
   std::vector<LogOperation> pending;
   while (true) {
-    Result<QueryResult> page = query_history(executor, query);
+    Result<QueryResult> page = executor.query(query);
     if (!page) return std::unexpected(page.error());
     if (!query.until) query.until = page->at.revision;
     if (std::exchange(query.from_oldest, false))
@@ -122,7 +111,7 @@ Status each_version_with_shares(ClientExecutor& executor, const std::vector<KeyV
       for (std::size_t i = index;
            i < versions.size() && query.versions.size() < kMaxVersionsPerQuery; ++i)
         if (versions[i].version) query.versions.push_back(versions[i]);
-      const Result<QueryResult> page = query_history(executor, std::move(query));
+      const Result<QueryResult> page = executor.query(std::move(query));
       if (!page) return std::unexpected(page.error());
       if (page->changes.empty())
         return failed(Code::kInternal, "the coordinator returned no versions");

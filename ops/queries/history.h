@@ -12,8 +12,6 @@
 
 namespace waggle::cli {
 
-// Fails with kUnsupported if the coordinator predates history, purges and replacements.
-[[nodiscard]] Status require_history(ClientExecutor& executor);
 // Accepts REVISION or EPOCH@REVISION, and refuses a revision that a restore has undone.
 [[nodiscard]] Result<Revision> parse_revision(ClientExecutor& executor, const std::string& text);
 [[nodiscard]] Json operation_json(const LogOperation& operation);

@@ -9,9 +9,6 @@
 namespace waggle::cli {
 
 Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) {
-  if ((executor.client().welcome().features & kFeatureInspection) == 0)
-    return failed(Code::kUnsupported,
-                  fmt::format("this coordinator does not support '{}'; upgrade it", query.view));
   const Result<QueryResult> result = executor.query(query);
   if (!result) return std::unexpected(result.error());
   Result<Json> document = parse_json(result->document);

@@ -32,8 +32,7 @@ class KeyPage {
         last_(arguments.text("after")) {}
 
   [[nodiscard]] ListQuery next_query() const {
-    // Older coordinators know no escapes, so a '*' in the prefix matches any byte here and add()
-    // filters.
+    // A '*' in the prefix matches any byte here, and add() filters.
     std::string glob = prefix_.substr(0, limits::kKeyBytes - 1);
     std::ranges::replace(glob, '*', '?');
     std::string after = last_;

@@ -24,8 +24,6 @@ namespace {
 Result<std::map<AgentId, Profile>> list_profiles(RequestClient& client,
                                                  const ClientOptions& options) {
   std::map<AgentId, Profile> profiles;
-  // For an older coordinator these are ordinary keys.
-  if ((client.welcome().features & kFeatureTeams) == 0) return profiles;
   const Status read =
       each_record(client, std::string(kProfileKeys) + '*', options, [&](const Change& change) {
         if (std::optional<Profile> profile = profile_of(change.record.get()))

@@ -110,8 +110,7 @@ Result<Reply> call_conflict_resolve(ClientExecutor& executor, const Request& req
   const auto op = settlement_of(arguments, *conflict);
   if (!op) return std::unexpected(op.error());
   Entry entry{conflict->key, {}, *op, {}};
-  if ((executor.client().welcome().features & kFeatureWholeObjects) != 0)
-    entry.metadata[kConflictStateMetadata] = state_of(*conflict);
+  entry.metadata[kConflictStateMetadata] = state_of(*conflict);
   // Do not overwrite a newer value that the conflict does not show.
   if (op->how != Settle::kDismiss) entry.expect = ExpectVersion{parked_version(*conflict)};
   if (arguments.has("if_version"))

@@ -90,13 +90,9 @@ Status build_region_claim(Request& request) {
 
 // Fails only if there is no response; the response itself can be a refusal.
 Result<presence::Response> ask_presence(ClientExecutor& executor, const presence::Call& call) {
-  const std::uint64_t features = executor.client().welcome().features;
-  if ((features & kFeaturePresence) == 0) return std::unexpected(presence::unsupported_error());
-  std::string bytes = presence::encode(call);
-  if (const Status readable = presence::check_form(bytes, presence::form_for(features)); !readable)
-    return std::unexpected(readable.error());
-  const Result<std::string> payload = executor.client().ask_presence(
-      {{}, {}, presence::writes_in(call), std::move(bytes)}, executor.options().timeout_millis);
+  const Result<std::string> payload =
+      executor.client().ask_presence({{}, {}, presence::writes_in(call), presence::encode(call)},
+                                     executor.options().timeout_millis);
   if (!payload) {
     // A swarm that does not exist yet has no entities.
     const auto* query = std::get_if<presence::QueryCall>(&call.what);

@@ -85,10 +85,6 @@ Status build_update(Request& request) {
 
 Result<realtime::UpdateReply> ask_realtime(ClientExecutor& executor, const std::string& category,
                                            const realtime::Update& update) {
-  if ((executor.client().welcome().features & kFeatureRealtime) == 0)
-    return std::unexpected(realtime::unsupported_error());
-  if (update.predicted && (executor.client().welcome().features & kFeatureRealtimePredictions) == 0)
-    return std::unexpected(realtime::unsupported_prediction_error());
   std::uint64_t sequence = 0;
   const auto make_packet = [&](std::uint64_t number) {
     sequence = number;

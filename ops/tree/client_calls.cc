@@ -117,8 +117,6 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
 
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
   const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
-  if ((executor.client().welcome().features & kFeatureTrees) == 0)
-    return failed(Code::kUnsupported, "the coordinator is too old for trees; upgrade it");
   tree::Index index(call.tree);
   TreeLoader loader(executor, index);
   // The first write creates a missing swarm.

@@ -390,21 +390,6 @@ BOOST_AUTO_TEST_CASE(offers_are_bounded_and_a_withdrawn_one_makes_room) {
   BOOST_TEST(offered("k0")->offer.value.bytes == "another value");
 }
 
-BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_no_part_of_an_answer_that_is_too_large_for_it) {
-  Bench bench;
-  bench.features &= ~kFeatureCompactMessages;
-  bench.attach();
-  for (std::size_t n = 0; n <= limits::kMessageOffers; ++n)
-    bench.offer(1, "k" + std::to_string(n), "v");
-  StateRequest request = request_of_round_4();
-  request.all = true;
-  bench.hear(request);
-  const auto* const response = bench.up<StateResponse>();
-  BOOST_TEST((response != nullptr && response->handler_failed && response->answers.empty()));
-  BOOST_REQUIRE(bench.told<Alarm>() != nullptr);
-  BOOST_TEST(bench.told<Alarm>()->text.contains("the coordinator is too old"));
-}
-
 BOOST_AUTO_TEST_CASE(offers_full_of_bytes_are_overloaded_until_one_is_settled) {
   Bench bench;
   bench.attach();

@@ -26,10 +26,7 @@ BOOST_AUTO_TEST_SUITE(own_claims)
 constexpr std::int64_t kTtl = 9'000;
 
 struct Holder : BoundsBench {
-  explicit Holder(std::uint64_t supported = kFeatures) {
-    features = supported;
-    attach();
-  }
+  Holder() { attach(); }
 
   // The process of this agent, as its hello names it.
   [[nodiscard]] Claimant self() const { return {AgentId("a"), core.outbox().incarnation()}; }
@@ -784,17 +781,15 @@ BOOST_AUTO_TEST_CASE(a_chained_request_has_its_whole_time_after_a_slow_report) {
   BOOST_TEST(!bench.core.claims().idle());
 }
 
-BOOST_AUTO_TEST_CASE(a_request_for_a_task_waits_for_other_writes_and_at_an_older_coordinator) {
-  for (const bool older : {false, true}) {
-    Holder bench(older ? kFeatures & ~kFeatureChainedTakes : kFeatures);
-    bench.hold("~task/t", 5);
-    if (!older) bench.put({"plain"});
-    bench.put({"~task/t"});
-    bench.ask(ClaimVerb::kTake, "~task/*");
-    BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
-    bench.refuse_writes();
-    BOOST_TEST(bench.up<ClaimRequest>() != nullptr);
-  }
+BOOST_AUTO_TEST_CASE(a_request_for_a_task_waits_for_other_writes) {
+  Holder bench;
+  bench.hold("~task/t", 5);
+  bench.put({"plain"});
+  bench.put({"~task/t"});
+  bench.ask(ClaimVerb::kTake, "~task/*");
+  BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+  bench.refuse_writes();
+  BOOST_TEST(bench.up<ClaimRequest>() != nullptr);
 }
 
 BOOST_AUTO_TEST_CASE(what_can_be_seen_to_be_wrong_is_refused_at_once) {

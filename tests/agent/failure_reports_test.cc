@@ -14,8 +14,7 @@ BOOST_AUTO_TEST_SUITE(failure_reports)
 
 // An agent whose state-request handler has just failed.
 struct FailedHandler : BoundsBench {
-  explicit FailedHandler(std::uint64_t coordinator_features) : BoundsBench({}, with_handler()) {
-    features = coordinator_features;
+  FailedHandler() : BoundsBench({}, with_handler()) {
     attach();
     ask();
     BOOST_REQUIRE(told<StateRequested>() != nullptr);
@@ -44,18 +43,10 @@ struct FailedHandler : BoundsBench {
 };
 
 BOOST_AUTO_TEST_CASE(a_failed_handler_is_reported_whenever_its_round_asks) {
-  FailedHandler bench(kFeatures);
+  FailedHandler bench;
   BOOST_TEST(bench.reported());
   bench.ask();
   BOOST_TEST(bench.reported());
-}
-
-// It would take the report for an answer.
-BOOST_AUTO_TEST_CASE(a_failed_handler_is_not_reported_to_an_older_coordinator) {
-  FailedHandler bench(kFeatures & ~kFeatureFailedHandlers);
-  BOOST_TEST(bench.ups<StateResponse>().empty());
-  bench.ask();
-  BOOST_TEST(bench.ups<StateResponse>().empty());
 }
 
 BOOST_AUTO_TEST_CASE(a_goodbye_says_whether_the_program_has_vanished) {

@@ -462,16 +462,6 @@ BOOST_AUTO_TEST_CASE(a_patch_that_was_written_again_is_not_sent_twice_after_a_re
   BOOST_CHECK_EQUAL(restarted.core.outbox().awaited_outcomes(), 2U);
 }
 
-BOOST_AUTO_TEST_CASE(an_older_coordinator_gets_only_plain_mutations) {
-  Application app;
-  app.receive(NoSession{SessionId(1)});
-  app.patch("+");
-  app.features &= ~kFeatureRebuilding;
-  app.receive(app.welcome_to(2, 1));
-  BOOST_REQUIRE(app.up<Submit>() != nullptr);
-  BOOST_CHECK(app.up<Submit>()->mutations.back().kind == MutationKind::kPlain);
-}
-
 BOOST_AUTO_TEST_CASE(a_refused_patch_is_not_applied_after_a_later_put) {
   Application app;
   app.patch("+1");

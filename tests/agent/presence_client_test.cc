@@ -28,8 +28,8 @@ struct ClientBench {
   // The updates that the client sends, such as "a1 a2? ". "?" marks a prediction.
   std::string exchange() {
     std::string sent;
-    for (client.flush(session, form, now, actions); !actions.send.empty();
-         client.flush(session, form, now, actions))
+    for (client.flush(session, now, actions); !actions.send.empty();
+         client.flush(session, now, actions))
       for (const Send& send : std::exchange(actions.send, {}))
         if (const auto* asked = get_if<PresenceRequest>(get_as<SendUp>(send).message.get()))
           sent += answer(*asked);
@@ -69,7 +69,6 @@ struct ClientBench {
   Actions actions;
   Instant now{1'000};
   SessionId session{1};
-  Form form = Form::kAny;
   RequestId request;
   std::uint64_t replies = 0;
 };
@@ -103,26 +102,6 @@ BOOST_AUTO_TEST_CASE(an_entity_that_was_only_predicted_is_restored_until_the_pre
   BOOST_TEST(exchange() == "a1? ");
   BOOST_TEST(restored_after(Millis{499}) == "a1? ");
   BOOST_TEST(restored_after(Millis{1}) == "");
-}
-
-BOOST_AUTO_TEST_CASE(only_the_calls_that_an_older_coordinator_cannot_read_fail) {
-  submit("a", 1, std::make_shared<const Settings>(Settings{.trail = Duration(500)}));
-  BOOST_TEST(exchange() == "a1 ");
-  actions.deliver.clear();
-  form = Form::kOriginal;
-  BOOST_TEST(restored_after(Millis{1}) == "");
-  BOOST_TEST((get_as<PresenceDelivery>(actions.deliver.at(0)).response->events.at(0).kind ==
-              EventKind::kLost));
-  submit("a", 2);
-  submit("b", 3);
-  BOOST_TEST(exchange() == "b3 ");
-  submit("b", 4, nullptr, Prediction{1, Duration(500)});
-  BOOST_TEST(exchange() == "");
-  std::vector<Code> failures;
-  for (const Delivery& delivery : actions.deliver)
-    if (const auto* failure = get_if<CommandFailed>(&delivery))
-      failures.push_back(failure->error.code);
-  BOOST_TEST((failures == std::vector{Code::kUnsupported, Code::kUnsupported}));
 }
 
 BOOST_AUTO_TEST_CASE(an_entity_is_not_restored_after_its_timetable_has_ended) {
@@ -160,18 +139,9 @@ BOOST_AUTO_TEST_CASE(the_held_move_of_a_blocked_entity_is_neither_sent_nor_resto
   BOOST_TEST(exchange() == "a4? ");
 }
 
-BOOST_AUTO_TEST_CASE(a_rule_in_local_time_fails_closed_with_an_older_coordinator) {
-  form = Form::kExtended;
-  submit("a", 1, with_privacy({.rules = {{.during = {{.from = 1, .time_zone = "UTC"}}}}}));
-  submit("a", 2);
-  submit("b", 3, with_privacy({.rules = {{.during = {{.from = 1}}}}}));
-  BOOST_TEST(exchange() == "b3 ");
-  BOOST_TEST((get_as<CommandFailed>(actions.deliver.at(0)).error.code == Code::kUnsupported));
-}
-
 BOOST_AUTO_TEST_CASE(privacy_that_timed_out_blocks_updates_unless_it_still_took_effect) {
   submit("sent", 1, with_privacy({.precision = 1}));
-  client.flush(session, form, now, actions);
+  client.flush(session, now, actions);
   actions.send.clear();
   submit("unsent", 1, with_privacy({.precision = 1}));
   now = now + kCallTimeout;

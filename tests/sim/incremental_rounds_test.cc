@@ -1,5 +1,5 @@
-// Safety R3. Runs each random script twice: with incremental answers, and with full ones as an
-// older coordinator gets them. Everything that an application can see must be equal.
+// Safety R3. Runs each random script twice: with incremental answers, and with full ones.
+// Everything that an application can see must be equal.
 // The coordinator also compares each slice with a full evaluation (check_rounds).
 
 #include <string>

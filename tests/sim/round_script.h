@@ -73,7 +73,7 @@ inline std::string content_of(const Value& value) {
 }
 
 struct Variation {
-  bool incremental = true;  // false: members answer in full, as an older coordinator needs
+  bool incremental = true;  // false: members answer in full
   bool expiry = true;       // of claims and keys, which a restart delays
   bool restarts = false;    // of the coordinator, directly before calls
   std::optional<IntervalOptions> interval = {};
@@ -163,11 +163,11 @@ class Script {
       entries_sent += response->answers.size();
       if (sender == muted_) return nullptr;
     }
-    const auto* welcome = get_if<Welcome>(message.get());
-    if (welcome == nullptr || variation_.incremental) return message;
-    Welcome older = *welcome;
-    older.features &= ~kFeatureCompactMessages;
-    return make_message(std::move(older));
+    const auto* request = get_if<StateRequest>(message.get());
+    if (request == nullptr || variation_.incremental) return message;
+    StateRequest whole = *request;
+    whole.full = true;
+    return make_message(std::move(whole));
   }
 
   void deliver(std::size_t device, const Delivery& delivery) {
