@@ -54,6 +54,8 @@ void RoundService::on_state_response(const Session& session, const StateResponse
     if (needed) on_unusable_answer(session, *asked, taken.progress);
     return;
   }
+  // A request for a full answer does not call the member's handler again, as a poll must.
+  if (counts && round->lacks_offers()) round->asked_full.erase(session.agent);
   // A refused offer is final and does not count in this round.
   if (counts) {
     if (round->min_offers > 0) forget_refusals(*round, session.agent, taken);
