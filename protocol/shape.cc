@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "crdt/extensions.h"
 #include "protocol/counter_shares.h"
+#include "protocol/keyspace.h"
 #include "protocol/sealed.h"
 
 namespace waggle {
@@ -223,6 +224,12 @@ Status check_context(const Context& context) {
   return {};
 }
 
+bool is_one_object(const std::vector<Entry>& entries) {
+  const std::vector<Key> parts = object_keys(entries.front().key);
+  return std::ranges::all_of(
+      entries, [&](const Entry& entry) { return std::ranges::count(parts, entry.key) > 0; });
+}
+
 }  // namespace
 
 Status check_register(ContentType content, std::string_view bytes) {
@@ -303,6 +310,12 @@ Status check_entry(const Entry& entry) {
                                                      : check_metadata(entry.metadata);
 }
 
+bool exceeds_group(const std::vector<Entry>& entries) {
+  std::size_t size = 0;
+  for (const Entry& entry : entries) size += input_bytes(entry);
+  return entries.size() > 1 && size > limits::kGroupBytes;
+}
+
 Status check_entries(const std::vector<Entry>& entries) {
   if (entries.empty()) return refused("mutation: expected at least one entry, got none");
   if (entries.size() == 1) return check_entry(entries.front());
@@ -322,9 +335,12 @@ Status check_entries(const std::vector<Entry>& entries) {
     keys.push_back(entry.key.value());
   }
   if (Status counted = check_dependency_count(dependencies); !counted) return counted;
-  if (size > limits::kGroupBytes)
+  if (size > limits::kGroupBytes && !is_one_object(entries))
     return refused(fmt::format("group: expected at most {} bytes, got {}; split it",
                                limits::kGroupBytes, size));
+  if (size > limits::kCommitBytes)
+    return refused(fmt::format("a tree node is written in one commit of at most {} bytes, got {}",
+                               limits::kCommitBytes, size));
   std::ranges::sort(keys);
   if (const auto twice = std::ranges::adjacent_find(keys); twice != keys.end())
     return refused(fmt::format("group: key '{}' appears more than once", *twice));

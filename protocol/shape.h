@@ -38,8 +38,10 @@ bool add_metadata(Metadata& metadata, const std::string& name, std::string text)
 // Key (empty iff the operation is a ClearOp), operation, expectation and metadata.
 [[nodiscard]] Status check_entry(const Entry& entry);
 // All entries of one mutation: at least one; of more than one at most limits::kGroupEntries and
-// limits::kGroupBytes, one entry a key; a ClearOp only alone.
+// limits::kGroupBytes (of one tree node, kCommitBytes), one entry a key; a ClearOp only alone.
 [[nodiscard]] Status check_entries(const std::vector<Entry>& entries);
+// True if only a tree node can be this large, and only with kFeatureBases.
+[[nodiscard]] bool exceeds_group(const std::vector<Entry>& entries);
 // check_entries(), and: incarnation not 0, seq 1..limits::kNumberMax, context within its limits and
 // without own writes that come later.
 [[nodiscard]] Status check_mutation(const Mutation& mutation);

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "base/packing.h"
 #include "features/tree/rules.h"
+#include "protocol/shape.h"
 
 namespace waggle::tree {
 namespace {
@@ -39,7 +40,8 @@ Result<std::string> apply_difference(std::string_view difference, const RecordPt
 }  // namespace
 
 std::optional<Entry> pack_write(const std::vector<Entry>& entries, const Record* committed) {
-  if (!std::ranges::all_of(entries, is_plain_field_put)) return std::nullopt;
+  if (!std::ranges::all_of(entries, is_plain_field_put) || exceeds_group(entries))
+    return std::nullopt;
   std::optional<std::string> difference;
   Revision base;
   if (entries.size() == 1) {

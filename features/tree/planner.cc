@@ -116,18 +116,20 @@ Status Planner::operator()(const NewNode& node) {
   if (!place) return std::unexpected(place.error());
   std::string metadata;
   if (!node.metadata.empty()) metadata = to_json(*parse_json_document(node.metadata));
-  // A group holds less than a single value may, so large fields follow on their own.
-  const bool large =
-      !conditional_ && node.content.size() + metadata.size() > limits::kGroupBytes / 2;
+  if (!node.embedding.empty())
+    if (Status chosen = choose_model(node.embedding_options.model, node.embedding.size()); !chosen)
+      return chosen;
   // The coordinator recognizes a creation by this order: text first, place last.
   std::vector<Entry>& group = plan_.writes.emplace_back();
-  group.push_back(put(Field::kText, node.id, large ? std::string() : node.content));
-  if (!metadata.empty() && !large) group.push_back(put(Field::kMeta, node.id, metadata));
+  group.push_back(put(Field::kText, node.id, node.content));
+  if (!metadata.empty()) group.push_back(put(Field::kMeta, node.id, metadata));
   if (!node.type.empty()) group.push_back(put(Field::kType, node.id, node.type));
+  if (!node.embedding.empty()) {
+    group.push_back(put(Field::kVector, node.id, quantize(node.embedding, model_->name)));
+    ++plan_.embeddings_sent;
+  }
   group.push_back(put(Field::kPlace, node.id, encode_place(*place)));
-  if (large) add(put(Field::kText, node.id, node.content));
-  if (large && !metadata.empty()) add(put(Field::kMeta, node.id, metadata));
-  return set_embedding(node.id, node.embedding, node.embedding_options);
+  return {};
 }
 
 Status Planner::operator()(const NodeUpdate& update) {
@@ -302,10 +304,10 @@ Status join_writes(Plan& plan, const Call& call) {
     std::ranges::move(entries, std::back_inserter(group));
   if (group.empty())
     return failed(Code::kRejected, R"(an edit with "depends_on" must write something)");
-  // A creation ends with its place. An update starts with its metadata, which has its own basis.
+  // A creation starts with its text and ends with its place. An update starts with its metadata,
+  // which has its own basis.
   if (std::holds_alternative<NewNode>(call.action))
-    std::ranges::stable_partition(
-        group, [](const Entry& one) { return !is_field(one.key, Field::kPlace); });
+    std::ranges::stable_partition(group, [](const Entry& one) { return is_field(one.key, Field::kText); });
   if (std::holds_alternative<NodeUpdate>(call.action))
     std::ranges::stable_partition(group,
                                   [](const Entry& one) { return is_field(one.key, Field::kMeta); });

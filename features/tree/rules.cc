@@ -101,7 +101,7 @@ Status check_model_change(const Index& index, const Model& model) {
   Status same = check_same_model(*current, model);
   if (same) return same;
   const Slot* const node = index.any_with(Field::kVector);
-  const bool hidden = !node->exists() || index.deleted_at(node) != nullptr;
+  const bool hidden = node->exists() && index.deleted_at(node) != nullptr;
   same.error().text += fmt::format(
       "; to change the model, first remove all {} embeddings, such as that of the {}node '{}'",
       index.count(Field::kVector), hidden ? "deleted " : "", printable(node->id, 64));

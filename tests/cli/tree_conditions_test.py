@@ -64,8 +64,10 @@ class TreeConditions(program.Case):
         for read in self.node("a"), ada.ask(op="node_get", **node):
             self.assertEqual((read["content"], read["type"], read["metadata"]),
                              ("two", "t", {"a": 1, "b": 2}))
-        large = ada.ask(**edit, content="x" * 600_000, type="u")
-        self.assertIn("one atomic write", large["text"])
+        large = ada.ask(op="node_update", **node, content="x" * 600_000, type="u",
+                        depends_on={"alarm": 0})
+        self.assertEqual([self.json("state", "get", f"~tree/notes/{field}/a")["version"]
+                          for field in ("text", "type")], [large["revision"]] * 2)
 
 
 class QueuedEdits(program.Case):

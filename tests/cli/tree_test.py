@@ -74,6 +74,8 @@ class Operations(TreeCase):
         self.tree("create", "b")
         self.tree("create", "a", "--parent", "b", "--file", "-", "--metadata", '{"x":1,"y":2}',
                   "--embedding", "1,2", input=text)
+        self.assertEqual(len({self.json("state", "get", f"~tree/t/{field}/a")["version"]
+                              for field in ("text", "meta", "vector", "place")}), 1)
         self.edit(self.attached_agent("ada"),
                   op("update", "a", content=text + "end", metadata={"x": None}))
         coordinator.end()
@@ -273,7 +275,7 @@ class Conflicts(TreeCase):
         result = self.race([op("embed", "a", embedding=[1, 2], model="one")],
                            [op("create", "d", embedding=[1, 2], model="two")])
         self.assertEqual(result, ("rejected", None))
-        self.assertFalse(self.nodes()["d"]["has_embedding"])
+        self.assertNotIn("d", self.nodes())
 
 
 if __name__ == "__main__":
