@@ -16,6 +16,7 @@
 #include "agent/rounds/sync_client.h"
 #include "agent/tree/tree_service.h"
 #include "agent/waits/wait_client.h"
+#include "agent/writing/refused_work.h"
 #include "agent/writing/updater.h"
 #include "agent/writing/write_client.h"
 #include "protocol/calls/waits.h"
@@ -85,7 +86,7 @@ struct Agent::Parts {
   ClaimClient claims;
   Submitter submitter;
   WriteClient writes;
-  Updater updates;
+  RefusedWork refused;
   RoundResponder rounds;
   SyncClient syncs;
   EphemeralService ephemeral;
@@ -93,8 +94,8 @@ struct Agent::Parts {
   std::unique_ptr<Service> realtime;
   TreeService trees;
   WaitClient waits;
-  const std::array<Service*, 5> services{&ephemeral, presence.get(), realtime.get(), &trees,
-                                         &waits};
+  const std::array<Service*, 6> services{&ephemeral, presence.get(), realtime.get(),
+                                         &trees,     &waits,         &refused};
   bool started = false;
 };
 
@@ -112,7 +113,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
       writes(step, link, *follower, received, claims, outbox, submitter),
-      updates(step, *follower, view, received, outbox, writes),
+      refused(step, outbox, stored.aux),
       rounds(step, link, *follower, view, received, submitter, std::move(stored.aux)),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
@@ -159,12 +160,12 @@ void Agent::Parts::run(const Command& command) {
   if (const auto* write = get_if<WriteCommand>(&command)) {
     writes.write(*write);
   } else if (const auto* update = get_if<UpdateCommand>(&command)) {
-    updates.update(*update);
+    if (Status written = write_update(*update, *follower, view, received, writes); !written)
+      step.fail(update->request, std::move(written.error()));
   } else if (const auto* read = get_if<ReadCommand>(&command)) {
     reader.read(*read);
   } else if (const auto* handed_over = get_if<ReceivedCommand>(&command)) {
     received.note(*handed_over);
-    rounds.note(*handed_over);
     if (handed_over->committed.revision) submitter.note_direct_commit(handed_over->committed);
   } else if (const auto* claim = get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
@@ -193,7 +194,7 @@ void Agent::Parts::run(const Command& command) {
 
 void Agent::Parts::receive(const Message& message) {
   if (const auto* welcome = get_if<Welcome>(&message)) return link.handle(*welcome);
-  if (const auto* refused = get_if<Refused>(&message)) return link.handle(*refused);
+  if (const auto* refusal = get_if<Refused>(&message)) return link.handle(*refusal);
   if (const auto* request = get_if<StateRequest>(&message)) return rounds.handle(*request);
   if (!link.welcomed() || session_of(message) != link.session())
     return step.count("ignored_foreign_session");
@@ -364,6 +365,12 @@ std::vector<Change> Agent::view_all(std::string_view glob) const {
 }
 const EphemeralCopy& Agent::ephemeral_copy() const {
   return parts_->ephemeral_keys;
+}
+const std::deque<KeptRefusal>& Agent::kept_refusals() const {
+  return parts_->refused.kept();
+}
+const ReceivedVersions& Agent::received() const {
+  return parts_->received;
 }
 const OwnClaims& Agent::claims() const {
   return parts_->claims.own();

@@ -7,6 +7,7 @@
 // docs/internals/architecture.md describes them.
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -27,6 +28,10 @@
 
 namespace waggle {
 
+struct KeptRefusal;
+namespace agent_core {
+class ReceivedVersions;
+}
 class Agent final : public Core {
  public:
   Agent(AgentOptions options, AgentState recovered);
@@ -47,6 +52,8 @@ class Agent final : public Core {
   // Every live key of the view that matches the glob, in order.
   [[nodiscard]] std::vector<Change> view_all(std::string_view glob) const;
   [[nodiscard]] const EphemeralCopy& ephemeral_copy() const;
+  [[nodiscard]] const std::deque<KeptRefusal>& kept_refusals() const;
+  [[nodiscard]] const agent_core::ReceivedVersions& received() const;
   [[nodiscard]] const OwnClaims& claims() const;
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const;
   [[nodiscard]] bool caught_up() const;

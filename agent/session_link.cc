@@ -98,6 +98,7 @@ void SessionLink::send_hello() {
   hello.user = options.user;
   hello.device = options.device;
   if (options.interval) hello.features |= interval_features(*options.interval);
+  if (options.stored) hello.features |= kFeatureStoredOutbox;
   if (options.assigned_name) hello.features |= kFeatureAssignedName;
   hello.incarnations = outbox_.incarnations();
   std::erase(hello.incarnations, step_.process());

@@ -64,7 +64,6 @@ class Step {
 
   void add_component(Component& component) { components_.push_back(&component); }
   void add_filter(DeliveryFilter& filter) { filters_.push_back(&filter); }
-  void add_first_filter(DeliveryFilter& filter) { filters_.insert(filters_.begin(), &filter); }
   [[nodiscard]] const std::vector<Component*>& components() const { return components_; }
   // Calls a hook on every component, for example notify(&Component::tick).
   template <typename Hook, typename... Args>

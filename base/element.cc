@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/base64.h"
 #include "base/json/json_document.h"
 #include "base/text.h"
 
@@ -18,6 +19,23 @@ std::string string_in(std::string element) {
   // Other bytes may begin with the tag too, and must come back unchanged.
   if (!json || json->text() == nullptr || string_element(*json->text()) != element) return element;
   return *json->text();
+}
+
+bool is_binary_element(const Json& element) {
+  const Json* base64 = element.find("base64");
+  return base64 != nullptr && base64->text() != nullptr && element.object()->size() == 1;
+}
+
+Json element_json(const std::string& element) {
+  if (std::string text = string_in(element); is_utf8(text)) return text;
+  // Other bytes may begin with the tag too, and must come back unchanged.
+  if (const std::optional<std::string_view> text = object_in(element)) {
+    Result<Json> object = parse_json(*text);
+    if (object && object->object() != nullptr && !is_binary_element(*object) &&
+        to_json(*object) == *text)
+      return *std::move(object);
+  }
+  return Json::object({{"base64", to_base64(element)}});
 }
 
 }  // namespace waggle

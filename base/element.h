@@ -12,6 +12,8 @@
 // string of more than limits::kElementBytes, because released peers accept only tagged long ones.
 namespace waggle {
 
+class Json;
+
 inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
 
 [[nodiscard]] inline std::string object_element(std::string_view canonical_json) {
@@ -29,6 +31,10 @@ inline constexpr std::string_view kObjectElementTag = "\xFFjson:";
 [[nodiscard]] std::string string_element(std::string text);
 // The inverse. Any other element is returned unchanged.
 [[nodiscard]] std::string string_in(std::string element);
+
+// True for an object whose only member is the string "base64", which stands for bytes.
+[[nodiscard]] bool is_binary_element(const Json& element);
+[[nodiscard]] Json element_json(const std::string& element);
 
 // The size limit for an element of this kind.
 [[nodiscard]] inline std::size_t element_limit(std::string_view element) {

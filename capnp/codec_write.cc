@@ -34,16 +34,16 @@ std::vector<MutationResult> read_results(capnp::List<wire::MutationResult>::Read
   std::vector<MutationResult> results;
   results.reserve(count);
   for (const auto from : list) {
-    results.push_back(
-        {Incarnation(from.getIncarnation()), read_seq(from.getSeq()), read(from.getOutcome())});
-    for (std::uint32_t left = from.getFollowers(); left > 0; --left) {
-      MutationResult next = results.back();
-      next.seq = read_seq(next.seq.value() + 1);
-      next.outcome.revision = read_revision(next.outcome.revision.value() + 1);
-      if (!continues_run(results.back().outcome, 1, next.outcome))
+    MutationResult run{Incarnation(from.getIncarnation()), read_seq(from.getSeq()),
+                       read(from.getOutcome()), from.getFollowers()};
+    if (run.followers > 0) {
+      Outcome last = run.outcome;
+      last.revision = read_revision(last.revision.value() + run.followers);
+      (void)read_seq(run.seq.value() + run.followers);
+      if (!continues_run(run.outcome, run.followers, last))
         refuse("result: expected followers only after a plain commit");
-      results.push_back(std::move(next));
     }
+    expand_run(std::move(run), results);
   }
   return results;
 }

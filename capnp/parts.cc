@@ -166,6 +166,11 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   if (entry.signature) to.setSignature(data_of(*entry.signature));
   to.setSawAbsent(entry.saw_absent);
   to.setSeen(entry.seen.value());
+  to.setCountedAt(entry.base.counted_at.value());
+  to.setOwnPut(entry.base.own_put.value());
+  to.setOnline(entry.base.online);
+  to.setOverrules(entry.base.overrules);
+  to.setOfDocument(entry.base.of_document);
 }
 
 // Without its checks, which Mutation makes for all entries together.
@@ -180,7 +185,9 @@ Entry read_entry(wire::Entry::Reader from) {
                                                      from.getSignature(), "signature"))
                                                : std::nullopt,
               .saw_absent = from.getSawAbsent(),
-              .seen = read_revision(from.getSeen())};
+              .seen = read_revision(from.getSeen()),
+              .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()),
+                       from.getOnline(), from.getOverrules(), from.getOfDocument()}};
   if (from.getExpect().isConditions()) {
     ByteReader in("conditions", view_of(from.getExpect().getConditions()));
     read_conditions(in, entry);

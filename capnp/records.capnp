@@ -62,6 +62,7 @@ struct Intent {
   superseded @4 :Bool;
   leftViewIncarnation @5 :UInt64;
   leftViewSeq @6 :UInt64;
+  replaced @7 :UInt64;
 }
 
 struct StoreRow {
@@ -113,6 +114,8 @@ struct WriterRow {
   beyondHeard @4 :UInt64;
   usedWallMillis @5 :Int64;
   refused @6 :List(RefusedWrite);
+  retired @7 :Bool;
+  lastRefused @8 :UInt64;
 }
 
 struct RefusedWrite {

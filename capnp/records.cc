@@ -84,6 +84,7 @@ void write_intent(wire::Intent::Builder to, const Intent& intent) {
   to.setSuperseded(intent.superseded);
   to.setLeftViewIncarnation(intent.left_view.incarnation.value());
   to.setLeftViewSeq(intent.left_view.seq.value());
+  to.setReplaced(intent.replaced);
 }
 
 Intent read_intent(wire::Intent::Reader from) {
@@ -93,7 +94,8 @@ Intent read_intent(wire::Intent::Reader from) {
           .expected_unchanged = from.getExpectedUnchanged(),
           .superseded = from.getSuperseded(),
           .left_view = {Incarnation(from.getLeftViewIncarnation()),
-                        codec::read_seq(from.getLeftViewSeq())}};
+                        codec::read_seq(from.getLeftViewSeq())},
+          .replaced = from.getReplaced()};
 }
 
 // fill(Stored builder) writes its one member.
@@ -234,6 +236,8 @@ std::string encode_stored(const WriterRow& row) {
     to.setThrough(row.through.value());
     to.setBeyondHeard(row.beyond_heard.value());
     to.setUsedWallMillis(row.used_wall_millis);
+    to.setRetired(row.retired);
+    to.setLastRefused(row.last_refused.value());
     codec::write_list(
         row.refused, [&](unsigned size) { return to.initRefused(size); }, write_refused);
   });
@@ -250,7 +254,9 @@ Result<WriterRow> decode_stored<WriterRow>(std::string_view bytes) {
                      .beyond_heard = read_beyond(from.getBeyondHeard()),
                      .used_wall_millis = codec::read_wall(from.getUsedWallMillis()),
                      .refused = codec::read_list(from.getRefused(), kRefusedWritesMax,
-                                                 "refused writes", read_refused)};
+                                                 "refused writes", read_refused),
+                     .retired = from.getRetired(),
+                     .last_refused = codec::read_seq(from.getLastRefused())};
   });
 }
 

@@ -214,6 +214,12 @@ struct Entry {
   signature @15 :Data;  # of a put: 64 bytes, protocol/signature.h; null: none
   sawAbsent @16 :Bool;
   seen @17 :UInt64;
+  # BaseDetails, in protocol/mutation.h.
+  countedAt @19 :UInt64;
+  ownPut @20 :UInt64;
+  online @21 :Bool;
+  overrules @22 :Bool;
+  ofDocument @23 :Bool;
 }
 
 struct Mutation {

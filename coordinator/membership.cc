@@ -94,6 +94,10 @@ Lineage announced_lineage(const SwarmRow* row, Revision base) {
   return lineage;
 }
 
+bool stores_outbox(const Session& session) {
+  return (session.features & kFeatureStoredOutbox) != 0;
+}
+
 }  // namespace
 
 void Membership::on_hello(const Received& received, const Hello& hello) {
@@ -419,7 +423,8 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
     // submit can overtake a heartbeat, so those used in this session are always kept.
     std::vector<Incarnation> kept = beat.incarnations;
     kept.insert(kept.end(), session.submitted.begin(), session.submitted.end());
-    for (const Incarnation gone : swarm->ledger.writers().retire_others(session.agent, kept, rows))
+    for (const Incarnation gone :
+         swarm->ledger.writers().retire_others(session.agent, kept, rows, stores_outbox(session)))
       session.retired.insert(gone);
     session.wrote_all = beat.incarnations.empty();
   }
@@ -448,7 +453,9 @@ void Membership::on_bye(Session& session, const Bye& bye) {
   if (Swarm* swarm = swarms_.find(session.swarm))
     swarm->notify(&SwarmService::on_withdrawn, session, RequestId());
   if (session.wrote_all)
-    swarms_.find(session.swarm)->ledger.writers().retire_others(session.agent, {}, step_.rows());
+    swarms_.find(session.swarm)
+        ->ledger.writers()
+        .retire_others(session.agent, {}, step_.rows(), stores_outbox(session));
   step_.sessions().close(session.id);
 }
 

@@ -36,6 +36,14 @@ bool has_long_element(const Op& op) {
          std::ranges::any_of(edit->edits, in, &SequenceEdit::inserted);
 }
 
+// True if the operation has a fraction or a long element.
+bool uses_extensions(const Op& op) {
+  if (const auto* field = std::get_if<FieldOp>(&op)) return uses_extensions(field->op->op);
+  if (const auto* incr = std::get_if<IncrOp>(&op)) return !incr->amount.is_whole();
+  if (const auto* escrow = std::get_if<EscrowOp>(&op)) return !escrow->amount.is_whole();
+  return has_long_element(op) || replaces_with(op, has_extension);
+}
+
 }  // namespace
 
 std::optional<Amount> decimal_total(const Value& value) {
@@ -57,13 +65,6 @@ std::optional<Amount> decimal_total(const Value& value) {
                              },
                              [](const auto&) { return Total(); }},
                     value);
-}
-
-bool uses_extensions(const Op& op) {
-  if (const auto* field = std::get_if<FieldOp>(&op)) return uses_extensions(field->op->op);
-  if (const auto* incr = std::get_if<IncrOp>(&op)) return !incr->amount.is_whole();
-  if (const auto* escrow = std::get_if<EscrowOp>(&op)) return !escrow->amount.is_whole();
-  return has_long_element(op) || replaces_with(op, has_extension);
 }
 
 bool is_empty_edit(const EditOp& op) {

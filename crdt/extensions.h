@@ -14,9 +14,6 @@ namespace waggle {
 // key as a JSON register with this number.
 [[nodiscard]] std::optional<Amount> decimal_total(const Value& value);
 
-// True if the operation has a fraction or a long element.
-[[nodiscard]] bool uses_extensions(const Op& op);
-
 // True if the value, or the result of the operation, has no form that an older agent can read.
 // Takes time proportional to its size.
 [[nodiscard]] bool excludes_older_agents(const Value& value);

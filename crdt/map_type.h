@@ -36,6 +36,10 @@ struct Field {
   Dots updates;                         // at least one
   friend bool operator==(const Field& a, const Field& b);
 };
+// Orders the fields that share a name.
+[[nodiscard]] inline std::pair<Revision, std::uint32_t> last_update(const Field& field) {
+  return {field.updates.back().revision, field.updates.back().index};
+}
 struct WeighField {
   Weight operator()(const FieldId& id, const Field& field) const;
 };

@@ -10,6 +10,7 @@
 #include "ops/record_json.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "protocol/claim_end.h"
 
 namespace waggle::cli {
@@ -52,6 +53,9 @@ Json settled_json(const Json& id, const WriteSettled& settled) {
   if (!settled.request) out.set("earlier", true);  // written by an earlier process
   out.set("incarnation", to_hex(settled.incarnation.value())).set("seq", settled.seq.value());
   add_outcome(out, settled.outcome);
+  if (settled.outcome.code == Code::kCommitted &&
+      (settled.takes_in_unseen || !settled.outcome.key.empty()))
+    out.set("merged", true);
   if (settled.outcome.returned && !settled.returned_key.empty())
     out.set("returned_key", settled.returned_key.value());
   return out;
@@ -121,13 +125,7 @@ void AgentExecutor::on(const WriteSettled& settled) {
   if (!settled.request) scheduler_.on_recovered_write_settled();
   OpenRequest* const request = open_.find(settled.request);
   const bool mismatch = request != nullptr && settled.outcome.reason == Reason::kTypeMismatch;
-  if (mismatch && request->as_call && !closing_) return retry_as_call(settled.request);
   Reply answer{{}, settled.outcome.code, settled.outcome.text};
-  if (request != nullptr && !request->writes.empty()) {
-    auto observed = std::make_shared<Observed>();
-    observed->add_written(std::move(request->writes), settled.outcome, settled.seq);
-    answer.observed = std::move(observed);
-  }
   if (request != nullptr && request->filter && request->filter(settled))
     return reply(settled.request, answer);
   WriteSettled shown = settled;
@@ -138,6 +136,8 @@ void AgentExecutor::on(const WriteSettled& settled) {
   answer.body = settled_json(id_of(settled.request), shown);
   if (request != nullptr && request->operation->add_outcome != nullptr)
     request->operation->add_outcome(answer.body, request->arguments, shown.outcome);
+  if (mismatch && request->retyped && !closing_)
+    return retry_with_stored_type(settled.request, std::move(answer));
   reply(settled.request, answer);
 }
 
@@ -299,6 +299,21 @@ void AgentExecutor::on(const SubscriptionsListed& listed) {
 
 void AgentExecutor::on(const SubscriptionExpired& expired) {
   emit(event_json("subscription_expired", {}).set("name", expired.name));
+}
+
+void AgentExecutor::on(const RefusedListed& listed) {
+  if (!open_.contains(listed.request)) return;
+  Json::Array writes;
+  for (const KeptRefusal& write : listed.writes) {
+    Json::Array operations;
+    for (const auto& [key, verb] : write.operations)
+      operations.push_back(Json::object({{"op", verb}, {"key", key.value()}}));
+    Json& one = writes.emplace_back(Json::object({{"number", write.number}}));
+    one.set("operations", std::move(operations)).add_all(settled_json({}, write.settled));
+    for (const char* name : {"event", "earlier", "level", "committed"}) one.erase(name);
+  }
+  reply(listed.request,
+        {event_json("refused", id_of(listed.request)).set("writes", std::move(writes))});
 }
 
 void AgentExecutor::on(const StatusDone& status) {

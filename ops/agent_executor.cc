@@ -12,6 +12,7 @@
 #include "agent/claims/own_claims.h"
 #include "ops/agent_events.h"
 #include "ops/client_worker.h"
+#include "ops/tree/client_calls.h"
 #include "protocol/all_calls.h"
 #include "protocol/tree_keys.h"
 
@@ -56,20 +57,14 @@ std::jthread start_alarm(AgentExecutor::Clock::time_point at, std::function<void
   });
 }
 
-// The keys that a command writes; of a tree edit, one key of its node.
+// One key of the node that a tree edit writes.
 std::vector<Entry> written_entries(const Request& request) {
-  const Command* const command = request.command ? &*request.command : nullptr;
-  if (const auto* write = get_if<WriteCommand>(command)) return write->entries;
-  Entry entry;
-  if (const auto* update = get_if<UpdateCommand>(command)) {
-    entry.key = update->key;
-  } else if (get_if<TreeCommand>(command) != nullptr) {
-    entry.key = tree::make_key(request.arguments.text("tree"), tree::Field::kText,
-                               request.arguments.text("node"));
-  } else {
-    return {};
-  }
-  return {std::move(entry)};
+  if (get_if<TreeCommand>(&*request.command) == nullptr) return {};
+  return {{tree::make_key(request.arguments.text("tree"), tree::Field::kText,
+                          request.arguments.text("node")),
+           {},
+           {},
+           {}}};
 }
 
 }  // namespace
@@ -124,11 +119,15 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   if (closing_ || (leave_ && request.control && request.control != SessionControl::kStopWaiting))
     return failed(Code::kUnavailable, "the agent is leaving");
   if (std::optional<Error> refusal = std::exchange(request.refusal, std::nullopt)) {
-    (void)submit(std::move(request), {}, [](const Reply&) {});
+    for (const Command& command : std::exchange(request.on_failure, {})) {
+      request.command = command;
+      request.on_failure = {command};
+      (void)submit(request, {}, [](const Reply&) {});
+    }
     return std::unexpected(*std::move(refusal));
   }
   OpenRequest entry{request.operation, std::move(reply_id), std::move(on_reply), std::move(filter)};
-  if (request.on_failure) entry.on_failure = std::make_shared<Command>(*request.on_failure);
+  entry.on_failure = request.on_failure;
   if (request.control) {
     control(request, std::move(entry));
     return RequestId();
@@ -139,20 +138,20 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     entry.waits = claim != nullptr ? claim->verb == ClaimVerb::kTake
                                    : holds_alternative<AwaitCommand>(*request.command);
   }
-  const bool direct = !request.command || (hosted_ && needs_missing_keys(*request.command));
+  const Path path = path_of(request);
+  const bool direct = path == Path::kDirect;
   if (direct && options_.role == Role::kObserver && request.operation->effect != Effect::kRead)
     return failed(Code::kDenied, "an observer cannot write; start the agent with --role member");
   Footprint touched = request.operation->touches(request);
   if (direct) {
     touched.route = Footprint::Route::kDirect;
     if (scheduler_.outside_core() >= kOpenWritesMax) return agent_overloaded();
-  } else if (hosted_ && !request.operation->types.empty() && !request.arguments.has("type")) {
+  } else if (path == Path::kFetchFirst) {
     touched.route = Footprint::Route::kCoreOrDirect;
-    entry.as_call = std::make_shared<Request>(request);
-  }
-  if (request.rebuild) {
     touched.needs_outcomes = true;
-    if (!direct) touched.route = Footprint::Route::kCoreOrDirect;
+  } else if (hosted_ && can_adopt_type(request)) {
+    touched.route = Footprint::Route::kCoreOrDirect;
+    entry.retyped = std::make_shared<Request>(request);
   }
   // A held write would keep back the offers that the round waits for.
   if (client_orders_calls_ && touched.kind == Footprint::Kind::kWaitingRound)
@@ -166,7 +165,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
   OpenRequest& open = open_.add(id, std::move(entry));
   Status taken;
   if (scheduler_.admit(id, std::move(touched), from_handler)) {
-    taken = start(id, std::move(request), direct);
+    taken = start(id, std::move(request), path);
   } else if (scheduler_.full()) {
     taken = agent_overloaded();
   } else {
@@ -174,7 +173,7 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
                                        timeout_millis_ + std::min(patience, kLongestWait).count);
     // The command has a second copy of the values.
     const std::size_t bytes = 2 * json_bytes(request.arguments.json()) + json_bytes(open.id);
-    scheduler_.hold(id, bytes, turn_of(id, std::move(request), direct));
+    scheduler_.hold(id, bytes, turn_of(id, std::move(request), path));
     if (during_handler && !from_handler && callbacks_.handler_calls == HandlerCalls::kMarked) {
       unmarked_call_ = id;
       if (!unmarked_until_) unmarked_until_ = Clock::now() + kUnmarkedCallWait;
@@ -182,21 +181,23 @@ Result<RequestId> AgentExecutor::submit(Request request, Json reply_id, ReplyHan
     if (during_handler || offline_reason_) wake();
   }
   if (taken) return id;
-  if (open.on_failure) post_on_failure(*open.on_failure);
+  post_on_failure(open.on_failure);
   scheduler_.finish(id);
   open_.take(id);
   return std::unexpected(std::move(taken.error()));
 }
 
-void AgentExecutor::post_on_failure(const Command& command) {
-  if (closing_ || runtime_->post(command)) return;
-  runtime_->inspect([](const Agent&) {});  // waits until the full queue has been taken
-  (void)runtime_->post(command);
+void AgentExecutor::post_on_failure(const std::vector<Command>& commands) {
+  for (const Command& command : commands) {
+    if (closing_ || runtime_->post(command)) continue;
+    runtime_->inspect([](const Agent&) {});  // waits until the full queue has been taken
+    (void)runtime_->post(command);
+  }
 }
 
-CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool direct) {
-  return [this, id, request = std::move(request), direct](const Status& turn) mutable {
-    const Status started = turn ? start(id, std::move(request), direct) : turn;
+CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, Path path) {
+  return [this, id, request = std::move(request), path](const Status& turn) mutable {
+    const Status started = turn ? start(id, std::move(request), path) : turn;
     if (!started) return reply(id, error_reply(started.error(), id_of(id)));
     // It must not be cut short because it has waited.
     Clock::time_point& deadline = open_.at(id).deadline;
@@ -204,14 +205,29 @@ CallScheduler::Turn AgentExecutor::turn_of(RequestId id, Request request, bool d
   };
 }
 
-Status AgentExecutor::start(RequestId id, Request request, bool direct) {
-  if (request.rebuild) {
-    Result<Request> rebuilt = request.rebuild();
-    if (!rebuilt) return std::unexpected(std::move(rebuilt.error()));
-    request = *std::move(rebuilt);
-    if (const auto& as_call = open_.at(id).as_call) *as_call = request;
+Status AgentExecutor::start(RequestId id, Request request, Path path) {
+  if (path == Path::kCore) return start_command(id, std::move(request));
+  if (path == Path::kDirect) return start_call(id, std::move(request));
+  Result<Request> get = make_request(
+      Json::object({{"op", "get"}, {"key", request.arguments.text("key")}}), options_.agent);
+  if (!get) return std::unexpected(get.error());
+  open_.at(id).fetching = std::make_shared<Request>(std::move(request));
+  return start_call(id, *std::move(get));
+}
+
+Status AgentExecutor::resume(RequestId id, Request request, const Reply& fetched) {
+  if (closing_) return failed(Code::kUnavailable, "the agent left before it ran this");
+  if (!fetched.observed || fetched.observed->read.empty())
+    return failed(Code::kRejected, "an ephemeral key can only be put or deleted");
+  const ReceivedCommand::Item& read = fetched.observed->read.front();
+  if (auto* update = get_if<UpdateCommand>(&*request.command)) {
+    update->fetched = read.absent ? nullptr : read.record;
+    update->fetched_at = {read.at.epoch, read.read_at};
+  } else if (!read.absent) {
+    adopt_type(request, *read.record, get_as<WriteCommand>(*request.command).entries.front());
   }
-  return direct ? start_call(id, std::move(request)) : start_command(id, std::move(request));
+  open_.at(id).cancelled = nullptr;
+  return start_command(id, std::move(request));
 }
 
 void AgentExecutor::start_due_calls() {
@@ -234,27 +250,24 @@ void AgentExecutor::start_due_calls() {
   }
 }
 
-bool AgentExecutor::needs_missing_keys(const Command& command) {
-  if (holds_alternative<ReadCommand>(command) || holds_alternative<TreeCommand>(command))
-    return true;
-  std::vector<Key> needed;
-  if (const auto* update = get_if<UpdateCommand>(&command)) needed.push_back(update->key);
-  if (const auto* write = get_if<WriteCommand>(&command))
-    for (const Entry& entry : write->entries)
-      if (is_edit(entry.op)) needed.push_back(entry.key);
-  if (!needed.empty())
-    runtime_->inspect([&](const Agent& agent) {
-      std::erase_if(needed, [&](const Key& key) { return agent.subscriptions()->covers(key); });
-    });
-  return !needed.empty();
+AgentExecutor::Path AgentExecutor::path_of(const Request& request) {
+  if (!request.command || (hosted_ && is_one_of<ReadCommand, TreeCommand>(*request.command)))
+    return Path::kDirect;
+  const auto* update = get_if<UpdateCommand>(&*request.command);
+  bool held = true;
+  if (hosted_ && update != nullptr && !update->appends)
+    runtime_->inspect(
+        [&](const Agent& agent) { held = agent.subscriptions()->covers(update->key); });
+  return held ? Path::kCore : Path::kFetchFirst;
 }
 
-// A direct call looks up the key's type.
-void AgentExecutor::retry_as_call(RequestId request) {
+void AgentExecutor::retry_with_stored_type(RequestId request, Reply refusal) {
   auto& refused = open_.at(request);
+  refused.mismatch = std::make_shared<Reply>(std::move(refusal));
   open_.mark(refused, /*is_write=*/false, /*unqueued=*/false);
   scheduler_.retry_directly(
-      request, turn_of(request, std::move(*std::exchange(refused.as_call, nullptr)), true));
+      request,
+      turn_of(request, std::move(*std::exchange(refused.retyped, nullptr)), Path::kFetchFirst));
 }
 
 void AgentExecutor::control(const Request& call, OpenRequest request) {
@@ -310,11 +323,6 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
     return failed(Code::kOverloaded, "the ids of the pending offers are too long; withdraw some");
   const bool unqueued = is_write || entry.is_offer || holds_alternative<PresenceCommand>(command) ||
                         holds_alternative<RealtimeCommand>(command);
-  if (hosted_) {
-    if (const auto* write = get_if<WriteCommand>(&command))
-      entry.writes = writes_of(write->entries);
-    if (const auto* update = get_if<UpdateCommand>(&command)) entry.writes = {{update->key}};
-  }
   if (is_write) {
     // A write can stay open for a long time, so do not keep a second copy of its value.
     for (const char* name : {"proposal_id", "task_id"})
@@ -333,7 +341,7 @@ Status AgentExecutor::start_command(RequestId id, Request request) {
   } else if (!runtime_->post(std::move(command))) {
     return agent_overloaded();
   }
-  entry.on_failure.reset();
+  entry.on_failure.clear();
   open_.mark(entry, is_write, unqueued);
   return {};
 }
@@ -358,6 +366,9 @@ Status AgentExecutor::start_call(RequestId id, Request request) {
     if (!fence) return std::unexpected(fence.error());
     if (*fence) request.arguments.set("token", fence->value());
   }
+  if (const auto* edit = request.command ? get_if<TreeCommand>(&*request.command) : nullptr)
+    runtime_->inspect(
+        [&](const Agent& agent) { request.received_at = node_received_at(agent, *edit->call); });
   auto& entry = open_.at(id);
   // One timeout for the call, and one for the replica to catch up.
   entry.deadline = Clock::now() + std::chrono::milliseconds(2 * timeout_millis_);
@@ -371,6 +382,14 @@ Status AgentExecutor::start_call(RequestId id, Request request) {
 // may have seen or written gives it the same guarantee: later reads reflect it.
 void AgentExecutor::on_call_result(RequestId request, Result<Reply> result) {
   if (!open_.contains(request)) return;  // it was given up
+  if (const auto write = std::exchange(open_.at(request).fetching, nullptr)) {
+    if (const auto refusal = open_.at(request).mismatch; refusal && !result)
+      return reply(request, *refusal);
+    const Status started =
+        result ? resume(request, std::move(*write), *result) : std::unexpected(result.error());
+    if (!started) reply(request, error_reply(started.error(), id_of(request)));
+    return;
+  }
   if (!result || closing_ || offline_reason_ || failure_ ||
       !runtime_->post(CatchUpCommand{request}))
     return finish_call(request, std::move(result));
@@ -489,7 +508,7 @@ AgentExit AgentExecutor::close() {
     exit.outbox = agent.outbox().unanswered();
     exit.submitted = agent.counters().contains("submits");
   });
-  if (failure_ && failure_->code == Code::kUnknown) {
+  if (store_failed()) {
     for (const auto& [id, request] : open_)
       if (request.is_write && request.unqueued) ++exit.unstored;
   }
@@ -501,7 +520,7 @@ AgentExit AgentExecutor::close() {
   abandon_requests();
 
   Json left = event_json("left", leave_ ? leave_->id : Json());
-  left.set("outbox", exit.outbox).set("kept", kept_ || exit.outbox + exit.unstored == 0);
+  left.set("outbox", exit.outbox).set("kept", exit.unstored == 0 && (kept_ || exit.outbox == 0));
   if (leave_) {
     leave_->on_reply({std::move(left)});
   } else {
@@ -516,6 +535,12 @@ void AgentExecutor::abandon_requests() {
     Reply answer = error_reply(error, request.id);
     if (request.is_write)
       answer.body = event_json("unsettled", request.id).set("kept", kept_ && !request.unqueued);
+    if (request.is_write && request.unqueued && store_failed()) {
+      answer.message =
+          "the data directory failed while it stored this write, which may still be sent after a "
+          "restart";
+      answer.body.set("maybe_kept", true);
+    }
     request.on_reply(answer);
   }
   for (const auto& [key, id] : offer_ids_)
@@ -540,7 +565,7 @@ void AgentExecutor::reply(RequestId request, const Reply& answer) {
   if (found == nullptr) return emit(answer.body);
   open_.mark(*found, found->is_write, /*unqueued=*/false);
   if (!answer.last) return found->on_reply(answer);
-  if (found->on_failure) post_on_failure(*found->on_failure);
+  post_on_failure(found->on_failure);
   scheduler_.finish(request);
   open_.take(request).on_reply(answer);
 }

@@ -35,6 +35,7 @@ struct ClaimGained;
 struct ClaimLost;
 struct ClaimWaits;
 struct OfferSettled;
+struct RefusedListed;
 struct SyncDone;
 struct WriteSettled;
 }  // namespace waggle
@@ -61,8 +62,8 @@ struct AgentCallbacks {
 };
 
 // For one of many agents that a server runs. Such an agent has no thread or descriptor of its own.
-// It is a partial replica, and asks the coordinator directly for reads and for whatever else needs
-// a key that it does not hold.
+// It is a partial replica, and asks the coordinator directly for reads, for trees, and for the
+// record that a write needs.
 struct AgentHosting {
   std::shared_ptr<AgentLoop> loop;
   std::function<void()> wake;  // replaces fd(); called from any thread
@@ -74,7 +75,7 @@ struct AgentHosting {
 // What was left undone when the agent closed.
 struct AgentExit {
   std::uint64_t outbox = 0;    // unacknowledged writes
-  std::uint64_t unstored = 0;  // writes lost because the local store failed
+  std::uint64_t unstored = 0;  // writes that the local store may have lost when it failed
   bool submitted = false;      // at least one write was sent to a coordinator
 };
 
@@ -148,10 +149,11 @@ class AgentExecutor {
     std::string taker{};  // the caller that takes a claim
     bool is_offer = false;
     bool withdraws = false;                          // an offer without a value
-    std::vector<Observed::Write> writes{};           // only if hosted
     std::shared_ptr<std::atomic<bool>> cancelled{};  // of a direct call
-    std::shared_ptr<Request> as_call{};              // runs directly if the key has another type
-    std::shared_ptr<Command> on_failure{};           // until the core has the call
+    std::shared_ptr<Request> retyped{};              // runs again if the key has another type
+    std::shared_ptr<Reply> mismatch{};               // the answer if that type cannot be read
+    std::shared_ptr<Request> fetching{};             // runs once its key's record has been fetched
+    std::vector<Command> on_failure{};               // until the core has the call
   };
 
   AgentExecutor(AgentRuntimeOptions options, std::int64_t timeout_millis, AgentCallbacks callbacks,
@@ -161,20 +163,23 @@ class AgentExecutor {
   // Returns how many waits the arguments name.
   std::size_t stop_waiting(const Arguments& arguments);
   [[nodiscard]] CallScheduler::Hooks scheduler_hooks();
-  [[nodiscard]] bool needs_missing_keys(const Command& command);
-  [[nodiscard]] CallScheduler::Turn turn_of(RequestId id, Request request, bool direct);
+  enum class Path : std::uint8_t { kCore, kDirect, kFetchFirst };
+  [[nodiscard]] Path path_of(const Request& request);
+  [[nodiscard]] CallScheduler::Turn turn_of(RequestId id, Request request, Path path);
   // These take a request that is in open_.
-  Status start(RequestId id, Request request, bool direct);
+  Status start(RequestId id, Request request, Path path);
   Status start_command(RequestId id, Request request);
   Status start_call(RequestId id, Request request);
-  void post_on_failure(const Command& command);
+  Status resume(RequestId id, Request request, const Reply& fetched);
+  void post_on_failure(const std::vector<Command>& commands);
   void start_due_calls();
-  void retry_as_call(RequestId request);
+  void retry_with_stored_type(RequestId request, Reply refusal);
   void on_call_result(RequestId request, Result<Reply> result);
   void finish_waiting_calls();
   void finish_call(RequestId request, Result<Reply> result);
   void release_reads();
   void abandon_requests();
+  [[nodiscard]] bool store_failed() const { return failure_ && failure_->code == Code::kUnknown; }
   // Returns null if the key has no offer.
   Json take_offer_id(const Key& key);
 
@@ -209,6 +214,7 @@ class AgentExecutor {
   void on(const TreeDelivery& delivery);  // in tree/replies.cc
   void on(const RecoveryStep& step);      // in interval_mode.cc
   void on(const StatusDone& status);
+  void on(const RefusedListed& listed);
   void on(const StateRequested& request);
   // In realtime/realtime_deliveries.cc.
   void on(const RealtimeDelivery& delivery);

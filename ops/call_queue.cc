@@ -5,6 +5,7 @@
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/waits.h"
+#include "runtime/io/system_clock.h"
 
 namespace waggle::cli {
 namespace {
@@ -40,54 +41,61 @@ Json failure_json(const Error& error) {
   return Json::object({{"ok", false}, {"code", to_text(error.code)}, {"text", error.text}});
 }
 
+Reply failure_reply(const Error& error) {
+  return {failure_json(error), error.code, error.text};
+}
+
 bool is_failure(const Json& result) {
   const Json* ok = result.find("ok");
   return ok != nullptr && *ok == Json(false);
 }
 
-CallQueue::CallId CallQueue::add(Json call, ResultHandler on_result, Amendment amend,
-                                 Observer observe, OutcomeFilter filter) {
-  calls_.emplace(++last_id_, Call{std::move(on_result), std::move(amend), std::move(observe),
-                                  std::move(filter)});
-  if (waiting_bytes_ >= bytes_max_) {
-    note_dropped(call);
-    waiting_.push_back({last_id_, std::nullopt, 0});
-  } else {
-    const std::size_t bytes = json_bytes(call);
-    waiting_bytes_ += bytes;
-    waiting_.push_back({last_id_, std::move(call), bytes});
-  }
+CallQueue::CallId CallQueue::add(Result<Request> request, ReplyHandler on_reply, Options options) {
+  calls_.emplace(++last_id_, Call{std::move(on_reply), std::move(options.filter)});
+  // The command has a second copy of the values.
+  const std::size_t bytes = request ? 2 * json_bytes(request->arguments.json()) : 0;
+  Waiting waiting{last_id_, std::move(request), bytes, options.start_by};
+  waiting_bytes_ += bytes;
+  if (waiting_bytes_ - bytes >= bytes_max_)
+    drop(waiting, {Code::kOverloaded, "too many bytes of calls are open; wait for their results"});
+  if (options.urgent && !paused_)
+    start(std::move(waiting));
+  else
+    waiting_.push_back(std::move(waiting));
   return last_id_;
 }
 
+// The entry stays, because it keeps the reads that were noted after it in order.
+void CallQueue::drop(Waiting& waiting, const Error& error) {
+  dropped_.add(waiting.request, waiting.id);
+  waiting.request = std::unexpected(error);
+  waiting_bytes_ -= std::exchange(waiting.bytes, 0);
+}
+
 void CallQueue::note_dropped(DroppedCalls& calls, DroppedCalls::Position before) {
-  while (const std::optional<Json> call = calls.take_before(before)) note_dropped(*call);
+  while (const std::optional<Request> call = calls.take_before(before)) note_dropped(*call);
 }
 
 void CallQueue::start(Waiting waiting) {
-  auto& [id, call, bytes, received_after] = waiting;
+  auto& [id, request, bytes, start_by, received_after] = waiting;
   waiting_bytes_ -= bytes;
-  const Status taken =
-      call ? submit(id, *std::move(call))
-           : failed(Code::kOverloaded, "too many bytes of calls are open; wait for their results");
+  const Status taken = request ? submit(id, *std::move(request)) : std::unexpected(request.error());
   if (!received_after.items.empty()) executor_.note_received(std::move(received_after));
-  if (!taken) finish(id, failure_json(taken.error()));
-}
-
-void CallQueue::start_last() {
-  Waiting last = std::move(waiting_.back());
-  waiting_.pop_back();
-  start(std::move(last));
+  if (!taken) finish(id, failure_reply(taken.error()));
 }
 
 void CallQueue::start() {
   while (executor_.has_capacity()) {
     const CallId next = waiting_.empty() ? DroppedCalls::kEnd : waiting_.front().id;
-    if (std::optional<Json> dropped = dropped_.take_before(next)) {
-      executor_.run(*std::move(dropped), [](const Reply&) {});
+    if (std::optional<Request> dropped = dropped_.take_before(next)) {
+      (void)executor_.submit(*std::move(dropped), {}, [](const Reply&) {});
       continue;
     }
     if (waiting_.empty()) break;
+    if (paused_ && waiting_.front().request) {
+      if (waiting_.front().start_by > monotonic_now()) break;
+      drop(waiting_.front(), *paused_);
+    }
     Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
     start(std::move(first));
@@ -114,16 +122,13 @@ void CallQueue::expedite(const std::vector<CallId>& ids) {
   }
 }
 
-Status CallQueue::submit(CallId id, Json json) {
+Status CallQueue::submit(CallId id, Request request) {
   if (executor_.failure()) return std::unexpected(*executor_.failure());
-  Result<Request> request = make_request(std::move(json), agent_);
-  if (!request) return std::unexpected(request.error());
-  if (request->control && request->control != SessionControl::kStopWaiting)
+  if (request.control && request.control != SessionControl::kStopWaiting)
     return failed(Code::kRejected, "only waggle agent run has this operation");
   Call& call = calls_.at(id);
-  if (call.amend) std::exchange(call.amend, nullptr)(*request);
-  call.changes_keys = !request->command && request->operation->effect != Effect::kRead;
-  if (auto& command = request->command) {
+  call.changes_keys = !request.command && request.operation->effect != Effect::kRead;
+  if (auto& command = request.command) {
     const auto* claim = get_if<ClaimCommand>(&*command);
     const bool takes = claim != nullptr && claim->verb == ClaimVerb::kTake;
     if (takes && !takes_claims_) return failed(Code::kUnavailable, "the agent is leaving");
@@ -132,14 +137,14 @@ Status CallQueue::submit(CallId id, Json json) {
     call.changes_keys = call.is_write || (sync != nullptr && sync->min_offers == 0);
     if (takes) claiming_[id] = {claim->pattern, claim->caller};
     if (holds_alternative<SyncCommand>(*command))
-      request->cancelled = call.abandoned =
-          std::make_shared<std::atomic<bool>>(call.on_result == nullptr);
+      request.cancelled = call.abandoned =
+          std::make_shared<std::atomic<bool>>(call.on_reply == nullptr);
     const bool waits = claiming_.contains(id) || holds_alternative<AwaitCommand>(*command);
-    if (waits && !call.on_result) return std::unexpected(wait_withdrawn());
+    if (waits && !call.on_reply) return std::unexpected(wait_withdrawn());
   }
   if (call.changes_keys) ++open_writes_;
   const Result<RequestId> taken = executor_.submit(
-      *std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); },
+      std::move(request), {}, [this, id](const Reply& reply) { on_reply(id, reply); },
       [&call](const WriteSettled& settled) { return call.filter && call.filter(settled); });
   if (!taken) return std::unexpected(taken.error());
   // A call that controls the agent has already been answered.
@@ -156,25 +161,25 @@ void CallQueue::on_reply(CallId id, const Reply& reply) {
       if (const Json* value = reply.body.find(name)) call.new_ids.set(name, *value);
     return;
   }
-  if (reply.observed && call.observe) call.observe(reply.observed);
-  if (reply.observed && !call.on_result)
+  if (reply.observed && !call.on_reply)
     executor_.note_received(received_reads(*reply.observed, {}));
   Json result = reply.body.is_null() ? Json() : result_json(reply);
   if (!call.new_ids.is_null()) result.add_all(call.new_ids);
-  finish(id, std::move(result));
+  finish(id, {std::move(result), reply.code, reply.message, true, reply.observed});
 }
 
-void CallQueue::finish(CallId id, Json result) {
+void CallQueue::finish(CallId id, Reply reply) {
   const Call call = std::move(calls_.extract(id).mapped());
   if (call.changes_keys) --open_writes_;
+  Json& result = reply.body;
   if (const auto asked = claiming_.extract(id); asked && !is_failure(result)) {
     const bool granted =
-        note_grant(asked.mapped().second, Arguments(result), call.on_result != nullptr);
+        note_grant(asked.mapped().second, Arguments(result), call.on_reply != nullptr);
     result.erase("granted");
     if (granted) result.erase("text");
     result.set("granted", granted);
   }
-  if (call.on_result) call.on_result(std::move(result));
+  if (call.on_reply) call.on_reply(reply);
 }
 
 bool CallQueue::note_grant(const std::string& caller, const Arguments& grant, bool wanted) {
@@ -198,9 +203,11 @@ void CallQueue::release_unwanted_claims() {
 void CallQueue::abandon(CallId id) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
-  found->second.on_result = nullptr;
-  found->second.observe = nullptr;
+  found->second.on_reply = nullptr;
   found->second.filter = nullptr;
+  if (const auto waiting = std::ranges::lower_bound(waiting_, id, {}, &Waiting::id);
+      paused_ && waiting != waiting_.end() && waiting->id == id)
+    return drop(*waiting, *paused_);
   // Its grant may be on the way.
   if (claiming_.contains(id) && !std::exchange(found->second.changes_keys, true)) ++open_writes_;
   if (!found->second.abandoned) return executor_.withdraw(found->second.request);
@@ -208,17 +215,18 @@ void CallQueue::abandon(CallId id) {
   executor_.release_round(found->second.request);
 }
 
-void CallQueue::discard(const Json& result) {
+void CallQueue::discard(const Json& result, const std::string& caller) {
   const Arguments grant(result);
-  if (grant.flag("granted")) unwanted_claims_[{grant.text("pattern"), {}}] = release_call(grant);
+  if (grant.flag("granted"))
+    unwanted_claims_[{grant.text("pattern"), caller}] = release_call(grant);
 }
 
 void CallQueue::end_waits() {
   takes_claims_ = false;
   for (const auto& [id, claimed] : std::map(claiming_)) {
-    const ResultHandler report = std::move(calls_.at(id).on_result);
+    const ReplyHandler report = std::move(calls_.at(id).on_reply);
     abandon(id);
-    if (report) report(failure_json({Code::kUnavailable, "the agent is leaving"}));
+    if (report) report(failure_reply({Code::kUnavailable, "the agent is leaving"}));
   }
 }
 
@@ -226,7 +234,7 @@ AgentExit CallQueue::close() {
   const AgentExit exit = executor_.close();
   waiting_bytes_ = 0;
   for (const Waiting& call : std::exchange(waiting_, {}))
-    finish(call.id, failure_json({Code::kUnavailable, "the agent left before it ran this"}));
+    finish(call.id, failure_reply({Code::kUnavailable, "the agent left before it ran this"}));
   return exit;
 }
 

@@ -33,7 +33,7 @@ bool CallScheduler::waits_for(const Call& later, const Call& earlier) const {
   const Footprint& first = earlier.touched;
   const Footprint& second = later.touched;
   if (earlier.yields || first.hold == Footprint::Hold::kNever) return false;
-  const bool pipelined = earlier.started && !second.needs_outcomes;
+  const bool pipelined = earlier.started && !first.needs_outcomes && !second.needs_outcomes;
   if (pipelined && first.route == second.route && !first.needs_coordinator()) return false;
   // The core sees such a call after the started one, whichever way it goes on.
   if (pipelined && first.route == kCore && second.route == kCoreOrDirect) return false;
@@ -222,7 +222,8 @@ void CallScheduler::retry_directly(RequestId id, Turn turn) {
 
 void CallScheduler::note_received(ReceivedCommand command) {
   // Each item waits alone, so that other keys are not delayed.
-  if (!held_.empty())
+  const auto fetches = [this](RequestId id) { return calls_.at(id).touched.needs_outcomes; };
+  if (!held_.empty() || std::ranges::any_of(outside_, fetches))
     std::erase_if(command.items, [this](const ReceivedCommand::Item& item) {
       Command one = ReceivedCommand{{item}};
       const RequestId id = hooks_.next_request();

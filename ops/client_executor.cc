@@ -68,6 +68,23 @@ ClaimRequest to_claim_request(const Request& request) {
   return claim;
 }
 
+bool can_adopt_type(const Request& request) {
+  const auto* write = request.command ? get_if<WriteCommand>(&*request.command) : nullptr;
+  return write != nullptr && !request.operation->types.empty() && !request.arguments.has("type") &&
+         !is_edit(write->entries.front().op);
+}
+
+bool adopt_type(const Request& request, const Record& stored, Entry& entry) {
+  const ValueType type = type_of(*stored.value);
+  if (std::ranges::count(request.operation->types, type) == 0) return false;
+  std::visit(
+      [&](auto& op) {
+        if constexpr (requires { op.type; }) op.type = type;
+      },
+      entry.op);
+  return type_needed(entry.op) == type;
+}
+
 void ClientExecutor::run(Json call, const ReplyHandler& on_reply) {
   const Result<Request> request = make_request(std::move(call));
   if (!request) return on_reply(error_reply(request.error()));
@@ -129,9 +146,10 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
     seen = *cursor;
   }
   Result<Outcome> outcome = client_.write(command.entries, options_.timeout_millis, seen);
-  if (outcome && outcome->reason == Reason::kTypeMismatch) {
+  if (outcome && outcome->reason == Reason::kTypeMismatch && can_adopt_type(request)) {
     Entry entry = command.entries.front();
-    if (adopt_stored_type(request, entry))
+    const Result<KeyRead> read = read_key(client_, entry.key, options_.timeout_millis);
+    if (read && read->record && adopt_type(request, *read->record, entry))
       outcome = client_.write({std::move(entry)}, options_.timeout_millis, seen);
   }
   if (outcome) observed_.add_written(writes_of(command.entries), *outcome);
@@ -145,25 +163,9 @@ Result<Reply> ClientExecutor::send(const Request& request, const WriteCommand& c
   return reply;
 }
 
-// If the caller named no type and the operation also fits the key's type, switches to that type.
-bool ClientExecutor::adopt_stored_type(const Request& request, Entry& entry) {
-  const std::span<const ValueType> types = request.operation->types;
-  if (types.empty() || request.arguments.has("type") || is_edit(entry.op)) return false;
-  const Result<KeyRead> read = read_key(client_, entry.key, options_.timeout_millis);
-  if (!read || !read->record) return false;
-  const ValueType stored = type_of(*read->record->value);
-  if (std::ranges::find(types, stored) == types.end()) return false;
-  std::visit(
-      [&](auto& op) {
-        if constexpr (requires { op.type; }) op.type = stored;
-      },
-      entry.op);
-  return type_needed(entry.op) == stored;
-}
-
 Result<Reply> ClientExecutor::send(const Request& request, const UpdateCommand& command) {
   const Result<Outcome> outcome =
-      update_key(client_, command.key, command.make, options_.timeout_millis);
+      update_key(client_, command.key, command.make, options_.timeout_millis, command.appends);
   if (outcome) observed_.add_written({{command.key}}, *outcome);
   return outcome_reply(write_subject(request.arguments), outcome);
 }

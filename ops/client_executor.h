@@ -41,6 +41,11 @@ struct ClientOptions {
 // Converts a request whose command is a ClaimCommand to its wire form.
 [[nodiscard]] ClaimRequest to_claim_request(const Request& request);
 
+// True if the write fits several types of key, and the caller has named none.
+[[nodiscard]] bool can_adopt_type(const Request& request);
+// Switches its entry to the type of that live record. False if it does not fit.
+bool adopt_type(const Request& request, const Record& stored, Entry& entry);
+
 // Chooses the fencing token for a write whose request names none.
 using FenceSource = std::function<Result<FenceToken>(const std::vector<Entry>&)>;
 
@@ -71,7 +76,6 @@ class ClientExecutor {
   Result<Reply> send(const Request& request, const EphemeralCommand& command);
   Result<Reply> send(const Request& request, const ClaimCommand& command);
   Result<Reply> send(const Request& request, const AwaitCommand& command);
-  bool adopt_stored_type(const Request& request, Entry& entry);
 
   RequestClient& client_;
   ClientOptions options_;

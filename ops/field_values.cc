@@ -1,5 +1,6 @@
 #include "ops/field_values.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <variant>
 
@@ -31,6 +32,8 @@ std::vector<NamedField> fields_at(const Value& value, const std::vector<std::str
     FieldId id{path.back(), type};
     if (const Field* field = map->fields.find(id)) found.push_back({std::move(id), field});
   }
+  std::ranges::stable_sort(found, std::greater(),
+                           [](const NamedField& one) { return last_update(*one.field); });
   return found;
 }
 

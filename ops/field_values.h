@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "crdt/value.h"
@@ -15,7 +16,7 @@ struct NamedField {
   const Field* field = nullptr;  // never null; lives as long as the value that it was found in
 };
 
-// Every field of that path, one for each type that its last name has, in the order of their types;
+// Every field of that path, one for each type that its last name has, the last written first;
 // empty where there is none, or a name on the way is no map. REQUIRES: a path of at least one name.
 [[nodiscard]] std::vector<NamedField> fields_at(const Value& value,
                                                 const std::vector<std::string>& path);

@@ -154,6 +154,7 @@ void describe_command(Footprint& touched, const CatchUpCommand& /*catch_up*/) {
 // These touch no key.
 void describe_command(Footprint& /*touched*/, const RealtimeCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const StatusCommand& /*status*/) {}
+void describe_command(Footprint& /*touched*/, const RefusedCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const StateReplyCommand& /*reply*/) {}
 void describe_command(Footprint& /*touched*/, const LeaveCommand& /*leave*/) {}
 

@@ -15,7 +15,7 @@ class Footprint {
  public:
   enum class Route : std::uint8_t {
     kCore,          // the agent core keeps such calls in the order in which they were posted
-    kCoreOrDirect,  // the same, but a refusal may make it a direct call
+    kCoreOrDirect,  // the same, but it may have to read its key from the coordinator
     kRound,         // a sync round at the coordinator
     kDirect,        // on a connection of its own
   };
@@ -52,7 +52,7 @@ class Footprint {
   bool skips_own_keys = false;
   // Its commit may also change keys that it does not name, as the deciding vote does.
   bool has_side_effects = false;
-  // It also waits for the answers of the calls that the agent core has. Not for Route::kCore.
+  // It is not pipelined with the calls that the agent core has. Not for Route::kCore.
   bool needs_outcomes = false;
   // While offline, how long a round or direct call waits for the writes before it.
   Millis patience{0};

@@ -8,7 +8,6 @@
 #include "base/limits.h"
 #include "ops/whole_values.h"
 #include "protocol/keyspace.h"
-#include "protocol/shape.h"
 
 namespace waggle::cli {
 namespace {
@@ -94,23 +93,7 @@ std::vector<ObjectWrite> group_by_object(std::vector<Entry> entries,
 
 Result<Reply> commit_object(ClientExecutor& executor, const ObjectWrite& object) {
   if (object.size() == 1) return commit_overwrite(executor, object.front());
-  std::vector<Entry> group;
-  std::vector<const Entry*> large;
-  std::size_t bytes = 0;
-  for (const Entry& entry : object) {
-    if (bytes + input_bytes(entry) > limits::kGroupBytes) {
-      large.push_back(&entry);
-    } else {
-      bytes += input_bytes(entry);
-      group.push_back(entry);
-    }
-  }
-  Result<Reply> reply = Reply{};
-  if (!group.empty())
-    reply = executor.commit(std::move(group), Json::object({{"key", object.front().key.value()}}));
-  for (const Entry* entry : large)
-    if (reply && reply->ok()) reply = commit_overwrite(executor, *entry);
-  return reply;
+  return executor.commit(object, Json::object({{"key", object.front().key.value()}}));
 }
 
 std::optional<Key> required_by(const Key& key, const Record* record) {

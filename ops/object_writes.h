@@ -19,7 +19,7 @@ using ObjectWrite = std::vector<Entry>;
 [[nodiscard]] std::vector<ObjectWrite> group_by_object(
     std::vector<Entry> entries, const std::map<Key, RecordPtr>& current = {});
 
-// Commits the entries together. If they exceed one group, the largest ones follow separately.
+// Commits the entries together.
 [[nodiscard]] Result<Reply> commit_object(ClientExecutor& executor, const ObjectWrite& object);
 
 // required_key() for a record, which may be null.

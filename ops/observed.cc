@@ -40,16 +40,20 @@ std::optional<Listed> shown_range(const Observed& observed, const ShownKeys& sho
 void Observed::add_read(const Change& change, const Cursor& at) {
   const RecordPtr& record = change.record;
   if (record && record->ephemeral) return;
-  read.push_back({change.key, record ? Cursor{at.epoch, record->version} : at,
-                  !record || !record->live(), record});
+  read.push_back({change.key,
+                  record ? Cursor{at.epoch, record->version} : at,
+                  !record || !record->live(),
+                  record,
+                  {},
+                  counted ? Revision() : at.revision});
 }
 
-void Observed::add_written(std::vector<Write> writes, const Outcome& outcome, Seq seq) {
+void Observed::add_written(std::vector<Write> writes, const Outcome& outcome) {
   if (outcome.code != Code::kCommitted || !outcome.changed) return;
-  const bool merged = outcome.conflict != ConflictKind::kNone;
+  const bool merged = outcome.conflict != ConflictKind::kNone || !outcome.key.empty();
   for (Write& write : writes)
-    written.push_back({std::move(write.key), write.whole && !merged, write.deleted && !merged,
-                       outcome.revision, merged ? Seq() : seq});
+    written.push_back(
+        {std::move(write.key), write.whole && !merged, write.deleted && !merged, outcome.revision});
 }
 
 std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {

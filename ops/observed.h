@@ -20,7 +20,6 @@ struct Observed {
     bool whole = false;  // the caller chose the whole value that resulted
     bool deleted = false;
     Revision revision{};
-    Seq seq{};  // 0 for a direct call
   };
 
   std::vector<ReceivedCommand::Item> read{};
@@ -33,7 +32,7 @@ struct Observed {
   // `at` matters only if the key has no record. Ephemeral keys have no versions, and are skipped.
   void add_read(const Change& change, const Cursor& at);
   // Adds the writes if the outcome says that they took effect.
-  void add_written(std::vector<Write> writes, const Outcome& outcome, Seq seq = {});
+  void add_written(std::vector<Write> writes, const Outcome& outcome);
 };
 using ObservedPtr = std::shared_ptr<const Observed>;
 

@@ -10,6 +10,7 @@
 #include "ops/nearest.h"
 #include "ops/normalize.h"
 #include "ops/op_fields.h"
+#include "ops/presence/dropped_calls.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {
@@ -100,17 +101,25 @@ Json arguments_schema(const Operation& operation) {
 
 Result<Request> make_request(const Operation& operation, Json arguments, const AgentId& agent) {
   if (arguments.object() == nullptr) return not_an_object(arguments);
+  if (const Json* text = arguments.find(kUnparsedCall); text != nullptr && text->text() != nullptr)
+    return refuse_call(*text->text(),
+                       {Code::kRejected, Arguments(arguments).text(kConversionError)}, agent);
   if (operation.needs_agent && agent.empty())
     return wrong(fmt::format("only an agent can run \"{}\"; use waggle agent run", operation.name));
   arguments = normalize_arguments(operation, std::move(arguments));
   std::optional<Command> on_failure;
   if (operation.on_failure != nullptr) on_failure = operation.on_failure(arguments);
+  std::string private_entries;
+  if (const Json* entries = arguments.find("entries"); entries != nullptr && entries->array())
+    for (const Json& entry : *entries->array())
+      if (entry.find("privacy") != nullptr) private_entries += entry.dump();
   Result<Request> request = validate_and_build(operation, std::move(arguments), agent);
+  if (!request && !on_failure) return refuse_call(private_entries, request.error(), agent);
   if (!on_failure) return request;
   if (!request)
     request = Request{
         .operation = &operation, .agent = agent, .command = on_failure, .refusal = request.error()};
-  request->on_failure = std::move(on_failure);
+  request->on_failure = {*std::move(on_failure)};
   return request;
 }
 
@@ -123,8 +132,10 @@ Result<Request> make_request(Json call, const AgentId& agent) {
     return make_request(*operation, std::move(call), agent);
   std::vector<std::string> known;
   for (const Operation& operation : operations()) known.emplace_back(operation.name);
-  return wrong(
-      fmt::format("unknown op \"{}\"{}", printable(*name, 64), suggest_name(*name, known)));
+  return refuse_call(call.find("privacy") != nullptr ? call.dump() : "",
+                     {Code::kRejected, fmt::format("unknown op \"{}\"{}", printable(*name, 64),
+                                                   suggest_name(*name, known))},
+                     agent);
 }
 
 }  // namespace waggle::cli

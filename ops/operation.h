@@ -45,17 +45,16 @@ struct Request {
   std::optional<SessionControl> control{};
   std::string not_found{};  // a client reports this error if the write changes nothing
 
-  // From Operation::on_failure. It runs if the call fails before it reaches a core.
-  std::optional<Command> on_failure{};
+  // From Operation::on_failure. They run if the call fails before it reaches a core.
+  std::vector<Command> on_failure{};
   // Set if such a call is invalid. An executor then runs only `on_failure`, and fails with this.
   std::optional<Error> refusal{};
 
-  // For an agent's call that depends on the outcomes of earlier calls on its keys. Once those are
-  // answered, this returns the request that runs instead.
-  std::function<Result<Request>()> rebuild{};
   bool from_handler = false;  // see HandlerCalls::kMarked
   // Set by an agent for a direct call, which stops as soon as it can once this is true.
   std::shared_ptr<std::atomic<bool>> cancelled{};
+  // Set by an agent for a direct edit of a tree: the revision at which it received the node.
+  std::optional<Revision> received_at{};
   // For text output, which needs the stored bytes of values. A direct "get", "list", "changes" or
   // "diff" passes its records here as they arrive, and leaves the lists of its reply empty. "diff"
   // passes a key's two sides at a time. Returning false ends a "list".

@@ -42,24 +42,11 @@ Status change_tree(tree::Index& index, const ObjectWrite& object) {
   return {};
 }
 
-// An object that exceeds one group is not committed in one piece either.
-std::vector<ObjectWrite> dry_run_groups(const ObjectWrite& object) {
-  std::size_t bytes = limits::kKeyBytes;  // for the mark of a dry run
-  for (const Entry& entry : object) bytes += input_bytes(entry);
-  if (bytes <= limits::kGroupBytes) return {object};
-  std::vector<ObjectWrite> groups;
-  groups.reserve(object.size());
-  for (const Entry& entry : object) groups.push_back({entry});
-  return groups;
-}
-
 }  // namespace
 
 Result<Reply> RevertDryRun::check(const ObjectWrite& object) {
   std::string tally = tally_;
-  for (ObjectWrite& group : dry_run_groups(object))
-    if (Result<Reply> reply = ask_coordinator(std::move(group), tally); !reply || !reply->ok())
-      return reply;
+  if (Result<Reply> reply = ask_coordinator(object, tally); !reply || !reply->ok()) return reply;
   if (const std::optional<tree::KeyParts> key = tree::parse_key(object.front().key)) {
     const Result<tree::Index*> index = copy_of_tree(key->tree);
     if (!index) return std::unexpected(index.error());

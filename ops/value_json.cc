@@ -118,8 +118,14 @@ struct AddValue {
     out.set("values", std::move(values));
   }
   void operator()(const Map& value) const {
+    // Of fields that share a name, the last written comes last, so that it wins in a dictionary.
+    std::vector<std::pair<const FieldId*, const Field*>> sorted;
+    for (const auto& [id, field] : value.fields) sorted.emplace_back(&id, &field);
+    std::ranges::stable_sort(sorted, {}, [](const auto& one) {
+      return std::pair(std::string_view(one.first->name), last_update(*one.second));
+    });
     Json fields{Json::Array{}};
-    for (const auto& [id, field] : value.fields) fields.push(field_json(id, field));
+    for (const auto& [id, field] : sorted) fields.push(field_json(*id, *field));
     out.set("fields", std::move(fields));
   }
   void operator()(const List& value) const {
@@ -192,23 +198,6 @@ std::string_view type_word(const Value& value) {
 Json amount_json(Amount amount) {
   if (!amount.is_whole()) return *parse_json(to_text(amount));
   return amount.fits_signed() ? Json(amount.whole()) : Json(amount.natural());
-}
-
-bool is_binary_element(const Json& element) {
-  const Json* base64 = element.find("base64");
-  return base64 != nullptr && base64->text() != nullptr && element.object()->size() == 1;
-}
-
-Json element_json(const std::string& element) {
-  if (std::string text = string_in(element); is_utf8(text)) return text;
-  // Other bytes may begin with the tag too, and must come back unchanged.
-  if (const std::optional<std::string_view> text = object_in(element)) {
-    Result<Json> object = parse_json(*text);
-    if (object && object->object() != nullptr && !is_binary_element(*object) &&
-        to_json(*object) == *text)
-      return *std::move(object);
-  }
-  return Json::object({{"base64", to_base64(element)}});
 }
 
 Json field_json(const FieldId& id, const Field& field) {

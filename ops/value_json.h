@@ -28,9 +28,6 @@ namespace waggle::cli {
 
 [[nodiscard]] std::string_view type_word(const Value& value);
 [[nodiscard]] Json amount_json(Amount amount);
-// True for {"base64":"..."} without other members.
-[[nodiscard]] bool is_binary_element(const Json& element);
-[[nodiscard]] Json element_json(const std::string& element);
 [[nodiscard]] Json field_json(const FieldId& id, const Field& field);
 // Adds "type" and what belongs to it.
 void add_value(Json& out, const Value& value);

@@ -10,6 +10,7 @@
 
 #include "base/base64.h"
 #include "base/json/json_document.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "crdt/value_bytes.h"
 #include "ops/op_fields.h"
@@ -81,6 +82,32 @@ Status add_absent_keys(const Json& absent, const Key& main, std::vector<Entry>& 
   return {};
 }
 
+// Version 0.3.0 exported the fields that share a name in another order.
+Json::Array by_name(const Json& fields) {
+  Json::Array sorted = *fields.array();
+  const auto text = [](const Json& field, const char* name) {
+    return field.find(name) != nullptr ? field.find(name)->dump() : "";
+  };
+  std::ranges::stable_sort(sorted, {},
+                           [&](const Json& one) { return text(one, "name") + text(one, "type"); });
+  return sorted;
+}
+
+// Most languages read a fraction as a double, so an export comes back with fewer digits.
+bool equal_as_read(std::string_view name, const Json& given, const Json& exported) {
+  const auto same = [](const Json& a, const Json& b) { return equal_as_read({}, a, b); };
+  if (given.is_number() && exported.is_number() && exported.number()->text.contains('.'))
+    return parse_number<double>(given.number()->text) ==
+           parse_number<double>(exported.number()->text);
+  if (given.array() != nullptr && exported.array() != nullptr)
+    return std::ranges::equal(*given.array(), *exported.array(), same) ||
+           (name == "fields" && std::ranges::equal(by_name(given), by_name(exported), same));
+  if (given.object() == nullptr || exported.object() == nullptr) return given == exported;
+  return std::ranges::equal(*given.object(), *exported.object(), [](const auto& a, const auto& b) {
+    return a.first == b.first && equal_as_read(a.first, a.second, b.second);
+  });
+}
+
 Result<Value> decode_exported(const Json& record) {
   Result<std::string> bytes = text_of(record, "encoded");
   if (bytes) bytes = from_base64(*bytes);
@@ -94,7 +121,7 @@ Result<Value> decode_exported(const Json& record) {
   const Json readable = value_json(*value);
   for (const auto& [name, member] : readable.members())
     if (const Json* given = record.find(name);
-        given != nullptr && given->canonical() != member.canonical())
+        given != nullptr && !equal_as_read(name, *given, member))
       return wrong(fmt::format(
           R"("{}" differs from "encoded"; to import an edited text, JSON or bytes value, remove "encoded")",
           name));

@@ -24,7 +24,8 @@ struct Alternatives<Command>
     : AlternativeList<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand, OfferCommand,
                       ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
                       StateReplyCommand, SubscriptionCommand, PresenceCommand, RealtimeCommand,
-                      TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand> {};
+                      TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand, RefusedCommand> {
+};
 
 template <>
 struct Alternatives<Delivery>
@@ -33,6 +34,6 @@ struct Alternatives<Delivery>
                       DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged,
                       WriteOverruled, ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested,
                       SubscriptionsListed, SubscriptionExpired, PresenceDelivery, RealtimeDelivery,
-                      TreeDelivery, RecoveryStep, AwaitDone> {};
+                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed> {};
 
 }  // namespace waggle

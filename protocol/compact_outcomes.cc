@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "protocol/messages/writes.h"
 
 namespace waggle {
 namespace {
@@ -52,6 +53,15 @@ std::vector<Outcome> expand_runs(const std::vector<Outcome>& outcomes,
     all.push_back(std::move(outcome));
   }
   return all;
+}
+
+void expand_run(MutationResult run, std::vector<MutationResult>& results) {
+  for (std::uint32_t left = std::exchange(run.followers, 0); left > 0; --left) {
+    results.push_back(run);
+    run.seq = run.seq.next();
+    run.outcome.revision = run.outcome.revision.next();
+  }
+  results.push_back(std::move(run));
 }
 
 bool is_compact_outcomes(std::string_view bytes) {

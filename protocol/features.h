@@ -43,6 +43,9 @@ inline constexpr std::uint64_t kFeatureAssignedName = std::uint64_t{1} << 49;
 inline constexpr std::uint64_t kFeatureWorkerLifeCycle = std::uint64_t{1} << 52;
 // StateResponse::incomplete, and OfferBasis::absent_at beside a received version.
 inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 53;
+inline constexpr std::uint64_t kFeatureBases = std::uint64_t{1} << 54;  // Entry::base
+// Only in a Hello, and not part of kFeatures: the agent's outbox is in a data directory.
+inline constexpr std::uint64_t kFeatureStoredOutbox = std::uint64_t{1} << 55;
 // Set operations without elements, and edits that change nothing.
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
@@ -64,7 +67,8 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
-inline constexpr std::uint64_t kFeatures = kRequiredFeatures | kFeatureIncompleteAnswers;
+inline constexpr std::uint64_t kFeatures =
+    kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases;
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
   return (features & kRequiredFeatures) == kRequiredFeatures;

@@ -81,6 +81,7 @@ struct AncestorQuery {
   Key key;
   Revision current;  // the key's version, where the search starts
   Author author;
+  bool only_own = false;  // find nothing if someone else has changed the key since that version
 };
 
 // A query that the core has authorized, for the store to answer.

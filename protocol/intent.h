@@ -1,8 +1,9 @@
 #pragma once
 
-// What an agent stores with a queued write, so that it can rebuild the write if an earlier one is
-// refused. It is never sent.
+// What an agent stores with a queued write, so that it can make the write again if it is overtaken
+// or an earlier one is refused. It is never sent.
 
+#include <cstdint>
 #include <string>
 
 #include "crdt/rules/author.h"
@@ -21,6 +22,8 @@ struct Intent {
   bool superseded = false;          // bound to be refused, and already written again
   // For an edit: own writes up to this one had left the view, but their outcomes were unknown.
   OwnThrough left_view = {};
+  // For a patch: a hash of the parts that it replaces. 0: there was no document.
+  std::uint64_t replaced = 0;
   friend bool operator==(const Intent&, const Intent&) = default;
 };
 

@@ -48,6 +48,24 @@ struct Dependency {
 // Stands for the coordinator's head at the time of the commit.
 inline constexpr Revision kSeenEverything{limits::kNumberMax};
 
+// What an entry says about its base, besides the revision. Needs kFeatureBases.
+struct BaseDetails {
+  // The positions of this edit count units that existed at this revision, so they mean nothing in a
+  // text or list that was created later. 0: they count only pending own edits.
+  Revision counted_at = {};
+  // The writer's own put or delete of the key, which it knows even if Context leaves it out.
+  Seq own_put = {};
+  // The writer does not hold the key, but is connected. As for a replica that is up to date, its
+  // write is later than all commits, an append goes to the real end, and with `saw_absent` a
+  // deletion counts as seen.
+  bool online = false;
+  // This patch was applied again, and replaces something that a concurrent write had changed.
+  bool overrules = false;
+  // This operation is meant for the JSON in a register, so it must not create a key of its type.
+  bool of_document = false;
+  friend bool operator==(const BaseDetails&, const BaseDetails&) = default;
+};
+
 struct Entry {
   Key key;
   Expect expect;
@@ -61,6 +79,7 @@ struct Entry {
   // names kSeenEverything.
   Revision seen = {};
   std::vector<Dependency> dependencies = {};  // needs kFeatureDependencies
+  BaseDetails base = {};
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 

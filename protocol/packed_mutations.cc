@@ -27,6 +27,10 @@ constexpr std::uint8_t kHasMetadata = 8;
 constexpr std::uint8_t kHasSignature = 16;
 constexpr std::uint8_t kSawAbsent = 32;
 constexpr std::uint8_t kHasSeen = 64;
+constexpr std::uint8_t kHasBase = 128;
+constexpr std::uint8_t kBaseOnline = 1;
+constexpr std::uint8_t kBaseOverrules = 2;
+constexpr std::uint8_t kBaseOfDocument = 4;
 
 // A larger buffer is freed instead of being reused.
 constexpr std::size_t kReusedValueBytes = 4096;
@@ -45,12 +49,13 @@ PackedOp packed_form(const Op& op) {
 
 void pack_entry(ByteWriter& out, const Entry& entry) {
   // Stops compiling when Entry gains a field.
-  const auto& [key, expect, op, metadata, signature, saw_absent, seen, dependencies] = entry;
+  const auto& [key, expect, op, metadata, signature, saw_absent, seen, dependencies, base] = entry;
+  const bool has_base = base != BaseDetails{};
   const bool conditional = expect.index() != 0 || !dependencies.empty();
   const PackedOp form = packed_form(op);
-  out.u8(form | bit_if(conditional, kHasConditions) | bit_if(!metadata.empty(), kHasMetadata) |
-         bit_if(signature.has_value(), kHasSignature) | bit_if(saw_absent, kSawAbsent) |
-         bit_if(static_cast<bool>(seen), kHasSeen));
+  out.number(form | bit_if(conditional, kHasConditions) | bit_if(!metadata.empty(), kHasMetadata) |
+             bit_if(signature.has_value(), kHasSignature) | bit_if(saw_absent, kSawAbsent) |
+             bit_if(static_cast<bool>(seen), kHasSeen) | bit_if(has_base, kHasBase));
   out.string(key.value());
   if (form == kPackedPut) {
     out.u8(std::to_underlying(std::get<PutOp>(op).content));
@@ -66,6 +71,11 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   }
   if (signature) out.raw({reinterpret_cast<const char*>(signature->data()), signature->size()});
   if (seen) out.number(seen.value());
+  if (!has_base) return;
+  out.number(base.counted_at.value());
+  out.number(base.own_put.value());
+  out.number(bit_if(base.online, kBaseOnline) | bit_if(base.overrules, kBaseOverrules) |
+             bit_if(base.of_document, kBaseOfDocument));
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
@@ -169,7 +179,7 @@ void MutationReader::read(Mutation& mutation) {
 }
 
 void MutationReader::read(Entry& entry) {
-  const auto flags = static_cast<std::uint8_t>(in_.number(2 * kHasSeen - 1));
+  const auto flags = static_cast<std::uint8_t>(in_.number(2 * kHasBase - 1));
   entry.key.assign(in_.string(limits::kKeyBytes));
   read_op(flags & kPackedOpMask, entry.op);
   entry.expect.emplace<std::monostate>();
@@ -189,6 +199,14 @@ void MutationReader::read(Entry& entry) {
     std::ranges::copy(in_.take(sizeof(Signature)), entry.signature.emplace().begin());
   entry.saw_absent = (flags & kSawAbsent) != 0;
   entry.seen = Revision((flags & kHasSeen) != 0 ? in_.number(limits::kNumberMax) : 0);
+  entry.base = {};
+  if ((flags & kHasBase) == 0) return;
+  entry.base.counted_at = Revision(in_.number(limits::kNumberMax));
+  entry.base.own_put = Seq(in_.number(limits::kNumberMax));
+  const std::uint64_t base_flags = in_.number(kBaseOnline | kBaseOverrules | kBaseOfDocument);
+  entry.base.online = (base_flags & kBaseOnline) != 0;
+  entry.base.overrules = (base_flags & kBaseOverrules) != 0;
+  entry.base.of_document = (base_flags & kBaseOfDocument) != 0;
 }
 
 void MutationReader::read_op(std::uint8_t form, Op& op) {

@@ -60,6 +60,9 @@ struct Record {
   MergeStatePtr merge_state = {};  // only the coordinator has it, so operator== ignores it
   // Saves work while the coordinator logs and broadcasts this record. Also ignored by operator==.
   std::weak_ptr<const PreparedDelta> prepared = {};
+  // Of a CRDT: `writer` has made all changes after this revision. Only the coordinator has it, and
+  // not on disk, so it is an upper bound. Also ignored by operator==.
+  Revision others_until = Revision(UINT64_MAX);
 
   [[nodiscard]] bool live() const { return value.has_value(); }
   // When the value was last written or observed.

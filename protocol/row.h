@@ -26,7 +26,12 @@
 namespace waggle {
 
 // DO NOT CHANGE the letters.
-enum class AuxTable : char { kMembers = 'm', kDeliveries = 'd', kReports = 'r' };
+enum class AuxTable : char {
+  kMembers = 'm',
+  kDeliveries = 'd',
+  kReports = 'r',
+  kRefusedWork = 'f'
+};
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.
 struct AuxRow {
@@ -137,6 +142,8 @@ struct WriterRow {
   std::int64_t used_wall_millis = 0;
   bool gone = false;                       // delete the row and its outcomes
   std::vector<RefusedWrite> refused = {};  // oldest first
+  bool retired = false;  // its agent has all results; kept in case a copy of the outbox returns
+  Seq last_refused = {};  // all later writes have committed or were parked
   friend bool operator==(const WriterRow&, const WriterRow&) = default;
 };
 // Final outcomes that their writer has not confirmed yet, of consecutive seqs: one row for all that

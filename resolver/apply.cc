@@ -6,9 +6,11 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "crdt/rules/merge_document.h"
 #include "crdt/rules/merge_type.h"
 #include "protocol/actor.h"
 #include "resolver/concurrent.h"
+#include "resolver/update.h"
 
 namespace waggle {
 namespace {
@@ -41,6 +43,14 @@ const Value* merge_target(const Op& op, const std::optional<Value>& value) {
   return value && !starts_sequence(op, *value) ? &*value : nullptr;
 }
 
+// Returns nothing unless this is a typed operation that fits the JSON in a register.
+std::optional<Verdict> edit_document(const Op& op, const Value* held, const Author& author) {
+  const auto* document = std::get_if<Register>(held);
+  if (document == nullptr || type_needed(op).value_or(ValueType::kRegister) == ValueType::kRegister)
+    return std::nullopt;
+  return merge_into_document(op, *document, author.appends);
+}
+
 struct Situation {
   const Entry& entry;
   const Standing& standing;
@@ -50,6 +60,9 @@ struct Situation {
 
   [[nodiscard]] const Record* current() const { return standing.record; }
   [[nodiscard]] bool live() const { return current() != nullptr && current()->live(); }
+  [[nodiscard]] const Value* target() const {
+    return live() ? merge_target(entry.op, current()->value) : nullptr;
+  }
   [[nodiscard]] bool concurrent() const {
     return current() != nullptr && concurrent_with(author, *current());
   }
@@ -70,7 +83,6 @@ struct Situation {
   }
 };
 
-// Of typed values also an addition behind which the author's own later write stands.
 std::optional<Verdict> check_unchanged(const Situation& s) {
   const std::string& key = s.entry.key.value();
   if (s.current() == nullptr) {
@@ -80,12 +92,14 @@ std::optional<Verdict> check_unchanged(const Situation& s) {
                                           "deletions before revision {} were compacted",
                                           key, s.author.seen.value(), s.standing.floor.value()));
   }
-  if (!s.concurrent() && !(s.live() && s.holds_unseen())) return std::nullopt;
+  if (!s.concurrent() &&
+      (!may_hide_other_writer(*s.current(), s.author) || s.standing.ancestor != nullptr))
+    return std::nullopt;
   return Verdict::conflicts(
       ConflictKind::kVersionMismatch,
-      fmt::format("expected '{}' unchanged since revision {}, found it {} by {} at revision {}",
-                  key, s.author.seen.value(), s.live() ? "written" : "deleted",
-                  shown_name(s.current()->writer.agent), s.current()->version.value()));
+      fmt::format("expected '{}' unchanged since revision {}, found it {} by {}", key,
+                  s.author.seen.value(), s.live() ? "written" : "deleted",
+                  concurrent_change(*s.current(), s.author)));
 }
 
 // Empty: the expected version holds or none was given.
@@ -114,7 +128,14 @@ std::optional<Verdict> check_expected(const Situation& s) {
 std::optional<Verdict> check_type(const Situation& s) {
   const std::optional<ValueType> needed = type_needed(s.entry.op);
   if (!needed) return std::nullopt;
-  const Value* held = s.live() ? merge_target(s.entry.op, s.current()->value) : nullptr;
+  const Value* held = s.target();
+  if (std::get_if<Register>(held) != nullptr && *needed != ValueType::kRegister)
+    return Verdict::rejects(
+        Reason::kTypeMismatch,
+        fmt::format("'{}' is of type register, the write is for {} and does not fit its value, "
+                    "which may be another kind of JSON, a number out of a counter's range, or not "
+                    "JSON; put a new value, or delete the key to change its type",
+                    s.entry.key.value(), to_text(*needed)));
   if (held != nullptr && type_of(*held) != *needed)
     return Verdict::rejects(
         Reason::kTypeMismatch,
@@ -152,12 +173,12 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
   }
   if (!expected && s.concurrent()) return settle_register(s, std::move(value));
   if (!expected && s.live() && s.policy.strategy == Strategy::kFww)
-    return Verdict::conflicts(ConflictKind::kConcurrentUpdate,
-                              fmt::format("'{}' was written first by {} at revision {} and its "
-                                          "policy is fww; delete the key to replace it",
-                                          s.entry.key.value(),
-                                          shown_name(s.current()->writer.agent),
-                                          s.current()->version.value()));
+    return Verdict::conflicts(
+        ConflictKind::kConcurrentUpdate,
+        fmt::format("'{}' was written first by {} at revision {} and its "
+                    "policy is fww; delete the key to replace it",
+                    s.entry.key.value(), shown_name(s.current()->writer.agent),
+                    s.current()->version.value()));
   // A change made of what stands, that comes to what stands: nothing to tell anybody.
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect) && s.entry.metadata.empty() &&
       register_of(s.current()) == value)
@@ -172,30 +193,63 @@ Verdict judge_delete(const Situation& s, bool expected) {
       return settle_register(s, std::nullopt);
     return Verdict::conflicts(
         ConflictKind::kDeleteUpdate,
-        fmt::format(
-            "'{}' was changed concurrently by {} at revision {}; read it again before deleting it",
-            s.entry.key.value(), shown_name(s.current()->writer.agent),
-            s.current()->version.value()),
+        fmt::format("'{}' was changed concurrently by {}; read it again before deleting it",
+                    s.entry.key.value(), concurrent_change(*s.current(), s.author)),
         fmt::format("type({})", to_text(type_of(*s.current()->value))));
   }
   return Verdict::applies(std::nullopt);
 }
 
-// An author who names what must stand knows of it, even when its cursor is older (a client that
-// read one key): a remove with a fulfilled expected version drops the additions of that version.
-Author informed_by(const Expect& expect, Author author) {
-  if (const auto* expected = std::get_if<ExpectVersion>(&expect))
-    author.seen = std::max(author.seen, expected->version);
-  if (const auto* mine = std::get_if<ExpectMine>(&expect))
-    author.own_through.push_back({author.incarnation, mine->seq});
-  return author;
+// The author with what else it knows of the key, if anything. One that names what must stand knows
+// of it, even if its cursor is older: a removal then drops the additions of that version.
+std::optional<Author> better_informed(const Entry& entry, const Record* current,
+                                      const Author& author) {
+  const auto informed = [&](Revision seen) {
+    Author copy = author;
+    copy.seen = std::max(copy.seen, seen);
+    return copy;
+  };
+  if (const auto* expected = std::get_if<ExpectVersion>(&entry.expect))
+    return informed(expected->version);
+  if (const auto* mine = std::get_if<ExpectMine>(&entry.expect)) {
+    Author copy = author;
+    copy.own_through.push_back({author.incarnation, mine->seq});
+    return copy;
+  }
+  if (current == nullptr) return std::nullopt;
+  const BaseDetails& base = entry.base;
+  const bool follows_put =
+      base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
+  const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
+  // An expiry is nobody's write, so writing the key again conflicts with nothing.
+  const bool recreates = !current->live() && grows(entry.op) && !is_edit(entry.op) &&
+                         (has_expired(current) || (base.online && entry.saw_absent));
+  const bool appends = base.online && author.appends && register_in(current) == nullptr;
+  if (follows_put || (unconditional && (recreates || appends))) return informed(current->version);
+  return std::nullopt;
+}
+
+// If the author has missed a change, the result is a value that nobody has seen.
+std::optional<Verdict> judge_document(const Situation& s) {
+  if (s.policy.type.value_or(ValueType::kRegister) != ValueType::kRegister) return std::nullopt;
+  std::optional<Verdict> verdict = edit_document(s.entry.op, s.target(), s.author);
+  if (verdict && verdict->kind == Kind::kApply) verdict->merged = s.concurrent();
+  return verdict;
+}
+
+// Without an ancestor, any member that exists may be new to the author.
+bool replaces_unseen_member(const Situation& s) {
+  if (!is_one_of<PutOp, DeleteOp>(op_at_path(s.entry.op))) return false;
+  const Register* const known = register_in(s.standing.ancestor);
+  const std::vector<std::string>& path = field_path(s.entry.op);
+  return member_at(*register_in(s.current()), path) != (known ? member_at(*known, path) : Json());
 }
 
 Verdict judge_op(const Situation& s, bool expected) {
   const auto* put = std::get_if<PutOp>(&s.entry.op);
   if (put != nullptr && put->type == ValueType::kRegister) return judge_put(s, *put, expected);
   if (std::holds_alternative<DeleteOp>(s.entry.op)) return judge_delete(s, expected);
-  const Value* held = s.live() ? merge_target(s.entry.op, s.current()->value) : nullptr;
+  const Value* held = s.target();
   Verdict verdict = merge_op(s.entry.op, held, s.merging());
   if (!verdict.text.empty())
     verdict.text = fmt::format("'{}': {}", s.entry.key.value(), verdict.text);
@@ -204,18 +258,45 @@ Verdict judge_op(const Situation& s, bool expected) {
 
 }  // namespace
 
+bool adds_to_document(const Op& op, const Record* record) {
+  return register_in(record) != nullptr && grows(op) && !starts_sequence(op, *record->value) &&
+         type_needed(op).value_or(ValueType::kRegister) != ValueType::kRegister;
+}
+
+bool edits_other_value(const Entry& entry, const Record* record) {
+  if (entry.base.of_document) return record == nullptr || !record->live();
+  const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
+  const Revision counted_at = entry.base.counted_at;
+  if (edit == nullptr || !counted_at) return false;
+  if (record != nullptr && record->live() && record->version <= counted_at) return false;
+  const Sequence* const sequence = sequence_in(value_at(record, field_path(entry.op), edit->type));
+  return sequence == nullptr || !sequence->existed_at(counted_at);
+}
+
+std::string other_value_text(const Key& key) {
+  return fmt::format(
+      "'{}' was deleted or replaced after the version that this write refers to; read it "
+      "and write again",
+      key.value());
+}
+
+bool may_hide_other_writer(const Record& record, const Author& author) {
+  return record.live() && register_in(&record) == nullptr && author.own(record.writer) &&
+         std::min(record.others_until, record.version) > author.seen;
+}
+
 Verdict judge(const Entry& entry, const Standing& standing, const Author& author,
               const Policies& policies) {
   const bool expected = !std::holds_alternative<std::monostate>(entry.expect);
   const Policy& policy = policies.of(entry.key.value());
-  const bool recreates = !expected && grows(entry.op) && !is_edit(entry.op) && has_expired(standing.record);
-  Author informed;
-  if (expected || recreates) informed = informed_by(entry.expect, author);
-  // An expiry is nobody's write, so writing the key again conflicts with nothing.
-  if (recreates) informed.seen = std::max(informed.seen, standing.record->version);
-  const Situation s{entry, standing, expected || recreates ? informed : author, policies, policy};
+  const std::optional<Author> informed = better_informed(entry, standing.record, author);
+  const Situation s{entry, standing, informed ? *informed : author, policies, policy};
   if (std::optional<Verdict> verdict = check_expected(s)) return *std::move(verdict);
-  if (std::optional<Verdict> verdict = check_type(s)) return *std::move(verdict);
+  if (edits_other_value(entry, s.current()))
+    return Verdict::conflicts(ConflictKind::kDeleteUpdate, other_value_text(entry.key));
+  std::optional<Verdict> edited = judge_document(s);
+  if (std::optional<Verdict> verdict = edited ? std::nullopt : check_type(s))
+    return *std::move(verdict);
 
   // Below the floor nobody knows any more whether an absent key was deleted meanwhile, unless its
   // tombstone is the writer's own. A key that the writer never had is new, not resurrected.
@@ -228,7 +309,9 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
                     entry.key.value(), author.seen.value(), standing.floor.value()));
   }
 
-  Verdict verdict = judge_op(s, expected);
+  Verdict verdict = edited ? *std::move(edited) : judge_op(s, expected);
+  if (s.live() && (entry.base.overrules || (edited && verdict.merged && replaces_unseen_member(s))))
+    verdict.overruled = Dot{s.current()->version, 0, s.current()->writer};
   if (verdict.kind != Kind::kApply || !verdict.value || !grows(entry.op)) return verdict;
   if (policy.elements_max && count_of(*verdict.value) > *policy.elements_max &&
       (!s.live() || count_of(*verdict.value) > count_of(*s.current()->value))) {
@@ -251,9 +334,10 @@ std::optional<Value> apply_locally(const Op& op, std::optional<Value> value, con
   if (std::holds_alternative<DeleteOp>(op)) return std::nullopt;
   const std::optional<ValueType> needed = type_needed(op);
   const Value* held = merge_target(op, value);
-  if (!needed || (held != nullptr && type_of(*held) != *needed)) return value;
+  std::optional<Verdict> edited = edit_document(op, held, author);
+  if (!edited && (!needed || (held != nullptr && type_of(*held) != *needed))) return value;
   const Dot dot{Revision(limits::kNumberMax), place, author.writer()};
-  Verdict verdict = merge_op(op, held, {author, dot, {}, true, true});
+  Verdict verdict = edited ? *std::move(edited) : merge_op(op, held, {author, dot, {}, true, true});
   return verdict.kind == Kind::kApply ? std::move(verdict.value) : std::move(value);
 }
 

@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "base/ids.h"
 #include "crdt/rules/author.h"
@@ -39,10 +40,20 @@ struct Standing {
   Revision next;            // that the commit would get
   std::uint32_t index = 0;  // the entry's place in it
   // What the author had seen of the key, where its policy keeps that; null: not known.
+  // For a CRDT it is set only if nobody else has changed the key since.
   const Record* ancestor = nullptr;
-  bool alone = true;  // the only entry of its mutation
+  bool alone = true;                         // the only entry of its mutation
   const SettleConcurrent* settle = nullptr;  // if set, it is called for settle_concurrent()
 };
+
+// True if the operation is meant for the JSON in this record, and would create an absent key.
+[[nodiscard]] bool adds_to_document(const Op& op, const Record* record);
+// True if the entry edits a text, list or JSON document that has since been deleted or replaced.
+// `record` is null if the key is absent.
+[[nodiscard]] bool edits_other_value(const Entry& entry, const Record* record);
+[[nodiscard]] std::string other_value_text(const Key& key);
+// True if the author wrote this CRDT last, but someone else may have changed it before that.
+[[nodiscard]] bool may_hide_other_writer(const Record& record, const Author& author);
 
 // Not for a ClearOp or a SettleOp.
 [[nodiscard]] Verdict judge(const Entry& entry, const Standing& standing, const Author& author,

@@ -47,9 +47,9 @@ Stamp stamp_of(const Author& author) {
 }
 
 std::string written_meanwhile(const ConcurrentWrite& w) {
-  return fmt::format("'{}' was {} concurrently by {} at revision {}", w.key.value(),
-                     w.standing.live() ? "written" : "deleted", shown_name(w.standing.writer.agent),
-                     w.standing.version.value());
+  return fmt::format("'{}' was {} concurrently by {}", w.key.value(),
+                     w.standing.live() ? "written" : "deleted",
+                     concurrent_change(w.standing, w.author));
 }
 
 std::optional<Value> value_of(const ConcurrentWrite& w) {
@@ -218,10 +218,10 @@ class Chain {
     if (favor == MergeFavor::kOurs) {
       verdict.conflict = ConflictKind::kFieldConflict;
       verdict.text = fmt::format("merged with a concurrent write by {}, which won for: {}",
-                                 shown_name(w_.standing.writer.agent), where);
+                                 concurrent_writer(w_.standing, w_.author), where);
     } else if (favor == MergeFavor::kTheirs) {
       verdict.text = fmt::format("merged with a concurrent write by {}, which lost for: {}",
-                                 shown_name(w_.standing.writer.agent), where);
+                                 concurrent_writer(w_.standing, w_.author), where);
     }
     return verdict;
   }
@@ -269,6 +269,16 @@ class Chain {
 };
 
 }  // namespace
+
+std::string concurrent_writer(const Record& record, const Author& author) {
+  return author.wrote(record.writer) ? "another writer"
+                                     : std::string(shown_name(record.writer.agent));
+}
+
+std::string concurrent_change(const Record& record, const Author& author) {
+  return fmt::format("{} {} revision {}", concurrent_writer(record, author),
+                     author.wrote(record.writer) ? "before" : "at", record.version.value());
+}
 
 bool too_close(const Stamp& a, const Stamp& b, std::int64_t window_millis) {
   if (window_millis <= 0) return false;

@@ -39,6 +39,12 @@ struct ConcurrentWrite {
 
 [[nodiscard]] Verdict settle_concurrent(const ConcurrentWrite& write);
 
+// Who made the change that the author has missed. If the record is the author's own, an earlier
+// change is meant, whose writer is not known any more.
+[[nodiscard]] std::string concurrent_writer(const Record& record, const Author& author);
+// The same with the revision, as in "bob at revision 7".
+[[nodiscard]] std::string concurrent_change(const Record& record, const Author& author);
+
 // For "which is the later one", with agents' ids for ties.
 struct Stamp {
   Hlc hlc;

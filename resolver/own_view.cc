@@ -35,6 +35,9 @@ void OwnView::add(const Key& key, const Mutation& write, Shown& shown) const {
   for (const Entry& entry : write.entries) {
     if (entry.key != key) continue;
     const Author author = own_author(agent_, write, entry);
+    // The replica may still lack an own commit that the edit counts on.
+    if (author.seen >= entry.base.counted_at && edits_other_value(entry, shown.committed.get()))
+      continue;
     record.value = apply_locally(entry.op, std::move(record.value), author, place);
     record.writer = author.writer();
     record.hlc = write.hlc;

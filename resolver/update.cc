@@ -50,10 +50,17 @@ Result<PatchForm> patch_form_of(std::string_view patch) {
 
 Result<Op> patch_op(const Record* standing, std::vector<std::string> path, PatchForm form,
                     std::string_view patch) {
+  if (!path.empty() && register_in(standing) != nullptr)
+    return failed(Code::kRejected,
+                  "cannot patch a field: the key holds a register, not a map; name the member in "
+                  "the patch instead");
   const Value* value = value_at(standing, path, ValueType::kRegister);
   std::string_view document;
   if (value != nullptr) {
     const auto& reg = std::get<Register>(*value);
+    if (reg.content == ContentType::kSealed)
+      return failed(Code::kRejected,
+                    "cannot patch: the value is sealed, and its group key is missing");
     if (reg.content != ContentType::kJson)
       return failed(
           Code::kRejected,

@@ -32,7 +32,7 @@ Result<KeyRead> read_key(RequestClient& client, const Key& key, std::int64_t tim
 }
 
 Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntries& make,
-                           std::int64_t timeout_millis) {
+                           std::int64_t timeout_millis, bool appends) {
   using std::chrono::milliseconds;
   const auto deadline = std::chrono::steady_clock::now() + milliseconds(timeout_millis);
   for (std::uint64_t backoff = 2;; backoff = std::min(2 * backoff, kUpdateBackoffMillisMax)) {
@@ -41,8 +41,13 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     Result<std::vector<Entry>> entries = make(read->record.get());
     if (!entries) return std::unexpected(std::move(entries.error()));
     for (Entry& entry : *entries) entry.saw_absent = entry.key == key && !read->record;
+    // A register has no positions, so the coordinator must know that the edit is an append. An
+    // empty array becomes a list instead.
+    const Register* const held = appends ? register_in(read->record.get()) : nullptr;
+    const MutationKind kind =
+        held != nullptr && held->bytes != "[]" ? MutationKind::kAppend : MutationKind::kPlain;
     if (entries->empty() || !std::holds_alternative<ExpectUnchanged>(entries->front().expect))
-      return client.write(*std::move(entries), timeout_millis, read->at);
+      return client.write(*std::move(entries), timeout_millis, read->at, kind);
     // A write that changes nothing keeps ExpectUnchanged, and commits only to renew a time to live.
     const bool same = rewrites_current_value(*entries, read->record.get());
     if (!same)

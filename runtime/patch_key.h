@@ -28,7 +28,8 @@ struct KeyRead {
 // then the last conflict.
 using MakeEntries = std::function<Result<std::vector<Entry>>(const Record*)>;
 [[nodiscard]] Result<Outcome> update_key(RequestClient& client, const Key& key,
-                                         const MakeEntries& make, std::int64_t timeout_millis);
+                                         const MakeEntries& make, std::int64_t timeout_millis,
+                                         bool appends = false);
 
 struct KeyPatch {
   Key key;

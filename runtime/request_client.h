@@ -80,7 +80,8 @@ class RequestClient {
   // `seen`: the state that the write speaks of, where that is not the newest this client was told
   // of; positions in texts and lists are those of it. It never counts for more than is known.
   [[nodiscard]] Result<Outcome> write(std::vector<Entry> entries, std::int64_t timeout_millis,
-                                      const std::optional<Cursor>& seen = std::nullopt);
+                                      const std::optional<Cursor>& seen = std::nullopt,
+                                      MutationKind kind = MutationKind::kPlain);
   // An ephemeral key, which lives for the time to live of its policy: a client has no session that
   // stays. Gives the refusal; nothing: it was taken. Errors: there was no answer.
   [[nodiscard]] Result<std::optional<EphemeralRefusal>> write_ephemeral(

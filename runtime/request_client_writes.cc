@@ -15,7 +15,7 @@
 namespace waggle {
 
 Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t timeout_millis,
-                                     const std::optional<Cursor>& seen) {
+                                     const std::optional<Cursor>& seen, MutationKind kind) {
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
@@ -34,6 +34,7 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
   mutation.hlc = p.stamp();
   mutation.entries = *std::move(sealed);
   mutation.fence = p.fence;
+  mutation.kind = kind;
 
   std::optional<Outcome> answer;
   std::optional<Outcome> passing;  // the newest that consumed nothing

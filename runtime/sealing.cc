@@ -172,13 +172,16 @@ QueryResult Sealing::open(QueryResult result) const {
 
 Delivery Sealing::open(Delivery delivery) const {
   if (keys_ == nullptr) return delivery;
+  const auto open_settled = [&](WriteSettled& settled) {
+    settled.outcome = open(std::move(settled.outcome));
+    std::optional<Register>& returned = settled.outcome.returned;
+    if (!settled.returned_key.empty() && returned && returned->content == ContentType::kSealed)
+      returned = open(settled.returned_key, *std::move(returned));
+  };
   visit_alternative(
-      Overload{[&](WriteSettled& settled) {
-                 settled.outcome = open(std::move(settled.outcome));
-                 std::optional<Register>& returned = settled.outcome.returned;
-                 if (!settled.returned_key.empty() && returned &&
-                     returned->content == ContentType::kSealed)
-                   returned = open(settled.returned_key, *std::move(returned));
+      Overload{open_settled,
+               [&](RefusedListed& listed) {
+                 for (KeptRefusal& write : listed.writes) open_settled(write.settled);
                },
                [&](WriteOverruled& overruled) {
                  overruled.now = keys_->open(swarm_, overruled.key, overruled.now);

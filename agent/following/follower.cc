@@ -87,7 +87,9 @@ void Follower::note_overruled(const Change& change, std::vector<WriteOverruled>&
       has_client_tag(choice->writer.incarnation) || !replica_.holds_state())
     return;
   const RecordPtr held = replica_.find(change.key);
-  if (held && held->version == change.record->version) return;
+  if (held &&
+      (held->version == change.record->version || (held->choice && *held->choice == *choice)))
+    return;
   overruled.push_back(
       {change.key, choice->writer.incarnation, choice->writer.seq, choice->over, change.record});
 }

@@ -18,6 +18,7 @@ class BlockedEntities {
  public:
   // No call before `oldest_pending` is still to be sent or answered.
   void add(const BlockCall& block, std::uint64_t number, std::uint64_t oldest_pending);
+  void add_all() { overflowed_ = true; }
   // Unblocks the entities that the call has removed or given privacy settings.
   void on_success(const Call& call, std::uint64_t number);
   [[nodiscard]] bool contains(const std::string& space, const std::string& entity,

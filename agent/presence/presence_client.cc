@@ -59,6 +59,8 @@ bool Client::is_full() const {
 }
 
 std::optional<BlockCall> Client::block(const Call& call, std::uint64_t number) {
+  if (const auto* all = std::get_if<BlockCall>(&call.what); all != nullptr && all->space.empty())
+    blocked_.add_all();
   std::optional<BlockCall> blocked = block_on_failure(call);
   const std::deque<Pending>& oldest = in_flight_.empty() ? queue_ : in_flight_;
   if (blocked) blocked_.add(*blocked, number, oldest.empty() ? number : oldest.front().number);

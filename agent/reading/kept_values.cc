@@ -38,7 +38,7 @@ void KeptValues::sweep(Instant now) {
     const RecordPtr held = replica_.find(value->first);
     if (held && held->version == kept.record->version) {
       kept.current_at = now;
-    } else if (!held || now - kept.current_at > kReplacedKeptFor) {
+    } else if ((!held && covers_(value->first)) || now - kept.current_at > kReplacedKeptFor) {
       values_.erase(value);
     } else {
       bytes += kept.bytes;

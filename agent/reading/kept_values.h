@@ -1,11 +1,13 @@
 #pragma once
 
 // Keeps the sets and maps that the application has received, so that a removal can be compared with
-// them. A value that the replica still has costs nothing. One that has been replaced is kept within
-// limits of bytes and age, and one whose key is gone is dropped.
+// them. A value that the replica still has costs nothing. One that has been replaced, or is outside
+// the subscriptions, is kept within limits of bytes and age. One whose key is gone is dropped.
 
 #include <cstddef>
+#include <functional>
 #include <map>
+#include <utility>
 
 #include "agent/following/replica.h"
 #include "base/time.h"
@@ -15,7 +17,9 @@ namespace waggle::agent_core {
 
 class KeptValues {
  public:
-  explicit KeptValues(const Replica& replica) : replica_(replica) {}
+  using Covers = std::function<bool(const Key&)>;
+  KeptValues(const Replica& replica, Covers covers)
+      : replica_(replica), covers_(std::move(covers)) {}
 
   // Replaces the key's value; null drops it.
   void keep(const Key& key, const RecordPtr& record, Instant now);
@@ -30,6 +34,7 @@ class KeptValues {
   };
 
   const Replica& replica_;
+  const Covers covers_;
   std::map<Key, Kept> values_;
   std::size_t added_bytes_ = 0;  // since the last sweep
 };

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 
 #include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"
 #include "resolver/apply.h"
+#include "resolver/update.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -18,6 +20,7 @@ constexpr std::size_t kListingsKept = 128;  // the last two of each range
 constexpr std::size_t kListingBytesKept = std::size_t{1} << 20;
 constexpr Millis kSweepEvery{60'000};
 constexpr std::size_t kOwnCommitsKept = 4'096;
+constexpr std::size_t kFieldsKept = 256;
 constexpr std::size_t kEarlierStatesKept = 4;  // of a key, for reads that overlap
 
 bool is_removal(const Op& op) {
@@ -32,31 +35,27 @@ bool is_collection(const RecordPtr& record) {
   return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
 }
 
-bool has_units(const RecordPtr& record) {
-  const Sequence* const sequence =
-      record && record->live() ? sequence_in(&*record->value) : nullptr;
-  return sequence != nullptr && sequence->size() > 0;
+const Sequence* nonempty_sequence(const Value* value) {
+  const Sequence* const sequence = sequence_in(value);
+  return sequence != nullptr && sequence->size() > 0 ? sequence : nullptr;
 }
 
-// An addition to a set, and any write to a map's field, replaces the dots that its writer has seen.
-// True if one of those that `op` can replace is `wanted`.
-bool replaces_dot(const Op& op, const Value& value, const auto& wanted) {
-  const auto* add = std::get_if<SetAddOp>(&op_at_path(op));
-  // An old basis can get any addition to a remove-wins set refused.
-  if (add != nullptr && add->type == ValueType::kRemoveWinsSet) return false;
-  if (const auto* nested = std::get_if<FieldOp>(&op)) {
-    const auto* map = std::get_if<Map>(&value);
-    const auto type = nested->path.size() > 1 ? ValueType::kMap : type_needed(nested->op->op);
-    if (map == nullptr || !type) return false;
-    const Field* const field = map->fields.find(FieldId{nested->path.front(), *type});
-    return field != nullptr && std::ranges::any_of(field->updates, wanted);
-  }
-  const auto* set = std::get_if<OrSet>(&value);
-  if (add == nullptr || set == nullptr) return false;
-  return std::ranges::any_of(add->elements, [&](const std::string& element) {
-    const Dots* const dots = set->elements.find(element);
-    return dots != nullptr && std::ranges::any_of(*dots, wanted);
-  });
+bool has_units(const Record& record, const Op& edit) {
+  const ValueType type = std::get<EditOp>(op_at_path(edit)).type;
+  return nonempty_sequence(value_at(&record, field_path(edit), type)) != nullptr;
+}
+
+bool may_have_units(const Record& record) {
+  return record.live() && (type_of(*record.value) == ValueType::kMap ||
+                           nonempty_sequence(&*record.value) != nullptr);
+}
+
+bool is_within(const std::vector<std::string>& path, const std::vector<std::string>& top) {
+  return std::ranges::mismatch(top, path).in1 == top.end();
+}
+
+const Entry& entry_of(const Pending& write, const Key& key) {
+  return *std::ranges::find(write.mutation.entries, key, &Entry::key);
 }
 
 }  // namespace
@@ -74,23 +73,22 @@ ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Fo
       link_(link),
       follower_(follower),
       view_(view),
-      values_(view.replica()),
+      values_(view.replica(), [&follower](const Key& key) { return follower.covers(key); }),
       prune_at_(kAbsentKeysKept) {
   step.add_filter(*this);
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
-      note_write(write->mutation, *std::ranges::find(write->mutation.entries, key, &Entry::key),
-                 false);
+      if (write->is_chosen() && !write->answered)
+        note_write(write->mutation, entry_of(*write, key));
 }
 
 bool ReceivedVersions::tracks(const Key& key) const {
-  return view_.replica().holds_state() && !is_own_key(key.value()) && follower_.covers(key);
+  return view_.replica().holds_state() && !is_own_key(key.value());
 }
 
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
                                                        bool absent, const RecordPtr& record,
                                                        Revision read_as) {
-  const auto found = keys_.find(key);
   const RecordPtr collection = is_collection(record) ? record : nullptr;
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
@@ -98,32 +96,30 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                .collection = collection,
                .generation = generation_,
                .absent = absent,
-               .has_units = has_units(record),
-               .is_first = found == keys_.end(),
                .reads = 1,
-               .read_as = read_as};
+               .read_as = std::max(read_as, Revision(1))};
+  if (record ? may_have_units(*record) : !absent) now.units_at = record ? record->version : read_as;
   values_.keep(key, collection, step_.now());
-  if (now.is_first) return add(key) = std::move(now);
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return add(key) = std::move(now);
   Received& known = found->second;
+  now.last_put = known.last_put;
   const bool same = known.version == now.version && known.absent == absent &&
-                    (now.version || absent) && !known.overwritten && !known.undone;
+                    (now.version || absent) && known.version <= known.seen.revision &&
+                    known.reads > 0 && !known.undone;
   if (same) {
     now.before = std::move(known.before);
-    now.is_first = known.is_first;
     now.reads = std::max(known.reads, known.reads + 1);  // it must not wrap around
-    now.read_as = std::min(known.read_as, read_as);
-  } else {
-    now.before = earlier_state(std::move(known));
+    now.read_as = std::min(known.read_as, now.read_as);
+    return known = std::move(now);
   }
-  return found->second = std::move(now);
-}
-
-std::shared_ptr<ReceivedVersions::Received> ReceivedVersions::earlier_state(Received known) {
-  Received* oldest = &known;
-  for (std::size_t kept = 1; kept < kEarlierStatesKept && oldest->before; ++kept)
-    oldest = oldest->before.get();
-  oldest->before = nullptr;
-  return std::make_shared<Received>(std::move(known));
+  now.before = std::make_shared<Received>(std::move(known));
+  // The oldest state stays, because without any the view would count.
+  Received* state = &now;
+  for (std::size_t kept = 1; kept < kEarlierStatesKept && state->before; ++kept)
+    state = state->before.get();
+  if (state->before && state->before->before) state->before = state->before->before;
+  return known = std::move(now);
 }
 
 ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
@@ -133,9 +129,13 @@ ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
   return keys_[key];
 }
 
-void ReceivedVersions::add_absence(const Key& key, Received listed) {
-  listed.generation = generation_;
-  add(key) = std::move(listed);
+ReceivedVersions::Received* ReceivedVersions::state_of(const Key& key) {
+  if (const auto found = keys_.find(key); found != keys_.end()) return &found->second;
+  const Received* const listed = find({key, {}, DeleteOp{}, {}});
+  if (listed == nullptr) return nullptr;
+  Received& added = add(key) = *listed;
+  added.generation = generation_;
+  return &added;
 }
 
 // Keys that are absent and have not been used since the previous pruning are forgotten.
@@ -164,12 +164,13 @@ void ReceivedVersions::tick() {
 }
 
 void ReceivedVersions::note_listing(const Listed& range) {
-  Listing listing{range, {.seen = range.at, .absent = true}, step_.now()};
+  Listing listing{
+      range, {.seen = range.at, .absent = true, .read_as = kSeenEverything}, step_.now()};
   std::erase_if(keys_, [&](const auto& one) {
     const auto& [key, known] = one;
     const bool gone = range.covers(key) && !view_.replica().find(key) &&
                       !view_.has_pending_write(key) && known.version <= range.at.revision;
-    if (gone && (!known.absent || known.overwritten)) listing.replaced.push_back(one);
+    if (gone && (!known.absent || known.version)) listing.replaced.push_back(one);
     return gone;
   });
   if (!listings_.empty()) listings_.front().replaced = decltype(Listing::replaced)();
@@ -186,32 +187,26 @@ void ReceivedVersions::note_listing(const Listed& range) {
   }
 }
 
-// Removes one of a key's states. `newer` has replaced it, or is null.
-void ReceivedVersions::take_back(const Key& key, Received& state, Received* newer,
-                                 bool forget_if_first) {
-  const std::shared_ptr<Received> before = state.before;
-  if (!before && !(state.is_first && forget_if_first)) return;
-  if (newer != nullptr) {
-    newer->is_first = !before;
-    newer->before = before;
-  } else if (before) {
-    state = std::move(*before);
-    state.generation = generation_;
-  } else {
-    keys_.erase(key);
-  }
-}
-
 void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
   listener_(note.key, Reception::kTakenBack, read_as);
   const auto found = keys_.find(note.key);
   if (found == keys_.end()) return;
   Received* newer = nullptr;
   for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-    if (!state->overwritten && state->reads > 0 && state->read_as <= read_as &&
-        read_as <= state->seen.revision) {
+    if (state->reads > 0 && state->read_as <= read_as && read_as <= state->seen.revision) {
+      const std::shared_ptr<Received> before = state->before;
       // After a preview, the view would be too lenient.
-      if (--state->reads == 0) take_back(note.key, *state, newer, !note.previewed);
+      if (state->reads == 1 && !before && note.previewed) return;
+      if (--state->reads > 0) return;
+      if (newer != nullptr) {
+        newer->before = before;
+      } else if (before) {
+        before->last_put = state->last_put;
+        *state = std::move(*before);
+        state->generation = generation_;
+      } else {
+        keys_.erase(found);
+      }
       return;
     }
     newer = state;
@@ -257,7 +252,8 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
   if (const auto found = keys_.find(key); basis.behind && found != keys_.end()) {
-    found->second.is_first = false;  // so the view does not count if that write is refused
+    // The view must not count if that write is refused.
+    if (!found->second.read_as) found->second.read_as = kSeenEverything;
     return note_overlay(key, found->second);
   }
   note_overlay(key, remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as));
@@ -267,41 +263,69 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
 void ReceivedVersions::note_overlay(const Key& key, Received& received) const {
   for (const Pending* write : view_.outbox().overlay(key)) {
     if (view_.in_replica(*write, key)) continue;
-    if (overwrites(std::ranges::find(write->mutation.entries, key, &Entry::key)->op))
-      received.hidden = true;
-    if (write->committed)
-      received.own_commit = std::max(received.own_commit, write->decided_at.value_or(Revision()));
+    const Entry& entry = entry_of(*write, key);
+    if (write->committed && write->decided_at)
+      note_commit(entry, *write->decided_at, received);
+    else if (overwrites(entry.op))
+      received.version = {};
   }
 }
 
-void ReceivedVersions::note_commit(const Mutation& mutation, Revision at) {
-  for (const Entry& entry : mutation.entries) {
-    const auto found = keys_.find(entry.key);
-    if (found == keys_.end()) continue;
-    for (Received* state = &found->second; state != nullptr; state = state->before.get())
-      state->own_commit = std::max(state->own_commit, at);
+// An earlier state counts again if the later ones are taken back.
+void ReceivedVersions::note_commit(const Entry& entry, Revision at, Received& received) {
+  const std::vector<std::string>& path = field_path(entry.op);
+  for (Received* state = &received; state != nullptr; state = state->before.get()) {
+    if (at <= state->seen.revision) continue;
+    state->version = std::max(state->version, at);
+    // An edit that has passed the check of its base shows that the value is still the same one.
+    const bool confirms = is_edit(entry.op) && entry.base.counted_at;
+    if (path.empty() && is_edit(entry.op) && (confirms || !state->units_at)) state->units_at = at;
+    const bool removes = std::holds_alternative<DeleteOp>(op_at_path(entry.op));
+    if (!state->units_at || !(removes || (confirms && !path.empty()))) continue;
+    std::erase_if(state->field_units_at,
+                  [&](const auto& field) { return is_within(field.first, path); });
+    if (!path.empty() && state->field_units_at.size() < kFieldsKept)
+      state->field_units_at.emplace_back(path, removes ? Revision() : at);
+    else if (removes)
+      state->units_at = {};
   }
 }
 
 void ReceivedVersions::note(const ReceivedCommand& command) {
-  const Epoch epoch = view_.replica().cursor().epoch;
   for (const ReceivedCommand::Item& item : command.items) {
-    const auto& [key, at, absent, record, note] = item;
-    if (note)
-      apply_note(*note, at.revision);
-    else if (key.empty())
-      on_own_commit(at.revision);
-    if (key.empty() || !tracks(key)) continue;
-    listener_(key, Reception::kVersion, at.revision);
-    if (tree::is_tree_key(key))
-      tree_changes_received_ = std::max(tree_changes_received_, at.revision);
-    // A restore or an import names only its revision, but later removals need the elements.
-    const RecordPtr held = record || absent ? nullptr : view_.replica().find(key);
-    const bool is_held = is_collection(held) && held->version == at.revision;
-    Received& received =
-        remember(key, {epoch, at.revision}, absent, is_held ? held : record, at.revision);
-    if (at.epoch && at.epoch != epoch) go_back(received, link_.end_of(at.epoch));
+    if (item.note)
+      apply_note(*item.note, item.at.revision);
+    else if (item.key.empty())
+      on_own_commit(item.at.revision);
+    else if (tracks(item.key))
+      note(item, static_cast<bool>(command.committed.revision));
+    // A direct edit of a tree has another writer, so later edits must count it as seen.
+    if (!item.note && item.key.empty() && step_.options().remote_application)
+      tree_changes_received_ = std::max(tree_changes_received_, item.at.revision);
   }
+}
+
+void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write) {
+  const Key& key = item.key;
+  const Cursor seen{view_.replica().cursor().epoch, std::max(item.at.revision, item.read_at)};
+  // A remote application can confirm a read after it has overwritten the key.
+  if (const auto known = keys_.find(key); item.read_at && known != keys_.end() &&
+                                          known->second.reads == 0 &&
+                                          known->second.seen.revision > seen.revision)
+    return;
+  // A direct read follows the outcomes of the writes before it, even if those made no revision.
+  listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision);
+  if (tree::is_tree_key(key) && !item.read_at)
+    tree_changes_received_ = std::max(tree_changes_received_, item.at.revision);
+  // A restore or an import names only its revision, but later removals need the elements.
+  const RecordPtr held = item.record || item.absent ? nullptr : view_.replica().find(key);
+  const RecordPtr record = held && held->version == item.at.revision ? held : item.record;
+  Received& received = remember(key, seen, item.absent, record, item.at.revision);
+  if (!record && !item.absent && (is_own_write || item.read_at))
+    received.version = item.at.revision;
+  if (is_own_write) received.reads = 0;
+  received.undone = item.edited;
+  if (item.at.epoch && item.at.epoch != seen.epoch) go_back(received, link_.end_of(item.at.epoch));
 }
 
 void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
@@ -317,36 +341,55 @@ void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
 }
 
 bool ReceivedVersions::filter(Delivery& delivery) {
-  const auto* settled = get_if<WriteSettled>(&delivery);
+  auto* const settled = get_if<WriteSettled>(&delivery);
   const Pending* const write =
       settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
   if (write == nullptr) return true;
   const Outcome& outcome = settled->outcome;
-  if (write->committed && (outcome.changed || outcome.code == Code::kDuplicate))
-    note_commit(write->mutation, outcome.revision);
   const bool lost = outcome.code == Code::kCommitted
                         ? !outcome.changed && outcome.conflict != ConflictKind::kNone
                         : outcome.final();
   for (const Entry& entry : write->mutation.entries) {
-    const auto found = overwrites(entry.op) ? keys_.find(entry.key) : keys_.end();
-    if (found == keys_.end() || !found->second.last_write.seq) continue;
+    const auto found = keys_.find(entry.key);
+    if (found == keys_.end()) continue;
     Received& received = found->second;
-    if (!lost) {
-      // A patch does not count as received, so the puts behind it can still be taken back.
-      if (!write->remake && write->intent.patch.empty()) {
-        received.before = nullptr;
-        received.is_first = false;
-      }
-      // It has replaced the values that earlier writes were derived from.
-      if (outcome.code == Code::kCommitted &&
-          received.last_derived.incarnation == settled->incarnation &&
-          received.last_derived.seq < settled->seq)
-        received.first_derived = received.last_derived = {};
-    } else if (received.last_write == OwnThrough{settled->incarnation, settled->seq}) {
-      take_back(entry.key, received, nullptr, true);
-    }
+    if (write->committed && (outcome.changed || outcome.code == Code::kDuplicate))
+      note_commit(entry, outcome.revision, received);
+    if (!write->is_chosen() && received.first_derived.seq) settled->takes_in_unseen = true;
+    if (!overwrites(entry.op) || !write->is_chosen()) continue;
+    if (!lost) note_overwrite(entry, outcome, received);
+    if (received.last_put != OwnThrough{settled->incarnation, settled->seq}) continue;
+    received.last_put = {};
+    if (!received.read_as) keys_.erase(found);
   }
   return true;
+}
+
+// The application has received its own value, unless that was merged or its fate is unknown.
+void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome,
+                                      Received& received) {
+  const bool committed = outcome.code == Code::kCommitted;
+  if (committed && received.seen.revision >= outcome.revision && received.reads > 0 &&
+      outcome.changed)
+    return;
+  received.before = nullptr;
+  received.reads = 0;
+  received.read_as = kSeenEverything;
+  if (!committed) return;
+  // It has replaced the values that patches were derived from, unless one has taken in more.
+  const OwnThrough& derived = received.last_derived;
+  const Pending* const patch = view_.outbox().find(derived.incarnation, derived.seq);
+  if (patch == nullptr || patch->answered ||
+      revision_seen(patch->mutation, entry_of(*patch, entry.key)) < outcome.revision)
+    received.first_derived = received.last_derived = {};
+  if (!outcome.key.empty()) return;
+  received.seen = {link_.epoch(), std::max(received.seen.revision, outcome.revision)};
+  received.version = outcome.changed ? outcome.revision : Revision();
+  received.absent = std::holds_alternative<DeleteOp>(entry.op);
+  received.undone = false;
+  received.units_at = {};
+  received.collection.reset();
+  received.field_units_at.clear();
 }
 
 // An earlier read has missed nothing only if its key is really absent.
@@ -365,80 +408,58 @@ void ReceivedVersions::on_own_commit(Revision revision) {
   if (own_commits_.size() > kOwnCommitsKept) own_commits_.erase(own_commits_.begin());
 }
 
-// The key's `seen` stays what the write was based on. Later writes name this one as their own.
-void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry, bool derived) {
-  // A key outside the subscriptions is noted too, because it may be subscribed later.
-  if (!mutation.context.epoch || !view_.replica().holds_state() || is_own_key(entry.key.value()))
-    return;
-  if (is_edit(entry.op)) note_edit(entry.key, mutation.kind == MutationKind::kAppend);
+void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) {
+  if (!mutation.context.epoch || !tracks(entry.key)) return;
+  // Later positions count this edit on top of the absence that a listing has shown.
+  if (is_edit(entry.op) &&
+      (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
+    (void)state_of(entry.key);
   if (!overwrites(entry.op)) return;
-  auto found = keys_.find(entry.key);
-  if (derived) {
-    const RecordPtr held = view_.replica().find(entry.key);
-    if (found == keys_.end()) {
-      // A listing may have shown that the key was absent.
-      const Received* const listed = find(entry);
-      if (listed == nullptr || is_current(*listed, held.get())) return;
-      add_absence(entry.key, *listed);
-      found = keys_.find(entry.key);
-    }
-    // An earlier state counts again if the later ones are taken back.
-    for (Received* state = &found->second; state != nullptr; state = state->before.get())
-      if (!is_current(*state, held.get()) && !is_in_view(entry.key, state->last_write))
-        mark_derived(*state, {mutation.incarnation, mutation.seq});
-    return;
+  const bool is_new = !keys_.contains(entry.key);
+  Received& received = is_new ? add(entry.key) : keys_.at(entry.key);
+  if (is_new) {
+    // The write hides whatever arrives after it, so later writes share its base.
+    const bool blind = !follower_.covers(entry.key) && !entry.base.online;
+    received.seen = {mutation.context.epoch, blind ? Revision() : revision_seen(mutation, entry)};
+    received.absent = entry.saw_absent && !blind;
   }
-  const bool is_first = found == keys_.end();
-  Received& received = is_first ? add(entry.key) : found->second;
-  if (is_first) {
-    received.is_first = true;
-  } else {
-    // Several writes in a row are taken back together.
-    const bool follows_write = received.overwritten;
-    std::shared_ptr<Received> before = follows_write ? received.before : earlier_state(received);
-    const bool was_first = follows_write && received.is_first;
-    if (is_current(received, view_.replica().find(entry.key).get()))
-      received = {.seen = {}, .read_at = received.read_at, .own_commit = received.own_commit};
-    received.before = std::move(before);
-    received.is_first = was_first;
-  }
-  received.last_write = {mutation.incarnation, mutation.seq};
-  received.seen = {mutation.context.epoch, revision_seen(mutation, entry)};
-  received.absent = entry.saw_absent;
+  received.last_put = {mutation.incarnation, mutation.seq};
   received.generation = generation_;
-  received.overwritten = true;
-  received.deleted = std::holds_alternative<DeleteOp>(entry.op);
 }
 
-// The positions of later edits count this one on top of the absence that a listing has shown.
-void ReceivedVersions::note_edit(const Key& key, bool appends) {
-  if (const auto found = keys_.find(key); found != keys_.end()) {
-    found->second.appended = found->second.appended || appends;
-    return;
-  }
-  const Received* const listed = find({key, {}, DeleteOp{}, {}});
-  if (listed == nullptr || (!appends && view_.replica().find(key))) return;
-  add_absence(key, *listed);
+void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
+                                    const Record* base) {
+  if (!mutation.context.epoch || !tracks(entry.key)) return;
+  if (!keys_.contains(entry.key))
+    if (const Received* listed = find({entry.key, {}, DeleteOp{}, {}});
+        listed == nullptr || is_current(*listed, base))
+      return;
+  // Otherwise a pending put hides the record.
+  const bool takes_in =
+      base != nullptr ? base->version <= revision_seen(mutation, entry) : entry.saw_absent;
+  for (Received* state = state_of(entry.key); state != nullptr; state = state->before.get())
+    if ((takes_in || state->first_derived.seq) &&
+        !(base != nullptr ? is_current(*state, base) : state->absent))
+      mark_derived(*state, {mutation.incarnation, mutation.seq});
 }
 
-bool ReceivedVersions::counts_deleted_units(const Entry& entry) const {
+Revision ReceivedVersions::counted_at(const Entry& entry) const {
+  const std::vector<std::string>& path = field_path(entry.op);
+  if (view_.outbox().has_removal(entry.key))
+    for (const Pending* write : view_.outbox().hoped_for(entry.key))
+      if (const Op& op = entry_of(*write, entry.key).op;
+          std::holds_alternative<DeleteOp>(op_at_path(op)) && is_within(path, field_path(op)))
+        return {};
   const auto found = keys_.find(entry.key);
-  if (found == keys_.end() || !is_edit(entry.op) || !tracks(entry.key)) return false;
+  if (found == keys_.end() || !found->second.read_as) {
+    const RecordPtr held = view_.replica().find(entry.key);
+    return held && has_units(*held, entry.op) ? held->version : Revision();
+  }
   const Received& received = found->second;
-  if (!received.has_units || !received.appended || received.overwritten) return false;
-  const RecordPtr held = view_.replica().find(entry.key);
-  if (held && held->version <= received.seen.revision) return false;
-  const Sequence* const sequence = held && held->live() ? sequence_in(&*held->value) : nullptr;
-  if (sequence == nullptr) return true;
-  const Sequence::Author reader{received.seen.revision, [](const Dot&) { return false; }};
-  return sequence->reaches(reader.seen) && sequence->units_seen(reader).empty();
-}
-
-bool ReceivedVersions::is_in_view(const Key& key, const OwnThrough& write) const {
-  const Pending* const pending =
-      write.seq ? view_.outbox().find(write.incarnation, write.seq) : nullptr;
-  return pending != nullptr && pending->in_view() && (!pending->answered || pending->committed) &&
-         !view_.in_replica(*pending, key);
+  const RecordPtr collection = received.collection.lock();
+  for (const auto& [field, at] : received.field_units_at | std::views::reverse)
+    if (at ? field == path : is_within(path, field)) return at;
+  return collection && !has_units(*collection, entry.op) ? Revision() : received.units_at;
 }
 
 // A rebuilt write may be older than those that are marked already.
@@ -455,7 +476,7 @@ void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mu
     const auto found = keys_.find(entry.key);
     if (found == keys_.end()) continue;
     for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-      if (state->last_write == old) state->last_write = now;
+      if (state->last_put == old) state->last_put = now;
       if (state->first_derived == old) state->first_derived = now;
       if (state->last_derived == old) mark_derived(*state, now);
     }
@@ -463,7 +484,7 @@ void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mu
 }
 
 bool ReceivedVersions::is_current(const Received& received, const Record* held) const {
-  if (held == nullptr) return received.overwritten ? received.deleted : received.absent;
+  if (held == nullptr) return received.absent && !received.last_put.seq;
   if (!received.undone && held->version <= received.seen.revision) return true;
   // The application's own put has replaced whatever came before it.
   if (type_of(*held->value) != ValueType::kRegister) return false;
@@ -474,17 +495,9 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
           (writer.incarnation != derived.incarnation || writer.seq > derived.seq));
 }
 
-bool ReceivedVersions::may_be_refused(const Received& received) const {
-  if (!received.overwritten || !received.before) return false;
-  const Pending* const write =
-      view_.outbox().find(received.last_write.incarnation, received.last_write.seq);
-  return write != nullptr && !write->answered;
-}
-
 // Such a removal cannot refer to the received version, so the application knows more than that.
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
   if (!is_removal(entry.op)) return false;
-  if (received.overwritten && received.deleted) return true;
   const RecordPtr collection = received.collection.lock();
   if (!collection) return received.absent;
   const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};
@@ -492,14 +505,30 @@ bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& recei
   return after && content_hash(*after) == collection->content;
 }
 
-// Based on the replica, such a write would let a later removal drop an unreceived change with it.
-bool ReceivedVersions::absorbs_unreceived(const Entry& entry, const Record* held) const {
-  if (held == nullptr || !held->live()) return false;
-  return replaces_dot(entry.op, *held->value, [&](const Dot& dot) {
-    if (dot.writer.incarnation == view_.outbox().incarnation()) return false;
-    const Received* const received = find(entry);
-    return received != nullptr && dot.revision > received->seen.revision;
-  });
+// False if the write acts on the current value instead.
+bool ReceivedVersions::refers_to_received(const Entry& entry, const Received& received,
+                                          const Record* held) const {
+  const bool covered = follower_.covers(entry.key);
+  if (!covered && !step_.options().remote_application) return false;
+  // A key may have been created and deleted again, which only the coordinator knows.
+  if (std::holds_alternative<ExpectUnchanged>(entry.expect))
+    return held == nullptr || !is_current(received, held);
+  if (covered ? is_current(received, held)
+              : step_.options().explicit_tokens || !(received.seen.revision || received.absent))
+    return false;
+  if (is_edit(entry.op)) return true;
+  // An old base can get any addition to a remove-wins set refused.
+  const auto* add = std::get_if<SetAddOp>(&op_at_path(entry.op));
+  if (add != nullptr && add->type != ValueType::kOrSet) return false;
+  // An addition or a write of a field replaces the changes that its writer has seen. Based on the
+  // replica, it would let a later removal drop an unreceived change with it.
+  if (covered && !depends_on_version(entry))
+    return held != nullptr &&
+           (add != nullptr || !field_path(entry.op).empty() || register_in(held) != nullptr);
+  if (!std::holds_alternative<std::monostate>(entry.expect)) return true;
+  // Writing a key again after it was deleted or has expired overwrites nothing.
+  const bool recreates = covered && held == nullptr && (received.reads == 0 || received.absent);
+  return !recreates && !removes_nothing(entry, received);
 }
 
 Basis ReceivedVersions::replica_basis(const Key& key, const Record* held) const {
@@ -513,7 +542,7 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
   const Pending* const hiding = view_.hiding_write(key);
   if (hiding == nullptr) return replica_basis(key, view_.replica().find(key).get());
   const Mutation& mutation = hiding->mutation;
-  const Entry& entry = *std::ranges::find(mutation.entries, key, &Entry::key);
+  const Entry& entry = entry_of(*hiding, key);
   return {{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
 }
 
@@ -536,54 +565,53 @@ std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
 Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const RecordPtr held = view_.replica().find(entry.key);
   const Basis current = replica_basis(entry.key, held.get());
-  if (!depends_on_version(entry) && !absorbs_unreceived(entry, held.get())) return current;
-  const Received* const found = find(entry);
-  if (found == nullptr || !tracks(entry.key) || is_current(*found, held.get())) return current;
-  const Received& received = *found;
+  const Received* const received = tracks(entry.key) ? find(entry) : nullptr;
+  if (received == nullptr || !refers_to_received(entry, *received, held.get())) return current;
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
-  if (unconditional && !is_edit(entry.op)) {
-    // This write keeps its basis if earlier ones are refused, so it must not rely on them.
-    const Received& certain = may_be_refused(received) ? *received.before : received;
-    // Writing a key again after it was deleted or has expired overwrites nothing.
-    const bool recreates = !held && (certain.overwritten || certain.absent);
-    if (recreates || removes_nothing(entry, certain)) return current;
+  Basis basis{
+      {current.seen.epoch, received->seen.revision}, received->absent, true, received->undone};
+  if (follower_.covers(entry.key)) {
+    basis.seen.revision = std::min(basis.seen.revision, current.seen.revision);
+    basis.absent = !held && (received->absent || unconditional);
+  } else if (unconditional && received->reads == 0) {
+    basis.absent = true;
   }
-  Basis basis{{current.seen.epoch, std::min(received.seen.revision, current.seen.revision)},
-              !held && (received.absent || unconditional),
-              true,
-              received.undone};
-  if (received.first_derived.seq) basis.unknown_from = received.first_derived;
+  if (!received->first_derived.seq) return basis;
+  basis.unknown_from = received->first_derived;
+  if (received->last_put.incarnation == view_.outbox().incarnation())
+    basis.own_put = received->last_put.seq;
   return basis;
 }
 
 KnownVersion ReceivedVersions::known_version(const Key& key) const {
-  // The coordinator knows an own put. The lowest version then says only that the key existed.
-  const auto lowest = [](const Received& known) {
-    return Revision(known.overwritten && !known.deleted && known.own_commit ? 1 : 0);
-  };
-  if (const auto found = keys_.find(key); found != keys_.end() && !follower_.covers(key))
-    return {lowest(found->second), {}, true};
   const Entry overwrite{key, {}, DeleteOp{}, {}};
   const Received* const received = tracks(key) ? find(overwrite) : nullptr;
-  const Basis basis = received_basis(overwrite);
-  const Revision seen = basis.seen.revision;
-  if (!basis.behind) {
-    const RecordPtr held = view_.replica().find(key);
-    return {held ? held->version : Revision(), basis.absent ? seen : Revision(),
+  const RecordPtr held = view_.replica().find(key);
+  const bool covered = follower_.covers(key);
+  if (received == nullptr || (covered && !refers_to_received(overwrite, *received, held.get()))) {
+    const Basis current = replica_basis(key, held.get());
+    return {held ? held->version : Revision(), current.absent ? current.seen.revision : Revision(),
             received != nullptr};
   }
-  if (received->absent && !lowest(*received)) return {{}, seen, true, basis.unknown_from};
-  const Revision version = received->version ? std::min(received->version, seen) : seen;
-  return {std::max(version, lowest(*received)), {}, true, basis.unknown_from};
+  const Revision seen = received->seen.revision;
+  KnownVersion known{.version = {}, .received = true};
+  if (received->first_derived.seq) known.unknown_from = received->first_derived;
+  if (received->absent) {
+    known.absent_at = seen;
+    return known;
+  }
+  known.version = received->version ? std::min(received->version, seen) : seen;
+  // After an own put, a deletion up to now counts as seen.
+  if (!covered && known.version && received->reads == 0 &&
+      link_.supports(kFeatureIncompleteAnswers))
+    known.absent_at = link_.head();
+  return known;
 }
 
 // The history now ends at `end`. Whatever follows it is new to the application.
 void ReceivedVersions::go_back(Received& received, Revision end) const {
-  const bool version_survives =
-      received.version && received.version <= end && !received.overwritten && !received.hidden;
-  if (received.own_commit > end || (received.seen.revision > end && !version_survives))
-    received.undone = true;
-  received.own_commit = std::min(received.own_commit, end);
+  if ((received.version ? received.version : received.seen.revision) > end) received.undone = true;
+  received.version = std::min(received.version, end);
   received.seen = {link_.epoch(), std::min(received.seen.revision, end)};
   if (received.read_at) received.read_at = std::min(*received.read_at, end);
   if (received.before) go_back(*received.before, end);

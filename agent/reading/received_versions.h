@@ -5,6 +5,9 @@
 //
 // A key is received by a read, by a change that was handed over, or by the application's own put or
 // delete if that takes effect. For any other key, the view counts.
+//
+// Keys outside the subscriptions are remembered too. Offers refer to them, and so do the writes of
+// a remote application, which reads them from the coordinator.
 
 #include <cstddef>
 #include <cstdint>
@@ -33,6 +36,7 @@ struct Basis {
   bool undone = false;  // a restore has undone the version that the application received
   // Own writes from this one on are derived from values that the application has not received.
   std::optional<OwnThrough> unknown_from = {};
+  Seq own_put = {};  // see BaseDetails
 };
 
 // The version of a key from which the application has derived a whole new value.
@@ -66,15 +70,16 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // The application gets the view, including the conditional writes that are still pending.
   void note_read(const Key& key);
   void note(const ReceivedCommand& command);
-  // `derived`: the agent computed the value from the view.
-  void note_write(const Mutation& mutation, const Entry& entry, bool derived);
+  // For a write that the application has chosen.
+  void note_write(const Mutation& mutation, const Entry& entry);
+  // For a write that takes in the committed record `base`, which may be null.
+  void note_derived(const Mutation& mutation, const Entry& entry, const Record* base);
   void note_renumbered(const OwnThrough& old, const Mutation& mutation);
 
   // For a value or a position that the application has chosen.
   [[nodiscard]] Basis received_basis(const Entry& entry) const;
-  // True if the edit's positions count a received text or list that has been deleted since, and
-  // would hit what the application has appended instead.
-  [[nodiscard]] bool counts_deleted_units(const Entry& entry) const;
+  // For the positions of an edit; see BaseDetails.
+  [[nodiscard]] Revision counted_at(const Entry& entry) const;
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
   // For an offer.
@@ -83,7 +88,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
 
   void tick() override;
-  // Takes back the own writes that had no effect.
+  // Notes the outcomes of own writes.
   bool filter(Delivery& delivery) override;
   void on_state_loaded() override;
   void on_own_commit(Revision revision) override;
@@ -93,27 +98,26 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
  private:
   struct Received {
     Cursor seen;
-    Revision version = {};                 // of the record; 0 if it is absent or unknown
+    Revision version = {};  // of the newest commit that it knows; 0: absent or unknown
     std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
-    Revision own_commit = {};              // the last own write on top of that record
+    // Set if the value was a map, or a text or list that is not empty, or may have been.
+    Revision units_at = {};
     // The value, if the effect of a removal depends on it. It expires; see KeptValues.
     std::weak_ptr<const Record> collection = {};
+    // Replaces `units_at` for the fields that own writes have edited or removed since.
+    std::vector<std::pair<std::vector<std::string>, Revision>> field_units_at = {};
     OwnThrough first_derived = {};
     OwnThrough last_derived = {};
+    OwnThrough last_put = {};      // or deletion, until it is answered
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
-    bool overwritten = false;  // the application's own write came last
-    bool deleted = false;      // and was a deletion
     bool undone = false;
-    bool hidden = false;     // the read showed an own put or deletion instead of the record
-    bool has_units = false;  // it is a text or list, and not empty
-    bool appended = false;   // to it since
-    // For take_back(): the earlier states, newest first, which reads or pending writes replaced.
+    // For take_back(): the earlier states, newest first.
     std::shared_ptr<Received> before = {};
-    bool is_first = false;       // nothing was received before
-    std::uint32_t reads = 0;     // of this version, without those that were taken back
-    Revision read_as = {};       // the lowest revision by which one of them is identified
-    OwnThrough last_write = {};  // the last of the pending writes
+    std::uint32_t reads = 0;  // without those that were taken back; 0 if an own write came last
+    // The lowest revision by which one of them is identified. 0 if the application knows the key
+    // only from an unanswered put or deletion.
+    Revision read_as = {};
   };
   // A listing shows that the keys which it omits are absent.
   struct Listing {
@@ -129,29 +133,26 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
 
   [[nodiscard]] Basis replica_basis(const Key& key, const Record* held) const;
   [[nodiscard]] bool is_current(const Received& received, const Record* held) const;
-  // True while the view shows this own put or deletion instead of the replica's value.
-  [[nodiscard]] bool is_in_view(const Key& key, const OwnThrough& write) const;
-  // True if an unanswered own put or deletion made this state, so that `before` may count again.
-  [[nodiscard]] bool may_be_refused(const Received& received) const;
+  [[nodiscard]] bool refers_to_received(const Entry& entry, const Received& received,
+                                        const Record* held) const;
   [[nodiscard]] bool removes_nothing(const Entry& entry, const Received& received) const;
-  [[nodiscard]] bool absorbs_unreceived(const Entry& entry, const Record* held) const;
   [[nodiscard]] const Received* find(const Entry& entry) const;
-  void note_edit(const Key& key, bool appends);
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record,
                      Revision read_as);
   void remember_view(const Key& key, Revision read_as);
+  void note(const ReceivedCommand::Item& item, bool is_own_write);
   void note_overlay(const Key& key, Received& received) const;
-  void note_commit(const Mutation& mutation, Revision at);
-  [[nodiscard]] static std::shared_ptr<Received> earlier_state(Received known);
+  void note_overwrite(const Entry& entry, const Outcome& outcome, Received& received);
+  static void note_commit(const Entry& entry, Revision at, Received& received);
   static void mark_derived(Received& received, const OwnThrough& write);
   void apply_note(ReceivedNote note, Revision at);
   void note_listing(const Listed& range);
-  void take_back(const Key& key, Received& state, Received* newer, bool forget_if_first);
   void take_back(const UnreceivedKey& note, Revision read_as);
   void take_back(const UnreceivedListing& note);
   Received& add(const Key& key);
-  void add_absence(const Key& key, Received listed);
+  // The key's state, which is added if a listing has shown it as absent. Null if there is none.
+  Received* state_of(const Key& key);
   void prune();
   void go_back(Received& received, Revision end) const;
 

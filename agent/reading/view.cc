@@ -47,6 +47,8 @@ const Pending* View::hiding_write(const Key& key) const {
         std::ranges::any_of(mutation.context.own_through, [&](const OwnThrough& own) {
           return own.incarnation == held->writer.incarnation && own.seq >= held->writer.seq;
         });
+    // A patch counts all own writes as known, so the put under it decides.
+    if (known && write->is_patch()) continue;
     return known ? nullptr : write;
   }
   return nullptr;

@@ -73,14 +73,6 @@ void OfferBases::store(const std::string& key, const Base* base) {
   step_.require_sync();
 }
 
-void OfferBases::note(const ReceivedCommand& command) {
-  for (const ReceivedCommand::Item& item : command.items) {
-    if (item.key.empty() || follower_.covers(item.key)) continue;
-    const Revision at = item.at.revision;
-    unsubscribed_.set(item.key, item.absent ? Base{{}, {.absent_at = at}} : Base{at, {}});
-  }
-}
-
 OwnThrough OfferBases::last_own_write(const Key& key) const {
   const Outbox& outbox = view_.outbox();
   const std::vector<const Pending*> pending = outbox.hoped_for(key);
@@ -94,13 +86,6 @@ OfferBases::Base OfferBases::base_of(const OfferCommand& command) {
   const KnownVersion known = received_.known_version(command.key);
   Base base{known.version,
             {known.received ? Source::kReceived : Source::kReplica, known.absent_at}};
-  const auto revision = [](const Base& one) { return std::max(one.based_on, one.basis.absent_at); };
-  if (const Base* const read = unsubscribed_.find(command.key);
-      read != nullptr && (!known.received || revision(*read) >= revision(base)))
-    base = *read;
-  else if (known.version && !follower_.covers(command.key) &&
-           link_.supports(kFeatureIncompleteAnswers))
-    base.basis.absent_at = link_.head();  // after an own put, a deletion up to now counts as seen
   if (base.basis.source == Source::kReplica && !follower_.covers(command.key)) {
     // As with a replica, the latest revision counts as seen.
     if (step_.options().remote_application)
@@ -160,7 +145,6 @@ void OfferBases::exclude(const OwnThrough& write, OfferBasis& basis) {
 
 void OfferBases::go_back(Revision end) {
   reports_.go_back(end);
-  unsubscribed_.go_back(end);
 }
 
 void OfferBases::go_back(Revision end, Revision& based_on, OfferBasis& basis) {

@@ -30,8 +30,6 @@ class OfferBases {
 
   // Reads the stored bases. Call it in the first step.
   void restore();
-  // Keeps what the application has received of keys outside the subscriptions.
-  void note(const ReceivedCommand& command);
   // Sets `based_on` and `basis` of a new offer.
   void assign(const OfferCommand& command, Offer& offer);
   // The same for a handler's report, which keeps its base for as long as its value is unchanged.
@@ -83,7 +81,6 @@ class OfferBases {
   const ReceivedVersions& received_;
   std::vector<AuxRow> stored_;  // until restore()
   RecentBases reports_;
-  RecentBases unsubscribed_;
 };
 
 }  // namespace waggle::agent_core

@@ -29,7 +29,6 @@ class RoundResponder final : public Component {
 
   void offer(const OfferCommand& command);
   void reply(const StateReplyCommand& command);
-  void note(const ReceivedCommand& command) { bases_.note(command); }
   void handle(const StateRequest& request);
   void handle(const OfferResult& result);
 

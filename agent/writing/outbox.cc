@@ -17,6 +17,10 @@ bool is_conditional(const Mutation& mutation) {
   });
 }
 
+bool removes(const Entry& entry) {
+  return std::holds_alternative<DeleteOp>(op_at_path(entry.op));
+}
+
 std::size_t bytes_of(const Pending& pending) {
   return wire_size(pending.mutation) + pending.intent.patch.size();
 }
@@ -68,7 +72,9 @@ void Outbox::index(const Writes::value_type& write) {
   for (const Entry& entry : write.second.mutation.entries) {
     auto& writes = by_key_[entry.key];
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
-    if (at == writes.end() || *at != &write) writes.insert(at, &write);
+    if (at != writes.end() && *at == &write) continue;
+    writes.insert(at, &write);
+    if (removes(entry)) ++removals_[entry.key];
   }
 }
 
@@ -78,7 +84,9 @@ void Outbox::unindex(const Writes::value_type& write) {
     if (found == by_key_.end()) continue;
     auto& writes = found->second;
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
-    if (at != writes.end() && *at == &write) writes.erase(at);
+    if (at == writes.end() || *at != &write) continue;
+    writes.erase(at);
+    if (removes(entry) && --removals_.at(entry.key) == 0) removals_.erase(entry.key);
     if (writes.empty()) by_key_.erase(found);
   }
 }
@@ -418,6 +426,8 @@ void Outbox::renumber(Incarnation fresh, const std::function<bool(const Pending&
     line.last = line.last.next();
     renamed[{old, mutation.seq}] = line.last;
     for (Entry& entry : mutation.entries) {
+      const auto put = renamed.find({old, entry.base.own_put});
+      entry.base.own_put = put != renamed.end() ? put->second : Seq();
       auto* mine = std::get_if<ExpectMine>(&entry.expect);
       if (mine == nullptr) continue;
       const auto now = renamed.find({old, mine->seq});

@@ -50,6 +50,13 @@ struct Pending {
   Intent intent;
   Remake remake;               // null unless this process made it as a patch
   std::uint32_t rebuilds = 0;  // by this process
+  bool derived = false;        // the agent has computed its values from the view
+  bool overtaken = false;      // it repeats a patch, and has yet to be applied to the new value
+  std::optional<Error> withdrawn_for;  // if that is not an earlier write
+
+  [[nodiscard]] bool is_patch() const { return remake || !intent.patch.empty(); }
+  // True if the application knows the values that it writes.
+  [[nodiscard]] bool is_chosen() const { return !derived && !is_patch(); }
 
   // True if it is known that the write has no effect.
   [[nodiscard]] bool void_write() const {
@@ -143,6 +150,8 @@ class Outbox {
   [[nodiscard]] std::vector<const Pending*> hoped_for(const Key& key) const;
   // The writes to a key that have no result, or that the replica does not reflect yet, in order.
   [[nodiscard]] std::vector<Pending*> writes_of(const Key& key);
+  // True if one of those may delete the key or a field of it.
+  [[nodiscard]] bool has_removal(const Key& key) const { return removals_.contains(key); }
   // The newest write that has left the view although its outcome is unknown. Seq 0: there is none.
   [[nodiscard]] OwnThrough left_view() const;
   [[nodiscard]] std::set<Key> overlaid_keys() const;
@@ -180,6 +189,7 @@ class Outbox {
   std::set<Place> unanswered_;
   // By their places, which a burst of writes to one key only adds to at the end. Of `pending_`.
   std::map<Key, std::vector<const Writes::value_type*>> by_key_;
+  std::map<Key, std::size_t> removals_;  // how many of those delete something
   // Decided, and the cursor has not reached it yet or its result came since: what drop_reflected()
   // looks at, so that an update costs nothing for the writes that still wait.
   std::set<std::pair<Revision, Place>> decided_;

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "agent/writing/key_replay.h"
-#include "agent/writing/patch_positions.h"
+#include "agent/writing/patch_targets.h"
 #include "base/limits.h"
 #include "features/tree/rules.h"
 #include "protocol/shape.h"
@@ -23,6 +23,8 @@ namespace {
 // Each refusal rebuilds all writes behind it. A long queue with many refusals is handed back once
 // it has cost about this many rebuilds.
 constexpr std::size_t kRebuildsOfQueueMax = std::size_t{1} << 20;
+// Among agents that patch one key, each round of retries has a winner.
+constexpr std::uint32_t kPatchAttempts = 200;
 
 bool has_positions(const Mutation& mutation, const Entry& entry) {
   return mutation.kind != MutationKind::kAppend && is_edit(entry.op);
@@ -50,16 +52,31 @@ bool has_positions(const RecordPtr& record) {
   return type == ValueType::kText || type == ValueType::kList || type == ValueType::kMap;
 }
 
-std::optional<Op> patch_again(const Pending& write, const Entry& entry, const Record* actual) {
+bool is_repeatable(const Pending* write) {
+  return write->is_patch() && write->intent.follows_view && write->intent.expected_unchanged;
+}
+
+Result<Op> patch_again(const Pending& write, const Entry& entry, const Record* actual) {
   if (write.remake) {
     Result<std::vector<Entry>> made = (*write.remake)(actual);
-    if (!made || made->size() != 1) return std::nullopt;
+    if (!made) return std::unexpected(std::move(made.error()));
+    if (made->size() != 1) return failed(Code::kRejected, "the update now writes several keys");
     return std::move(made->front().op);
   }
   const Result<PatchForm> form = patch_form_of(write.intent.patch);
-  if (!form) return std::nullopt;
-  Result<Op> patched = patch_op(actual, field_path(entry.op), *form, write.intent.patch);
-  return patched ? std::optional(*std::move(patched)) : std::nullopt;
+  if (!form) return std::unexpected(form.error());
+  return patch_op(actual, field_path(entry.op), *form, write.intent.patch);
+}
+
+// True if `patched` replaces something in `actual` that the patch was not made for.
+bool overrules(const Intent& intent, const Value* actual, const Op& patched) {
+  const auto* put = std::get_if<PutOp>(&op_at_path(patched));
+  if (put == nullptr || intent.patch.empty()) return false;
+  const Value result = Register{put->content, put->bytes};
+  const std::uint64_t found = hash_of_targets(intent.patch, actual);
+  return found !=
+             (intent.replaced != 0 ? intent.replaced : hash_of_targets(intent.patch, nullptr)) &&
+         found != hash_of_targets(intent.patch, &result);
 }
 
 }  // namespace
@@ -75,6 +92,10 @@ class Rebuilder::Pass {
  private:
   struct KeyState {
     std::optional<KeyReplay> replay;  // only if a later write may have to be rebuilt
+    RecordPtr committed;              // where the replay starts
+    std::optional<Revision> at;       // of that
+    Pending* first_repeated = nullptr;
+    Seq last_put;  // that the application chose, or a deletion
     std::vector<OwnThrough> refused;
     CommonPrefix prefix;
     std::size_t rebuilds_max = 0;  // of each write
@@ -86,7 +107,7 @@ class Rebuilder::Pass {
     Revision rebased_on;  // the last of those commits
   };
 
-  KeyState& track(const Key& key, const Pending& refused);
+  KeyState& track(const Key& key, const Refusal& refusal);
   void refuse(const Refusal& refusal);
   void exclude_append(const Mutation& mutation, const Entry& entry, CommonPrefix& prefix) const;
   void exclude_shifted(const Mutation& mutation, const Entry& entry, CommonPrefix& prefix) const;
@@ -94,10 +115,11 @@ class Rebuilder::Pass {
   void replay(const Pending& write, const Entry& written, const Entry& rebuilt, KeyState& state);
   void withdraw(Pending& write);
   void replace(Pending& write, Mutation rebuilt);
-  [[nodiscard]] bool rebuild(const Pending& write, Entry& entry, KeyState& state);
-  [[nodiscard]] bool rebuild_patch(const Pending& write, Entry& entry, KeyState& state);
-  [[nodiscard]] bool in_replica(const Pending& write, const Key& key) const {
-    return write.decided_at && write.decided_at <= owner_.follower_.cursor_of(key);
+  [[nodiscard]] bool rebuild(Pending& write, Entry& entry, KeyState& state);
+  [[nodiscard]] bool rebuild_patch(Pending& write, Entry& entry, KeyState& state);
+  void note_overruling(Pending& write, Entry& entry, KeyState& state);
+  [[nodiscard]] static bool is_committed_in(const KeyState& state, const Pending& write) {
+    return write.decided_at && write.decided_at <= state.at;
   }
   [[nodiscard]] Author author(const Mutation& mutation, const Entry& entry) const {
     return own_author(owner_.step_.options().agent, mutation, entry);
@@ -129,25 +151,28 @@ void Rebuilder::Pass::run(const std::vector<Refusal>& refusals) {
     if (!state.prefix.unlimited()) owner_.doubts_.add(key, newest_, state.prefix);
 }
 
-Rebuilder::Pass::KeyState& Rebuilder::Pass::track(const Key& key, const Pending& refused) {
+Rebuilder::Pass::KeyState& Rebuilder::Pass::track(const Key& key, const Refusal& refusal) {
   const auto [slot, fresh] = keys_.try_emplace(key);
   KeyState& state = slot->second;
   if (!fresh || !owner_.rebuildable_.contains(key)) return state;
   Outbox& outbox = owner_.outbox_;
-  const Outbox::Place place = outbox.place_of(refused);
+  const Outbox::Place place = outbox.place_of(*refusal.write);
   std::vector<Pending*> writes = outbox.writes_of(key);
   const auto is_affected = [&](const Pending* write) {
     return is_rebuildable(*write) && outbox.place_of(*write) > place;
   };
   if (std::ranges::none_of(writes, is_affected)) return state;
 
-  state.replay.emplace(owner_.follower_.replica().find(key));
-  state.unknown = !owner_.follower_.check_held(key);
+  const bool held = owner_.follower_.check_held(key).has_value();
+  state.committed = held ? owner_.follower_.replica().find(key) : refusal.current.value_or(nullptr);
+  state.at = held ? owner_.follower_.cursor_of(key) : refusal.at;
+  state.replay.emplace(state.committed);
+  state.unknown = !held && !refusal.current;
   state.rebuilds_max = kRebuildsOfQueueMax / writes.size();
   for (Pending* write : writes) {
     if (const Outbox::Place at = outbox.place_of(*write); at >= place) {
       queue_.emplace(at, write);
-    } else if (in_replica(*write, key)) {
+    } else if (is_committed_in(state, *write)) {
       // Without its outcome, it is not known whether the replica has it.
       if (!write->answered) state.replay->lose_positions();
     } else if (!write->void_write()) {
@@ -163,8 +188,7 @@ void Rebuilder::Pass::refuse(const Refusal& refusal) {
   const Mutation& mutation = refusal.write->mutation;
   for (const Entry& entry : mutation.entries) {
     const bool moves = moves_positions(entry.op);
-    if (!moves && !std::holds_alternative<PutOp>(op_at_path(entry.op))) continue;
-    KeyState& state = track(entry.key, *refusal.write);
+    KeyState& state = track(entry.key, refusal);
     state.refused.push_back({mutation.incarnation, mutation.seq});
     state.moved = state.moved || moves;
     state.unknown = state.unknown || refusal.unknown;
@@ -212,9 +236,12 @@ void Rebuilder::Pass::keep(Pending& write) {
     KeyState& state = found->second;
     if (!rebuild(write, entry, state)) return withdraw(write);
     // A value that the application chose must not overwrite what a rebuilt patch has taken in.
-    if (state.rebased_from && revision_seen(mutation, entry) < state.rebased_on && !write.remake &&
-        write.intent.patch.empty() && !is_edit(entry.op) && depends_on_version(entry))
-      exclude_own_writes(*state.rebased_from, rebuilt.context.own_through);
+    if (!state.rebased_from || revision_seen(mutation, entry) >= state.rebased_on ||
+        write.is_patch() || is_edit(entry.op) || !depends_on_version(entry))
+      continue;
+    exclude_own_writes(*state.rebased_from, rebuilt.context.own_through);
+    if (overwrites(entry.op) && mutation.incarnation == state.rebased_from->incarnation)
+      entry.base.own_put = std::exchange(state.last_put, mutation.seq);
   }
   const bool changed = rebuilt != mutation;
   // The positions of an edit need all own writes in the context.
@@ -233,18 +260,17 @@ void Rebuilder::Pass::keep(Pending& write) {
 void Rebuilder::Pass::replay(const Pending& write, const Entry& written, const Entry& rebuilt,
                              KeyState& state) {
   const Mutation& mutation = write.mutation;
-  const bool decided = in_replica(write, written.key);
+  const bool decided = is_committed_in(state, write);
   // Behind a refused edit or removal, the coordinator has committed no other.
   if (decided && moves_positions(written.op) && !state.moved) {
     if (!write.answered) state.replay->lose_positions();
     return;
   }
   state.replay->apply(written.op, rebuilt.op, author(mutation, written));
-  if (!decided && register_in(written.op) &&
-      revision_seen(mutation, rebuilt) < owner_.follower_.cursor_of(written.key))
+  if (!decided && register_in(written.op) && revision_seen(mutation, rebuilt) < state.at)
     state.hidden = true;
   if (rebuilt.seen != written.seen && !state.rebased_from) {
-    const RecordPtr held = owner_.follower_.replica().find(written.key);
+    const RecordPtr& held = state.committed;
     const bool unseen = held ? held->version > revision_seen(mutation, written) &&
                                    !author(mutation, written).own(held->writer)
                              : !written.saw_absent;
@@ -279,14 +305,14 @@ void Rebuilder::Pass::replace(Pending& write, Mutation rebuilt) {
   owner_.count(mutation, false);
   mutation = std::move(rebuilt);
   owner_.count(mutation, true);
-  if (write.remake || !write.intent.patch.empty())
-    for (const Entry& entry : mutation.entries) received_.note_write(mutation, entry, true);
+  if (const Entry& entry = mutation.entries.front(); write.is_patch() && overwrites(entry.op))
+    received_.note_derived(mutation, entry, keys_.at(entry.key).committed.get());
   owner_.step_.count("writes_rebuilt");
   owner_.outbox_.rewrite(write, owner_.step_.rows());
   owner_.step_.require_sync();
 }
 
-bool Rebuilder::Pass::rebuild(const Pending& write, Entry& entry, KeyState& state) {
+bool Rebuilder::Pass::rebuild(Pending& write, Entry& entry, KeyState& state) {
   const bool edit = has_positions(write.mutation, entry) && state.moved;
   if (!edit && !is_computed(write.mutation, entry)) return true;
   if (state.unknown || write.rebuilds >= state.rebuilds_max) return false;
@@ -305,36 +331,102 @@ bool Rebuilder::Pass::rebuild(const Pending& write, Entry& entry, KeyState& stat
   return true;
 }
 
-bool Rebuilder::Pass::rebuild_patch(const Pending& write, Entry& entry, KeyState& state) {
+bool Rebuilder::Pass::rebuild_patch(Pending& write, Entry& entry, KeyState& state) {
   const Intent& intent = write.intent;
   const auto* mine = std::get_if<ExpectMine>(&entry.expect);
   const bool lost_condition =
       mine != nullptr && intent.condition_replaced &&
       std::ranges::count(state.refused, OwnThrough{write.mutation.incarnation, mine->seq}) > 0;
-  if (!write.remake && intent.patch.empty()) return !lost_condition && !state.replay->differs();
-  if (!lost_condition && !state.replay->register_differs(field_path(entry.op))) return true;
+  if (!write.is_patch()) return !lost_condition && !state.replay->differs();
+  const bool overtaken = std::exchange(write.overtaken, false);
+  const Follower& follower = owner_.follower_;
+  const Revision now = state.at.value_or(Revision());
+  const bool advances = intent.follows_view && !state.hidden &&
+                        write.mutation.context.epoch == follower.replica().cursor().epoch &&
+                        now > revision_seen(write.mutation, entry);
+  // An own put that changed nothing leaves another's version under the same value.
+  const bool outdated = advances && state.committed &&
+                        state.committed->version > revision_seen(write.mutation, entry) &&
+                        !author(write.mutation, entry).own(state.committed->writer);
+  if (!overtaken && !lost_condition && !outdated &&
+      !state.replay->register_differs(field_path(entry.op)))
+    return true;
   const auto document = [&](const Record* record) {
     return value_at(record, field_path(entry.op), ValueType::kRegister);
   };
-  if (positions_differ(intent.patch, document(state.replay->believed()),
-                       document(state.replay->actual())))
+  const Value* const actual = document(state.replay->actual());
+  // It would bring back a fragment of the document.
+  if (intent.replaced != 0 && actual == nullptr &&
+      (overtaken || (!entry.saw_absent && state.replay->actual() == nullptr))) {
+    write.withdrawn_for = {Code::kConflict,
+                           fmt::format("'{}' was deleted or replaced after this "
+                                       "patch was made; write it again if it should exist",
+                                       entry.key.value())};
     return false;
-  std::optional<Op> patched = patch_again(write, entry, state.replay->actual());
+  }
+  if (!overtaken && positions_differ(intent.patch, document(state.replay->believed()), actual))
+    return false;
+  Result<Op> patched = patch_again(write, entry, state.replay->actual());
+  if (!patched && overtaken) write.withdrawn_for = patched.error();
   if (!patched) return false;
   entry.op = *std::move(patched);
+  if (overtaken && state.first_repeated == nullptr) state.first_repeated = &write;
+  if (overtaken && overrules(intent, actual, entry.op)) note_overruling(write, entry, state);
   if (lost_condition) entry.expect = intent.expected_unchanged ? ExpectUnchanged{} : Expect();
   if (tree::is_field(entry.key, tree::Field::kMeta) && state.replay->actual() == nullptr)
     entry.metadata[tree::kFirstMetadata] = "true";
 
-  const Follower& follower = owner_.follower_;
-  const Context& context = write.mutation.context;
-  const Revision now = follower.cursor_of(entry.key).value_or(Revision());
-  if (intent.follows_view && !state.hidden && context.epoch == follower.replica().cursor().epoch &&
-      now > revision_seen(write.mutation, entry)) {
+  if (advances) {
     entry.seen = now;
-    entry.saw_absent = !follower.replica().find(entry.key) && !follower.incomplete();
+    entry.saw_absent = !state.committed && !follower.incomplete();
   }
   return true;
+}
+
+// Only the first of the repeated patches meets the other writer's version.
+void Rebuilder::Pass::note_overruling(Pending& write, Entry& entry, KeyState& state) {
+  Pending& first = *state.first_repeated;
+  (&first == &write ? entry : first.mutation.entries.front()).base.overrules = true;
+  if (&first != &write) owner_.outbox_.store_again(first, owner_.step_.rows());
+}
+
+// Any other pending write to the key was made later than the refused one, and must stay later. So
+// must a write that waits for a claim request, which may in turn wait for the refused one.
+void Rebuilder::repeat_if_overtaken(Pending& write, const Outcome& outcome) {
+  if (outcome.conflict != ConflictKind::kVersionMismatch || write.void_write() ||
+      !is_repeatable(&write) || write.rebuilds >= kPatchAttempts)
+    return;
+  std::vector<Pending*> chain = outbox_.writes_of(write.mutation.entries.front().key);
+  std::erase_if(chain, [&](const Pending* one) {
+    return one->void_write() || outbox_.place_of(*one) < outbox_.place_of(write);
+  });
+  if (!std::ranges::all_of(chain, is_repeatable) ||
+      outbox_.last_unanswered([](const Pending& one) { return one.awaits_claim; }) != nullptr)
+    return;
+  for (Pending* old : chain) {
+    Mutation again = old->mutation;
+    Entry& entry = again.entries.front();
+    const Revision seen = std::min(revision_seen(again, entry), link_.end_of(again.context.epoch));
+    again.context = {link_.epoch(), seen, outbox_.all_own(), outcome.revision};
+    again.hlc = step_.timestamp();
+    entry.expect = ExpectUnchanged{};
+    entry.seen = {};
+    entry.base = {};
+    Intent intent = old->intent;
+    intent.condition_replaced = false;
+    Pending& copy = outbox_.add(std::move(again), old->request, true, step_.rows(), intent);
+    copy.remake = old->remake;
+    copy.call = old->call;
+    copy.stale_token = old->stale_token;
+    copy.rebuilds = old->rebuilds;
+    copy.overtaken = true;
+    note_added(copy);
+    old->intent.superseded = true;
+    outbox_.store_again(*old, step_.rows());
+    step_.count("updates_retried");
+  }
+  step_.require_sync();
+  refusals_.push_back({&write, outcome.revision, false, {}, outcome.committed});
 }
 
 void Rebuilder::start() {
@@ -396,7 +488,13 @@ Outcome withdrawn_outcome(const Pending& write, const Outcome& answer) {
       "this write was built on an earlier write to '{}' that did not commit, and cannot be applied "
       "without it; read the key and write again",
       outcome.key.value());
-  if (edit != entries.end() || write.remake || !write.intent.patch.empty()) {
+  if (const std::optional<Error>& error = write.withdrawn_for) {
+    outcome.code = error->code;
+    outcome.text = error->text;
+    if (error->code == Code::kConflict) outcome.conflict = ConflictKind::kDeleteUpdate;
+    return outcome;
+  }
+  if (edit != entries.end() || write.is_patch()) {
     outcome.code = Code::kRejected;
     outcome.reason = Reason::kBaseLost;
     return outcome;

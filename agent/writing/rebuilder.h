@@ -7,9 +7,13 @@
 // A write is rebuilt in place, so it keeps its number, its order, its fencing token and its one
 // answer. That is safe because the coordinator does not apply such a write until the agent has
 // confirmed the refusal (coordinator/state/refused_writes.h).
+//
+// A patch that a concurrent write has overtaken has used up its number. It is queued again first,
+// and then rebuilt like any other.
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "agent/following/follower.h"
@@ -35,6 +39,9 @@ class Rebuilder {
   void note_added(const Pending& write) { count(write.mutation, true); }
   // True if later writes would have to be checked if this one were refused.
   [[nodiscard]] bool has_dependents(const Pending& write) const;
+  // Queues an overtaken patch again, with those behind it, and marks the old ones as superseded.
+  // Call it before the outcome is recorded.
+  void repeat_if_overtaken(Pending& write, const Outcome& outcome);
   // The write has just been answered. It must stay in the outbox until rebuild() is called.
   void note(Pending& write, const Outcome& outcome);
   // REQUIRES: the replica has reached the revisions of the noted outcomes.
@@ -46,8 +53,9 @@ class Rebuilder {
   struct Refusal {
     Pending* write = nullptr;
     Revision at;
-    bool unknown = false;  // it may have committed
-    Key ineffective;       // the write had no effect on this key in the view
+    bool unknown = false;                   // it may have committed
+    Key ineffective;                        // the write had no effect on this key in the view
+    std::optional<RecordPtr> current = {};  // of an overtaken patch: the key's record at `at`
   };
   class Pass;
 

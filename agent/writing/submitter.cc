@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "agent/reading/view.h"
+#include "agent/writing/refused_work.h"
 #include "base/patience.h"
 #include "consensus/proposal_terms.h"
 #include "features/tree/packed_write.h"
@@ -15,7 +16,6 @@
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
-#include "resolver/returned_value.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -44,34 +44,19 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   sign_puts(options.sign, options.swarm, options.agent, mutation);
 }
 
-// A conditional edit is not parked, and the coordinator hands back at most one of its fields.
-bool loses_node_fields(const std::vector<Entry>& entries, const Outcome& outcome) {
-  const auto is_metadata = [](const Entry& one) {
-    return tree::is_field(one.key, tree::Field::kMeta);
-  };
-  return outcome.code == Code::kConflict && entries.size() > 1 &&
-         tree::is_tree_key(entries.front().key) && has_dependencies(entries) &&
-         (!outcome.returned || std::ranges::any_of(entries, is_metadata));
-}
-
-// The process that made a queued write may be gone, so a refusal carries what was written.
-void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
-  Outcome& outcome = settled.outcome;
+// True if the writer may have no other copy of what it wrote. The process that made a queued write
+// may be gone, and the application never had the result of a patch.
+bool must_hand_back(const Pending& write, const Outcome& outcome) {
+  const std::vector<Entry>& entries = write.mutation.entries;
   const Key& first = entries.front().key;
-  // The outcome names only the dependency, or one field of the node.
-  if (outcome.conflict == ConflictKind::kDependencyChanged || loses_node_fields(entries, outcome)) {
-    ReturnedWrite returned = returned_by_key(entries);
-    outcome.returned = std::move(returned.value);
-    settled.returned_key = std::move(returned.key);
-    return;
-  }
-  if (outcome.returned || (outcome.code != Code::kDenied && outcome.code != Code::kRejected) ||
-      (settled.request && has_trait(first.value(), &Keyspace::holds_documents)))
-    return;
-  const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
-  outcome.returned = returned_value(entries, names_entry ? outcome.key : first);
-  if (!names_entry && outcome.returned && outcome.returned->content == ContentType::kSealed)
-    settled.returned_key = first;
+  if (outcome.code == Code::kConflict)
+    return !write.request || write.is_patch() ||
+           outcome.conflict == ConflictKind::kDependencyChanged ||
+           (tree::is_tree_key(first) && entries.size() > 1 && has_dependencies(entries)) ||
+           std::ranges::any_of(entries, is_edit, &Entry::op);
+  if (outcome.code == Code::kUnknown) return !write.request;
+  return (outcome.code == Code::kDenied || outcome.code == Code::kRejected) &&
+         !(write.request && has_trait(first.value(), &Keyspace::holds_documents));
 }
 
 }  // namespace
@@ -192,6 +177,9 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
   submit.mutations.reserve(batch.size());
   for (Pending* pending : batch) {
     pending->sent = true;
+    if (!link_.supports(kFeatureBases) && exceeds_group(pending->mutation.entries))
+      pending->withdrawn_for = {Code::kRejected,
+                                "a tree node of this size needs a newer coordinator"};
     submit.mutations.push_back(outgoing(*pending));
   }
   step_.count("submits");
@@ -200,8 +188,14 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
 
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
-  if (pending.intent.superseded) mutation.kind = MutationKind::kWithdrawn;
+  if (pending.intent.superseded || pending.withdrawn_for) mutation.kind = MutationKind::kWithdrawn;
   if (mutation.kind == MutationKind::kWithdrawn) make_unsatisfiable(mutation);
+  if (mutation.kind == MutationKind::kWithdrawn && exceeds_group(mutation.entries))
+    mutation.entries.resize(1);
+  for (Entry& entry : mutation.entries) {
+    if (pending.made_in != link_.session()) entry.base.online = false;
+    if (!link_.supports(kFeatureBases)) entry.base = {};
+  }
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has
   // waited offline keeps its old context.
@@ -253,7 +247,8 @@ void Submitter::handle(const SubmitResult& result) {
       continue;
     }
     if (outcome.final() || outcome.code == Code::kDuplicate) {
-      if (pending->withdrawn() && outcome.final() && outcome.code != Code::kCommitted)
+      if ((pending->withdrawn() || pending->withdrawn_for) && outcome.final() &&
+          outcome.code != Code::kCommitted)
         settle(*pending, withdrawn_outcome(*pending, outcome));
       else
         settle(*pending, outcome);
@@ -300,7 +295,8 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   if (pending.request) lost_claims = claims_.own().reported(pending.mutation, outcome);
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
-  if (outcome.code != Code::kCommitted) hand_back(pending.mutation.entries, settled);
+  rebuilder_.repeat_if_overtaken(pending, outcome);
+  if (must_hand_back(pending, outcome)) hand_back(pending.mutation.entries, settled);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
     const Lineage& lineage = link_.welcome().lineage;

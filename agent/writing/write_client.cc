@@ -6,9 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "crdt/extensions.h"
 #include "features/claims/claim_record.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
+#include "resolver/apply.h"
 #include "resolver/own_view.h"
 
 namespace waggle::agent_core {
@@ -19,7 +21,7 @@ bool needs_current_value(const Entry& entry) {
 }
 
 bool is_blind(const Entry& entry, const Follower& follower) {
-  return !follower.covers(entry.key) && !is_edit(entry.op) &&
+  return !follower.covers(entry.key) && !is_edit(entry.op) && !entry.base.online &&
          std::holds_alternative<std::monostate>(entry.expect);
 }
 
@@ -40,11 +42,11 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 }  // namespace
 
 void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
-  if (Result<const Pending*> added = add(command, options); !added)
+  if (Status added = add(command, options); !added)
     step_.fail(command.request, std::move(added.error()));
 }
 
-Result<const Pending*> WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
+Status WriteClient::add(const WriteCommand& command, const WriteOptions& options) {
   if (Status valid = check(command.entries); !valid) return std::unexpected(valid.error());
   if (outbox_.unanswered() >= limits::kOutboxEntries || outbox_.bytes() >= limits::kOutboxBytes ||
       outbox_.size() >= 2 * limits::kOutboxEntries)
@@ -52,7 +54,7 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
-  const std::uint64_t call = options.call != 0 ? options.call : step_.next_call();
+  const std::uint64_t call = step_.next_call();
   // Its fencing token depends on the answer to that request.
   const bool awaits_claim = claims_.precedes(command.entries, call);
   const Result<FenceToken> fence =
@@ -82,19 +84,28 @@ Result<const Pending*> WriteClient::add(const WriteCommand& command, const Write
   submitter_.rebuilder().note_added(pending);
   pending.remake = options.remake;
   pending.call = call;
-  if (options.derived && !has_state) derived_without_state_.insert(call);
+  pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
   pending.stale_token = command.fence && claims_.has_stale_token(pending.mutation);
   if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
-  for (const Entry& entry : pending.mutation.entries)
-    received_.note_write(pending.mutation, entry, options.derived);
+  note_write(pending, options.fetched);
   step_.require_sync();
-  if (options.call == 0)
-    step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq,
-                              claim_millis});
+  step_.deliver(WriteQueued{command.request, pending.mutation.incarnation, pending.mutation.seq,
+                            claim_millis});
   submitter_.request_submit();
-  return &pending;
+  return {};
+}
+
+// An operation on the JSON in a register takes in the whole document, as a patch does.
+void WriteClient::note_write(const Pending& write, const RecordPtr& fetched) {
+  for (const Entry& entry : write.mutation.entries) {
+    if (!overwrites(entry.op) || !write.derived) received_.note_write(write.mutation, entry);
+    if (overwrites(entry.op) && !write.derived) continue;
+    const RecordPtr base = fetched ? fetched : follower_.replica().find(entry.key);
+    if (overwrites(entry.op) || register_in(base.get()) != nullptr)
+      received_.note_derived(write.mutation, entry, base.get());
+  }
 }
 
 Status WriteClient::check(const std::vector<Entry>& entries) const {
@@ -106,7 +117,7 @@ Status WriteClient::check(const std::vector<Entry>& entries) const {
           Code::kRejected,
           fmt::format("'{}': keys that begin with '{}' are reserved; use the claim operations",
                       entry.key.value(), kClaimKeys));
-    if (!needs_current_value(entry)) continue;
+    if (!needs_current_value(entry) || is_remote(entry.key)) continue;
     if (Status held = follower_.check_held(entry.key); !held) return held;
   }
   return {};
@@ -139,6 +150,42 @@ Status WriteClient::check_all(const std::vector<std::vector<Entry>>& writes, Fen
   return {};
 }
 
+Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOptions& options) const {
+  const std::string& key = entry.key.value();
+  if (basis.undone && needs_current_value(entry))
+    return failed(
+        Code::kConflict,
+        fmt::format("the value of '{}' that this write refers to is no longer known, because "
+                    "the store was restored or the agent has rejoined; read it and write again",
+                    key));
+  entry.seen = basis.seen.revision;
+  entry.base = {.own_put = basis.own_put, .online = basis.behind && is_remote(entry.key)};
+  entry.saw_absent =
+      basis.absent || (creates_blindly(entry) && !(entry.base.online && depends_on_version(entry)));
+  if (is_remote(entry.key) && !basis.behind) {
+    if (std::holds_alternative<ExpectUnchanged>(entry.expect))
+      return failed(Code::kRejected,
+                    fmt::format(R"("if_unchanged" needs a recent read of '{}'; read it first, )"
+                                R"(or use "if_version")",
+                                key));
+    // Its positions count in the current value, as a command's do.
+    if (is_edit(entry.op)) entry.seen = kSeenEverything;
+    return {};
+  }
+  entry.base.of_document = !std::holds_alternative<PutOp>(entry.op) &&
+                           !outbox_.has_removal(entry.key) &&
+                           adds_to_document(entry.op, follower_.replica().find(entry.key).get());
+  const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
+  if (edit == nullptr || is_empty_edit(*edit) || options.derived ||
+      is_one_of<ExpectVersion, ExpectMine>(entry.expect))
+    return {};
+  entry.base.counted_at = received_.counted_at(entry);
+  if (follower_.covers(entry.key) && follower_.cursor_of(entry.key) >= entry.base.counted_at &&
+      edits_other_value(entry, follower_.replica().find(entry.key).get()))
+    return failed(Code::kConflict, other_value_text(entry.key));
+  return {};
+}
+
 // The context names the oldest basis of the entries, and each entry with a newer one names its own.
 // A basis that is too old causes at worst a needless conflict, except for the positions of an edit.
 Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options) {
@@ -158,19 +205,8 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
       basis.seen.revision = *options.seen_at_most;
       basis.behind = true;
     }
-    if (basis.undone && needs_current_value(entry))
-      return failed(Code::kConflict,
-                    fmt::format("the value of '{}' that this write refers to was undone when the "
-                                "store was restored; read it and write again",
-                                entry.key.value()));
-    if (!options.derived && received_.counts_deleted_units(entry))
-      return failed(Code::kConflict,
-                    fmt::format("'{}' was deleted after the version that this edit's positions "
-                                "refer to; read it and edit it again",
-                                entry.key.value()));
-    entry.saw_absent = basis.absent || creates_blindly(entry);
-    entry.seen = basis.seen.revision;
-    context.seen = std::min(context.seen, entry.seen);
+    if (Status valid = set_base(entry, basis, options); !valid) return valid;
+    context.seen = std::min(context.seen, basis.seen.revision);
     if (basis.seen.epoch != context.epoch) older_history = basis.seen;
     if (basis.seen.epoch == context.epoch && is_edit(entry.op)) edits_in_this_history = true;
     if (basis.unknown_from) unknown.push_back(*basis.unknown_from);
@@ -204,7 +240,10 @@ Status WriteClient::apply_as_of(const Cursor& as_of, Mutation& mutation) const {
     return failed(Code::kRejected, "as_of applies only to text and list edits");
   Cursor held{follower_.replica().cursor().epoch, kSeenEverything};
   for (const Entry& entry : mutation.entries)
-    held.revision = std::min(held.revision, follower_.cursor_of(entry.key).value_or(Revision()));
+    held.revision =
+        std::min(held.revision, is_remote(entry.key)
+                                    ? std::max(link_.head(), follower_.replica().cursor().revision)
+                                    : follower_.cursor_of(entry.key).value_or(Revision()));
   if (!held.epoch || (as_of.epoch && as_of.epoch != held.epoch) || as_of.revision > held.revision)
     return failed(Code::kRejected,
                   fmt::format("as_of {}: expected a revision that the agent has received ({})",
@@ -269,15 +308,13 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
 
 // Writes made before the first state get their context now, and can then count as received.
 void WriteClient::on_state_loaded() {
-  const std::set<std::uint64_t> derived = std::exchange(derived_without_state_, {});
   std::vector<OwnThrough> earlier;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
     if (!pending.answered && !pending.has_context) {
       pending.has_context = true;
       set_first_context(mutation, earlier);
-      for (const Entry& entry : mutation.entries)
-        received_.note_write(mutation, entry, derived.contains(pending.call));
+      note_write(pending, nullptr);
       note_session(pending, link_.session(), follower_);
       outbox_.store_again(pending, step_.rows());
       step_.require_sync();

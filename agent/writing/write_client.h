@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "agent/claims/claim_client.h"
@@ -21,7 +20,7 @@ struct WriteOptions {
   bool derived = false;
   std::optional<Basis> basis = {};            // replaces that of the first entry
   std::optional<Revision> seen_at_most = {};  // applies to every entry
-  std::uint64_t call = 0;  // the number of the call that this repeats; 0: a new one
+  RecordPtr fetched = {};  // what it is derived from, if the replica does not hold the key
   MutationKind kind = MutationKind::kPlain;
   Intent intent = {};
   Remake remake = {};
@@ -43,10 +42,15 @@ class WriteClient final : public Component {
 
   // Reports a failure as CommandFailed.
   void write(const WriteCommand& command, const WriteOptions& options = {});
-  [[nodiscard]] Result<const Pending*> add(const WriteCommand& command,
-                                           const WriteOptions& options);
+  [[nodiscard]] Status add(const WriteCommand& command, const WriteOptions& options);
   // Succeeds only if add() would accept all of these as derived writes.
   [[nodiscard]] Status check_all(const std::vector<std::vector<Entry>>& writes, FenceToken fence);
+
+  // True if the application reads this key from the coordinator, and may write it like one it
+  // holds.
+  [[nodiscard]] bool is_remote(const Key& key) const {
+    return step_.options().remote_application && !follower_.covers(key);
+  }
 
   // Lets the writes go whose earlier claim requests have been answered. False if there were none.
   bool release_writes();
@@ -60,6 +64,9 @@ class WriteClient final : public Component {
   [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
                                              FenceToken given) const;
   [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options);
+  [[nodiscard]] Status set_base(Entry& entry, const Basis& basis,
+                                const WriteOptions& options) const;
+  void note_write(const Pending& write, const RecordPtr& fetched);
   [[nodiscard]] Status apply_as_of(const Cursor& as_of, Mutation& mutation) const;
   void set_first_context(Mutation& mutation, const std::vector<OwnThrough>& earlier) const;
 
@@ -70,7 +77,6 @@ class WriteClient final : public Component {
   ClaimClient& claims_;
   Outbox& outbox_;
   Submitter& submitter_;
-  std::set<std::uint64_t> derived_without_state_;  // the calls of such writes in the outbox
   bool any_awaits_claim_ = false;
 };
 

@@ -9,7 +9,7 @@ namespace waggle {
 Expected<std::string> json_element(std::string_view json) {
   Result<Json> parsed = parse_json(json);
   if (!parsed) return failure_of(parsed);
-  if (parsed->object() == nullptr || cli::is_binary_element(*parsed))
+  if (parsed->object() == nullptr || is_binary_element(*parsed))
     return failure(StatusCode::kRejected, R"(expected a JSON object other than {"base64":...})");
   return object_element(parsed->canonical());
 }

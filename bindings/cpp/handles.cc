@@ -7,7 +7,9 @@
 #include <waggle/handles.h>
 
 #include "base/json/json_document.h"
+#include "base/parse_number.h"
 #include "bindings/cpp/convert.h"
+#include "crdt/amount.h"
 
 namespace waggle {
 namespace {
@@ -77,15 +79,20 @@ Expected<std::optional<StateItem>> AgentHandle::find(ItemType type) const {
 }
 
 Expected<std::int64_t> AgentHandle::number(ItemType type) const {
-  const auto item = find(type);
-  if (!item) return std::unexpected(item.error());
-  if (*item && (*item)->decimal && (*item)->decimal->total.text.contains('.'))
-    return std::unexpected(not_whole());
-  return *item ? (*item)->number : 0;
+  const Expected<Decimal> total = decimal(type);
+  if (!total) return std::unexpected(total.error());
+  if (total->text.contains('.')) return std::unexpected(not_whole());
+  // Only a grow-counter exceeds the signed range.
+  return parse_number<std::int64_t>(total->text).value_or(INT64_MAX);
 }
 
 Expected<Decimal> AgentHandle::decimal(ItemType type) const {
   const auto item = find(type);
+  // An increment of a register adds to the number in it.
+  if (type == ItemType::kCounter && !(item && *item))
+    if (const auto plain = find(ItemType::kRegister); plain && *plain)
+      if (const Result<Amount> amount = parse_amount((*plain)->bytes))
+        return Decimal(to_text(*amount));
   if (!item) return std::unexpected(item.error());
   if (*item && (*item)->decimal) return (*item)->decimal->total;
   return Decimal(std::to_string(*item ? (*item)->number : 0));

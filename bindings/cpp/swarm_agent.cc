@@ -739,6 +739,27 @@ Expected<std::vector<SubscriptionStatus>> SwarmAgent::subscriptions() {
 
 // ---- the link ----------------------------------------------------------------------------------
 
+Expected<std::vector<KeptWrite>> SwarmAgent::refused_writes() {
+  return transformed(parts_->ask_for<RefusedListed>(RefusedCommand{}, "refused_writes()"),
+                     [](const RefusedListed& listed) {
+                       std::vector<KeptWrite> writes;
+                       for (const KeptRefusal& write : listed.writes) {
+                         writes.push_back({write.number, {}, to_result(write.settled.outcome)});
+                         for (const auto& [key, verb] : write.operations)
+                           writes.back().keys.push_back(key.value());
+                       }
+                       return writes;
+                     });
+}
+
+Expected<void> SwarmAgent::dismiss_refused(std::uint64_t number) {
+  // Number 0 would list them.
+  const auto done = parts_->ask_for<RefusedListed>(
+      RefusedCommand{{}, number != 0 ? number : UINT64_MAX}, "dismiss_refused()");
+  if (!done) return std::unexpected(done.error());
+  return {};
+}
+
 Expected<CatchUpReport> SwarmAgent::catch_up(milliseconds timeout) {
   return transformed(parts_->ask_for<CaughtUp>(CatchUpCommand{}, timeout, "catch_up()"), to_report);
 }

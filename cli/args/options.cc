@@ -379,7 +379,8 @@ class Parser {
     app.add_flag("--no-stdin", agent.no_stdin, "Read no operations; run until TERM or INT");
     duration(app, "--drain", agent.drain_millis,
              "How long to wait for pending writes after input ends [5s]");
-    app.add_flag("--strict", agent.strict, "Exit with a non-zero code if any operation fails");
+    app.add_flag("--strict", agent.strict,
+                 "Exit with a non-zero code if any operation fails, or a refused write is kept");
     add_parameters(commands_.back(), interval_parameters());
     add_parameters(commands_.back(), partial_replica_parameters());
     std::string footer =

@@ -35,6 +35,7 @@
 #include "ops/interval_mode.h"
 #include "ops/json_lines.h"
 #include "ops/record_json.h"
+#include "protocol/calls/writes.h"
 #include "protocol/instance.h"
 #include "runtime/agent_runtime.h"
 
@@ -337,6 +338,13 @@ class AgentProgram {
   int leave() {
     take_deliveries();
     const bool kept = executor_->runtime().keeps_writes();
+    std::size_t refused = 0;
+    executor_->runtime().inspect([&](const Agent& agent) {
+      refused = agent.kept_refusals().size();
+      if (refused == 0 || first_refusal_) return;
+      const Outcome& oldest = agent.kept_refusals().front().settled.outcome;
+      first_refusal_ = Error{oldest.code, oldest.text};
+    });
     const auto [outbox, not_taken, reached] = executor_->close();
     if (on_proposal_) (void)on_proposal_->stop();
     const std::size_t given_up = on_change_ ? on_change_->stop() : 0;
@@ -351,8 +359,13 @@ class AgentProgram {
                              reached ? "unknown whether applied"
                                      : "not applied, no coordinator was reached"));
     if (not_taken > 0)
-      say(fmt::format("{} not taken by the store before it failed; resend after a restart",
+      say(
+          fmt::format("{} may or may not have been stored when the store failed; after a restart, "
+                      "read before you resend",
                       counted(not_taken, "write")));
+    if (refused > 0)
+      say(fmt::format(R"({} kept in {}; see {{"op":"refused_list"}})",
+                      counted(refused, "refused write"), args_.data));
     if (executor_->failure()) return fail(*executor_->failure(), json_);
     if (signal_ != 0) return 128 + signal_;
     if (reader_gone_ || !told || unreadable_) return kExitFailure;

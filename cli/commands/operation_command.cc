@@ -232,7 +232,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   const auto client = dial(config);
   if (!client) {
     Error error = request->refusal.value_or(client.error());
-    if (request->on_failure) error = presence::with_unblocked_warning(std::move(error));
+    if (!request->on_failure.empty()) error = presence::with_unblocked_warning(std::move(error));
     return request->refusal ? fail_usage(error.text, line.json) : fail(error, line.json);
   }
   ClientOptions options = client_options(config);

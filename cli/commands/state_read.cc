@@ -42,8 +42,9 @@ int print_fields(const std::vector<std::string>& path, const Change& read,
     std::string types;
     for (const NamedField& one : found)
       types += fmt::format("{}{}", types.empty() ? "" : ", ", type_word(one.field->value->value));
-    say(fmt::format("the field {} has several types: {}; showing the first, use --json for all",
-                    text_of_path(path), types));
+    say(fmt::format(
+        "the field {} has several types: {}; showing the last written, use --json for all",
+        text_of_path(path), types));
   }
   return print_value(found.front().field->value->value);
 }

@@ -34,6 +34,11 @@ Key marker_of(const std::string& space, const presence::Move& move,
   return privacy_marker(space, move.entity, owner_name(profile.owner.agent));
 }
 
+// Bounds the set of blocked owners. A collision only makes another owner give `privacy` too.
+std::uint16_t owner_bucket(const AgentId& owner) {
+  return static_cast<std::uint16_t>(hash128(owner.value()).low);
+}
+
 // A durable entity is stored as the call that creates it.
 Register stored_form(const std::string& space, const presence::Entity& entity) {
   presence::SetCall call{.space = space, .settings = entity.profile->settings};
@@ -173,7 +178,6 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
 // A privacy marker covers the time when the entity does not exist.
 bool EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_store) {
   if (session.role == Role::kObserver) return true;
-  if (call.entities.size() > limits::kBlockedEntities) return false;
   const AgentId agent = owner_name(owner_of(session).agent);
   presence::Space* const space = find_mutable(call.space);
   std::vector<std::pair<Key, bool>> markers;  // and whether the session may write the entity
@@ -197,6 +201,7 @@ bool EntityTable::block(const Session& session, const presence::BlockCall& call,
     if (fits) unstored_blocks_.insert(std::move(marker));
     complete = complete && fits;
   }
+  if (!complete) blocked_owners_.insert(owner_bucket(agent));
   return complete;
 }
 
@@ -207,8 +212,9 @@ Status EntityTable::check_unblocked(const presence::SetCall& call,
     const bool blocked =
         one.entity != nullptr
             ? one.entity->blocked()
-            : !unstored_blocks_.empty() &&
-                  unstored_blocks_.contains(marker_of(call.space, *one.move, *one.profile));
+            : !(unstored_blocks_.empty() && blocked_owners_.empty()) &&
+                  (unstored_blocks_.contains(marker_of(call.space, *one.move, *one.profile)) ||
+                   blocked_owners_.contains(owner_bucket(owner_name(one.profile->owner.agent))));
     if (blocked) return presence::update_blocked(call.space, one.move->entity);
   }
   return {};
@@ -534,6 +540,7 @@ Status EntityTable::load(const Record& record) {
 void EntityTable::on_clear() {
   markers_.on_clear();
   unstored_blocks_.clear();
+  blocked_owners_.clear();
   for (auto& [name, space] : spaces_) {
     space.erase_if(&presence::Profile::durable);
     space.trails().shorten(0);

@@ -130,7 +130,9 @@ class EntityTable {
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
   Markers markers_{step_, ledger_};
-  std::set<Key> unstored_blocks_;   // the privacy markers that block() could not commit
+  std::set<Key> unstored_blocks_;  // the privacy markers that block() could not commit
+  // Owners with a block that did not fit there. All their new entities need privacy settings.
+  std::set<std::uint16_t> blocked_owners_;
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

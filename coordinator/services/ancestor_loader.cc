@@ -6,6 +6,7 @@
 
 #include "base/limits.h"
 #include "protocol/store_reads.h"
+#include "resolver/apply.h"
 
 namespace waggle::coord {
 namespace {
@@ -36,22 +37,34 @@ bool AncestorLoader::has_room() const {
 }
 
 bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) const {
+  if (author.seen >= ledger_.head()) return false;
+  if (std::holds_alternative<ExpectUnchanged>(entry.expect)) {
+    const RecordPtr current = ledger_.find(entry.key);
+    return current && may_hide_other_writer(*current, author);
+  }
   const auto* put = std::get_if<PutOp>(&entry.op);
-  if (author.seen >= ledger_.head() || put == nullptr || put->type != ValueType::kRegister ||
-      entry.saw_absent || !std::holds_alternative<std::monostate>(entry.expect) ||
-      ledger_.history_depth(entry.key) == 0)
-    return false;
   const Policy& policy = step_.policy(entry.key.value());
-  if (!policy.uses(Strategy::kMerge) && !policy.uses(Strategy::kManual)) return false;
+  const bool merges = put != nullptr && put->type == ValueType::kRegister &&
+                      (!entry.saw_absent || entry.base.online) &&
+                      std::holds_alternative<std::monostate>(entry.expect) &&
+                      ledger_.history_depth(entry.key) > 0 &&
+                      (policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual));
+  const bool replaces_member =
+      !field_path(entry.op).empty() && is_one_of<PutOp, DeleteOp>(op_at_path(entry.op));
+  if (!merges && !replaces_member) return false;
   const RecordPtr current = ledger_.find(entry.key);
-  return current && current->live() && current->version > author.seen &&
+  return register_in(current.get()) != nullptr && current->version > author.seen &&
          !author.own(current->writer) && !ledger_.history().known_to(entry.key, author);
 }
 
 void AncestorLoader::request(const Key& key, const Author& author) {
   if (loads_.size() == kLoadsKept) loads_.pop_front();
+  const RecordPtr current = ledger_.find(key);
+  const bool is_crdt = register_in(current.get()) == nullptr;
+  const Revision start =
+      is_crdt ? current->version : ledger_.history().oldest_version(key, *current);
   auto read = std::make_shared<const HistoryRead>(
-      HistoryRead{ledger_.id(), AncestorQuery{key, ledger_.find(key)->version, author}});
+      HistoryRead{ledger_.id(), AncestorQuery{key, start, author, is_crdt}});
   loads_.push_back({read, step_.now()});
   step_.emit(LoadAncestor{std::move(read)});
   step_.count("ancestors_requested");
@@ -69,10 +82,16 @@ void AncestorLoader::on_loaded(const AncestorLoaded& loaded) {
   for (; bytes > kLoadedBytes; loads_.pop_front()) bytes -= size(loads_.front());
 }
 
-RecordPtr AncestorLoader::find(const Key& key, const Author& author) const {
-  if (RecordPtr kept = ledger_.history().known_to(key, author)) return kept;
-  const Load* const load = find_load(key, author);
-  return load != nullptr ? load->record : nullptr;
+RecordPtr AncestorLoader::find(const Key& key, const Record* current, const Author& author) const {
+  if (current == nullptr || !current->live()) return nullptr;
+  const bool is_crdt = register_in(current) == nullptr;
+  RecordPtr known = is_crdt ? nullptr : ledger_.history().known_to(key, author);
+  if (const Load* load = known ? nullptr : find_load(key, author);
+      load != nullptr && load->query().only_own == is_crdt)
+    known = load->record;
+  if (!known || is_crdt || current->version <= author.seen || author.own(current->writer))
+    return known;
+  return ledger_.history().with_own_patches(key, std::move(known), *current, author);
 }
 
 const AncestorLoader::Load* AncestorLoader::find_load(const Key& key, const Author& author) const {

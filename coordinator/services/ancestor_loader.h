@@ -3,6 +3,8 @@
 // Finds the version that a concurrent write was based on, for a three-way merge. Recent versions
 // are in History. An older one is in the operation log, which a core cannot read: the loader asks
 // the host for it, the writer is told to resend, and the second attempt finds it here.
+//
+// The log also says whether a writer's own changes of a CRDT hide those of another writer.
 
 #include <cstddef>
 #include <deque>
@@ -25,7 +27,7 @@ class AncestorLoader final : public SwarmService {
   [[nodiscard]] bool has_room() const;
   void on_loaded(const AncestorLoaded& loaded);
   // Returns null if the ancestor is neither kept nor loaded.
-  [[nodiscard]] RecordPtr find(const Key& key, const Author& author) const;
+  [[nodiscard]] RecordPtr find(const Key& key, const Record* current, const Author& author) const;
 
   void on_commit(const Commit& commit) override;
   void on_clear() override { loads_.clear(); }
@@ -43,7 +45,7 @@ class AncestorLoader final : public SwarmService {
     }
   };
 
-  // True if the entry is a concurrent put whose ancestor is not in History.
+  // True if only the log can tell what the entry needs.
   [[nodiscard]] bool lacks_ancestor(const Entry& entry, const Author& author) const;
   [[nodiscard]] const Load* find_load(const Key& key, const Author& author) const;
   void request(const Key& key, const Author& author);

@@ -35,9 +35,37 @@ std::size_t merge_work(const Record* ancestor, const Record* current, const Auth
   return kMergeWorkPerByte * (size_of(*ancestor->value) + size_of(*current->value));
 }
 
+constexpr const char* kPatchRule = "patch";
+constexpr const char* kFieldRule = "field(lww)";
+
+// Records when another writer last changed the key, and which one has lost a part of the value.
+void note_other_writers(const Record* before, const Verdict& verdict, const Author& author,
+                        Record& record) {
+  // A context need not list the own writes that its revision includes.
+  const bool continues = before != nullptr && (before->writer.incarnation == author.incarnation ||
+                                               author.own(before->writer));
+  record.others_until = before != nullptr ? before->version : Revision();
+  if (continues)
+    record.others_until =
+        before->live() ? std::min(before->others_until, before->version) : Revision();
+
+  if (const std::optional<Dot>& lost = verdict.overruled;
+      lost && lost->writer.agent != author.agent) {
+    record.choice = std::make_shared<const Choice>(Choice{
+        register_in(&record) != nullptr ? kPatchRule : kFieldRule, lost->revision, lost->writer});
+  } else if (continues && before->choice && before->version > author.seen &&
+             (before->choice->rule == kPatchRule || before->choice->rule == kFieldRule)) {
+    // Of several queued writes to a key, readers may get only the last.
+    record.choice = before->choice;
+  }
+}
+
 }  // namespace
 
-Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, const Author& author) {
+Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Author& author) {
+  for (const Entry& entry : mutation.entries)
+    if (const RecordPtr current = entry.base.online ? ledger_.find(entry.key) : nullptr)
+      author.hlc = std::max(author.hlc, Hlc{std::max(current->hlc, current->stamp()).bits + 1});
   if (mutation.entries.size() == 1) {
     const Entry& entry = mutation.entries.front();
     if (const auto* settle = std::get_if<SettleOp>(&entry.op))
@@ -144,15 +172,14 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
     return item;
   }
   // Finding what the author has seen of a CRDT value scans all of it.
-  if (item.current && item.current->live() && !register_of(item.current.get()) &&
-      item.current->version > author.seen &&
-      (!std::holds_alternative<std::monostate>(entry.expect) || !grows(entry.op)))
+  if (item.current && item.current->live() && !register_in(item.current.get()) &&
+      item.current->version > author.seen && !grows(entry.op))
     scanned_bytes_ += size_of(*item.current->value);
-  item.ancestor = ancestors_.find(entry.key, author);
+  // So does an operation on the JSON in a register.
+  if (register_in(item.current.get()) && !is_one_of<PutOp, DeleteOp>(entry.op))
+    scanned_bytes_ += size_of(*item.current->value);
+  item.ancestor = ancestors_.find(entry.key, item.current.get(), author);
   scanned_bytes_ += merge_work(item.ancestor.get(), item.current.get(), author);
-  // A patch is a conditional put of the view, which the application may not have received.
-  if (std::holds_alternative<std::monostate>(entry.expect))
-    ledger_.history().forget_written(entry.key, author, step_.rows());
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),
                           ledger_.state().floor(),
@@ -319,13 +346,17 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
       std::ranges::any_of(author.own_through, [&](const OwnThrough& own) {
         return own.incarnation == author.incarnation && own.seq.value() + 1 < author.seq.value();
       });
-  if (const auto* put = std::get_if<PutOp>(&item.entry->op);
-      (item.verdict.merged || unlisted) && put != nullptr &&
-      ledger_.history_depth(item.entry->key) > 0) {
+  // What the author believes that it has written is the ancestor of its next put.
+  std::optional<Value> believed;
+  if ((item.verdict.merged || unlisted) && ledger_.history_depth(item.entry->key) > 0 &&
+      (item.ancestor || register_in(item.entry->op)))
+    believed = apply_locally(item.entry->op, item.ancestor ? item.ancestor->value : std::nullopt,
+                             author, 0);
+  if (believed) {
     auto written =
         ledger_.new_record(author.hlc, {author.sender(), author.incarnation, author.seq}, nullptr);
     written->metadata = record->metadata;
-    written->value = Register{put->content, put->bytes};
+    written->value = std::move(believed);
     written->content = content_hash(*written->value);
     ledger_.history().add_written(item.entry->key, std::move(written), step_.rows());
   }
@@ -336,8 +367,10 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     add_metadata(record->metadata, "merged_from", author.agent.value());
     add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
   }
+  note_other_writers(item.current.get(), item.verdict, author, *record);
   if (item.verdict.rule.empty()) return record;
-  record->choice = choice_over(item.current.get(), item.verdict.rule);
+  if (item.current && !author.wrote(item.current->writer))
+    record->choice = choice_over(item.current.get(), item.verdict.rule);
   Receipt receipt = build_receipt(item, author);
   receipt.version = record->version;
   receipt.output = item.content;

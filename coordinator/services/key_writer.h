@@ -33,9 +33,8 @@ class KeyWriter {
         settle_([&jobs](const ConcurrentWrite& write) { return jobs.settle(write); }) {}
 
   // Asks for a resend, and changes nothing, while an ancestor is being read from the log. Nor does
-  // it change anything if the write must wait for a job.
-  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation,
-                              const Author& author);
+  // it change anything if the write must wait for a job. It may advance the author's timestamp.
+  [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Author& author);
   [[nodiscard]] ObjectResolver& objects() const { return objects_; }
   // A running total of the value bytes that resolving and validation had to scan.
   [[nodiscard]] std::size_t scanned_bytes() const {

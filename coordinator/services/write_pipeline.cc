@@ -341,6 +341,11 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
       return make_outcome(Code::kUnknown, Reason::kWriterForgotten, head,
                           "this write was not applied because it may duplicate a much earlier one; "
                           "read the state and write again");
+    case Writers::Turn::kMaybeRefused:
+      step_.count("unknown_writes");
+      return make_outcome(Code::kUnknown, Reason::kWriterForgotten, head,
+                          "this write was answered before, and may have been refused; read the "
+                          "state before you write it again");
     case Writers::Turn::kBeyond:
       step_.count("overloaded");
       return make_outcome(

@@ -1,6 +1,10 @@
 #include "coordinator/state/history.h"
 
 #include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "resolver/three_way.h"
 
 namespace waggle {
 namespace {
@@ -45,13 +49,6 @@ std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
 
-// A context lists own writes only up to a patch whose result the application has not received.
-// The application has still chosen the values of its later puts.
-bool wrote_earlier(const Author& author, const Writer& writer) {
-  return writer.incarnation == author.incarnation && writer.seq < author.seq &&
-         std::ranges::count(author.own_through, writer.incarnation, &OwnThrough::incarnation) > 0;
-}
-
 }  // namespace
 
 void History::restore(const HistoryRow& row, std::uint32_t kept) {
@@ -94,13 +91,6 @@ void History::add_written(const Key& key, const RecordPtr& written, std::vector<
   add(place_of_written(key, written->writer.agent), written, kMergedWritesKept, rows);
 }
 
-void History::forget_written(const Key& key, const Author& author, std::vector<Row>& rows) {
-  if (chains_.bytes() == 0) return;
-  const Key place = place_of_written(key, author.sender());
-  const RecordPtr last = chains_.newest(place, [](const Record&) { return true; });
-  if (last && last->version <= author.seen) forget(place, rows);
-}
-
 void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows) {
   const Key place = place_of_written(key, offer_writer(offered->writer.agent));
   // The previous row goes first, because it may have the same version.
@@ -124,16 +114,49 @@ void History::tell(std::vector<Row>& rows) {
 
 RecordPtr History::known_to(const Key& key, const Author& author) const {
   if (chains_.bytes() == 0) return nullptr;
-  RecordPtr written =
-      chains_.newest(place_of_written(key, author.sender()), [&](const Record& one) {
-        return one.version > author.seen &&
-               (author.own(one.writer) || wrote_earlier(author, one.writer));
-      });
+  RecordPtr written = chains_.newest(
+      place_of_written(key, author.sender()),
+      [&](const Record& one) { return one.version > author.seen && author.wrote(one.writer); });
   RecordPtr committed = chains_.newest(key, [&author](const Record& one) {
     return one.version <= author.seen || author.own(one.writer);
   });
   const bool later = written && (!committed || committed->version < written->version);
   return later ? written : committed;
+}
+
+RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Record& current,
+                                    const Author& author) const {
+  std::vector<std::pair<const Record*, const Record*>> patches;  // before and after, newest first
+  const Record* after = &current;
+  (void)chains_.newest(key, [&](const Record& before) {
+    if (after->version <= known->version) return true;
+    if (author.wrote(after->writer)) patches.emplace_back(&before, after);
+    after = &before;
+    return false;
+  });
+  MergeRule rule;
+  rule.favor = MergeFavor::kTheirs;
+  for (const auto& [from, to] : patches | std::views::reverse) {
+    if (register_in(to) == nullptr) break;
+    const std::optional<ThreeWay> patched =
+        merge_three_way(*register_in(from), *register_in(known.get()), *register_in(to), rule);
+    if (!patched) break;
+    auto next = std::make_shared<Record>(*known);
+    next->value = patched->value;
+    next->content = content_hash(*next->value);
+    next->signature = nullptr;
+    known = std::move(next);
+  }
+  return known;
+}
+
+Revision History::oldest_version(const Key& key, const Record& current) const {
+  Revision oldest = current.version;
+  (void)chains_.newest(key, [&](const Record& one) {
+    oldest = one.version;
+    return false;
+  });
+  return oldest;
 }
 
 RecordPtr History::at(const Key& key, Revision version) const {

@@ -37,7 +37,6 @@ class History {
   // What `writer` wrote and was merged: nobody committed that, but its next write begins from it,
   // as long as it has not seen what was made of it. Each agent's last 16 stay.
   void add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows);
-  void forget_written(const Key& key, const Author& author, std::vector<Row>& rows);
 
   // The value of an agent's last offer that a round has weighed, with the key's version after that
   // round. The agent's next offer is merged from it.
@@ -46,6 +45,12 @@ class History {
 
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;
+  // Adds what the author's patches have changed since. It knows that, although it has not received
+  // their results. REQUIRES: `known` is a register.
+  [[nodiscard]] RecordPtr with_own_patches(const Key& key, RecordPtr known, const Record& current,
+                                           const Author& author) const;
+  // The oldest version that is kept, or else the current one.
+  [[nodiscard]] Revision oldest_version(const Key& key, const Record& current) const;
   // What stood at that version or before; null: not kept.
   [[nodiscard]] RecordPtr at(const Key& key, Revision version) const;
   [[nodiscard]] std::size_t bytes() const { return chains_.bytes(); }

@@ -46,8 +46,7 @@ void RefusedWrites::add(const Mutation& mutation, Revision head, std::int64_t wa
   if (writer_rebuilds && !writes_.empty() && !writes_.back().writer_rebuilds) writes_.clear();
   for (const Entry& entry : mutation.entries) {
     const bool moves = moves_positions(entry.op);
-    if (!moves && !(writer_rebuilds && std::holds_alternative<PutOp>(op_at_path(entry.op))))
-      continue;
+    if (!moves && !writer_rebuilds) continue;
     const std::uint64_t key_hash = refused_key_hash(entry.key);
     const auto replaced = [&](const RefusedWrite& older) {
       return older.key_hash == key_hash && older.incarnation == mutation.incarnation &&

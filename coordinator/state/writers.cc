@@ -14,6 +14,10 @@ constexpr std::size_t kWritersForgottenAtOnce = 256;
 // Also of those that are too many: a store of an earlier version may hold any number.
 constexpr std::size_t kWritersDroppedAtOnce = 10'000;
 constexpr std::size_t kLinesMax = 2 * limits::kSessionIncarnations;  // of one agent
+// Retired rows of one agent. Processes that wrote offline have heard of the same revision, and are
+// kept together up to the second limit.
+constexpr std::size_t kRetiredLines = 8;
+constexpr std::size_t kRetiredLinesMax = limits::kSessionIncarnations / 2;
 constexpr std::int64_t kTouchMillis = std::int64_t{24} * 3600 * 1000;
 // A row of outcomes is cut here.
 constexpr std::size_t kOutcomeRowBytes = std::size_t{64} << 10;
@@ -44,6 +48,8 @@ void Writers::restore(const WriterRow& row) {
   line.beyond_heard = row.beyond_heard;
   line.used_wall_millis = row.used_wall_millis;
   line.refused = RefusedWrites(row.refused);
+  line.retired = row.retired;
+  line.last_refused = row.last_refused;
   auto& by_use = is_client_agent(row.agent) ? clients_by_use_ : members_by_use_;
   by_use.insert({line.used_wall_millis, {row.agent, row.incarnation}});
   ++rows_count_;
@@ -121,8 +127,12 @@ Writers::Answer Writers::turn_of(const AgentId& agent, Incarnation incarnation, 
     if (confirmed) return {Turn::kForgotten, {}, nullptr};
     const Revision mark = is_client_agent(agent) ? marks.clients_mark : marks.members_mark;
     if (heard < mark) return {Turn::kUnknown, {}, nullptr};
-    // Bound: of rows. A beat of an agent that is well tells which of them may go.
     const auto lines = lines_.find(agent);
+    if (lines != lines_.end())
+      if (const auto retired = retired_of(lines->second);
+          retired.size() >= kRetiredLines && heard.next() < retired.back().first)
+        return {Turn::kUnknown, {}, nullptr};
+    // Bound: of rows. A beat of an agent that is well tells which of them may go.
     if (lines != lines_.end() && lines->second.size() >= kLinesMax)
       return {Turn::kBeyond, {}, nullptr};
     if (seq != Seq(1)) return {Turn::kGap, Seq(1), nullptr};
@@ -130,6 +140,8 @@ Writers::Answer Writers::turn_of(const AgentId& agent, Incarnation incarnation, 
   }
   if (seq <= line->through) {
     const std::optional<Outcome> outcome = line->outcome_of(seq);
+    if (!outcome && seq > confirmed && seq <= line->last_refused)
+      return {Turn::kMaybeRefused, {}, nullptr};
     return {Turn::kRepeated, {}, outcome ? std::make_shared<const Outcome>(*outcome) : nullptr};
   }
   if (seq != line->through.next()) return {Turn::kGap, line->through.next(), nullptr};
@@ -156,6 +168,9 @@ void Writers::consume(const AgentId& agent, Incarnation incarnation, Seq seq,
   if (fresh || wall_millis - wall_millis % 60'000 != line.used_wall_millis)
     used_now(agent, incarnation, line, wall_millis);
   line.through = seq;
+  line.retired = false;
+  if (outcome.code != Code::kCommitted && outcome.code != Code::kParked && !is_client_agent(agent))
+    line.last_refused = seq;
   if (outcome.changed || outcome.code == Code::kParked)
     line.beyond_heard = std::max(line.beyond_heard, heard.next());
   if (line.outcomes.empty()) line.first = seq;
@@ -241,7 +256,9 @@ WriterRow Writers::row_of(const AgentId& agent, Incarnation incarnation, const L
           line.beyond_heard,
           line.used_wall_millis,
           false,
-          line.refused.all()};
+          line.refused.all(),
+          line.retired,
+          line.last_refused};
 }
 
 void Writers::erase(const AgentId& agent, Incarnation incarnation, std::vector<Row>& rows) {
@@ -258,17 +275,39 @@ void Writers::erase(const AgentId& agent, Incarnation incarnation, std::vector<R
   --rows_count_;
 }
 
+std::vector<std::pair<Revision, Incarnation>> Writers::retired_of(const Lines& lines) {
+  std::vector<std::pair<Revision, Incarnation>> retired;
+  for (const auto& [incarnation, line] : lines)
+    if (line.retired) retired.emplace_back(line.beyond_heard, incarnation);
+  std::ranges::sort(retired, std::greater());
+  return retired;
+}
+
 std::vector<Incarnation> Writers::retire_others(const AgentId& agent,
                                                 const std::vector<Incarnation>& kept,
-                                                std::vector<Row>& rows) {
-  std::vector<Incarnation> retired;
+                                                std::vector<Row>& rows, bool has_directory) {
+  std::vector<Incarnation> others;
   const auto lines = lines_.find(agent);
-  if (lines == lines_.end()) return retired;
+  if (lines == lines_.end()) return others;
   for (const auto& [incarnation, line] : lines->second)
-    if (std::find(kept.begin(), kept.end(), incarnation) == kept.end())
-      retired.push_back(incarnation);
-  for (const Incarnation incarnation : retired) erase(agent, incarnation, rows);
-  return retired;
+    if (!line.retired && std::ranges::count(kept, incarnation) == 0) others.push_back(incarnation);
+  for (const Incarnation incarnation : others) {
+    if (!has_directory) {
+      erase(agent, incarnation, rows);
+      continue;
+    }
+    Line& line = lines->second.at(incarnation);
+    confirm(agent, {{incarnation, line.through}}, rows);
+    line.refused = {};
+    line.retired = true;
+    rows.emplace_back(row_of(agent, incarnation, line));
+  }
+  if (!has_directory || others.empty()) return others;
+  const auto retired = retired_of(lines->second);
+  for (std::size_t i = kRetiredLines; i < retired.size(); ++i)
+    if (i >= kRetiredLinesMax || retired[i].first < retired[kRetiredLines - 1].first)
+      erase(agent, retired[i].second, rows);
+  return others;
 }
 
 bool Writers::forget_old(std::int64_t wall_millis, bool members, SwarmRow& swarm_row,
@@ -287,7 +326,8 @@ bool Writers::forget_old(std::int64_t wall_millis, bool members, SwarmRow& swarm
         rows.emplace_back(row_of(who.first, who.second, line));
         continue;
       }
-      if (const Revision beyond = std::min(line.beyond_heard, swarm_row.head); beyond > mark) {
+      if (const Revision beyond = std::min(line.beyond_heard, swarm_row.head);
+          beyond > mark && !line.retired) {
         mark = beyond;
         raised = true;
       }

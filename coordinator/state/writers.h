@@ -13,6 +13,10 @@
 // kUntoldBytes the outcomes of those who were away longest go. A mark stands for them, so nothing
 // is applied twice, and whoever comes back for them is told that they are not known any more.
 //
+// If the agent has a data directory, an older copy of it may come back with writes that were
+// applied. So the rows of its last incarnations stay as retired ones, and a write that is older
+// than all of those is answered `unknown`.
+//
 // A client (`waggle state put`) has one row for each run: these are remembered for 10 minutes and
 // up to limits::kClientRows of them. Forgetting a row whose mutation made a commit or was parked
 // raises a durable mark above what its writer had heard of; a first write whose writer had heard of
@@ -64,12 +68,13 @@ class Writers {
   void went(const AgentId& agent, std::int64_t wall_millis);
 
   enum class Turn : std::uint8_t {
-    kNext,       // to be stepped now
-    kRepeated,   // was consumed before; `outcome` when it is not confirmed yet
-    kGap,        // `expected` must come first
-    kForgotten,  // a member's row is gone though it confirmed results: write again
-    kUnknown,    // may be a repetition of a write whose row is gone
-    kBeyond,     // further ahead of what is confirmed than the window allows, or too many writers
+    kNext,          // to be stepped now
+    kRepeated,      // was consumed before; `outcome` when it is not confirmed yet
+    kGap,           // `expected` must come first
+    kForgotten,     // a member's row is gone though it confirmed results: write again
+    kUnknown,       // may be a repetition of a write whose row is gone
+    kMaybeRefused,  // was consumed and confirmed before, and it or a later one was refused
+    kBeyond,  // further ahead of what is confirmed than the window allows, or too many writers
   };
   struct Answer {
     Turn turn = Turn::kNext;
@@ -97,8 +102,9 @@ class Writers {
   // The agent is there: its rows are young again. Stored at most once a day.
   void touch(const AgentId& agent, std::int64_t wall_millis, std::vector<Row>& rows);
   // The agent's outbox holds nothing of other incarnations any more. Returns those that had a row.
+  // `has_directory`: the outbox is stored.
   std::vector<Incarnation> retire_others(const AgentId& agent, const std::vector<Incarnation>& kept,
-                                         std::vector<Row>& rows);
+                                         std::vector<Row>& rows, bool has_directory = false);
   // Forgets what is too much, and of what is too old a bounded part. Raises the marks in
   // `swarm_row`; true iff it did.
   bool forget_old(std::int64_t wall_millis, bool members, SwarmRow& swarm_row,
@@ -128,6 +134,8 @@ class Writers {
     Revision beyond_heard;  // 1 + the greatest it had heard of at a commit or parked write; 0: none
     std::int64_t used_wall_millis = 0;
     bool advanced = false;
+    bool retired = false;
+    Seq last_refused;
     // Not confirmed: of `first` and the seqs after it. One that is not final is a mark: it stands
     // for all before it too. Invariant: `stored` are the rows that hold them on disk, rising; the
     // newest `unstored` outcomes have no row yet.
@@ -148,6 +156,8 @@ class Writers {
 
   [[nodiscard]] const Line* find(const AgentId& agent, Incarnation incarnation) const;
   [[nodiscard]] static const RefusedWrites* inherited_refusals(const Lines& lines);
+  // With `beyond_heard`, in descending order of that.
+  [[nodiscard]] static std::vector<std::pair<Revision, Incarnation>> retired_of(const Lines& lines);
   void used_now(const AgentId& agent, Incarnation incarnation, Line& line,
                 std::int64_t wall_millis);
   void erase(const AgentId& agent, Incarnation incarnation, std::vector<Row>& rows);

@@ -11,6 +11,13 @@ bool Author::own(const Writer& writer) const {
   });
 }
 
+bool Author::wrote(const Writer& writer) const {
+  return own(writer) ||
+         ((writer.agent == agent || writer.agent == sender()) &&
+          writer.incarnation == incarnation && writer.seq < seq &&
+          std::ranges::count(own_through, incarnation, &OwnThrough::incarnation) > 0);
+}
+
 bool Author::seen_dot(const Dot& dot) const {
   return dot.revision <= seen || own(dot.writer);
 }

@@ -32,6 +32,9 @@ struct Author {
   [[nodiscard]] const AgentId& sender() const { return client.empty() ? agent : client; }
   // True iff the writer knew of that mutation when it wrote: it is its own, and was in its view.
   [[nodiscard]] bool own(const Writer& writer) const;
+  // True if that is an earlier mutation of this writer. The context lists own writes only up to a
+  // patch whose result the application has not received, so own() may be false for it.
+  [[nodiscard]] bool wrote(const Writer& writer) const;
   // True iff the writer knew of that addition.
   [[nodiscard]] bool seen_dot(const Dot& dot) const;
   [[nodiscard]] bool seen_all(const Dots& dots) const;

@@ -8,6 +8,8 @@
 
 #include <fmt/format.h>
 
+#include "crdt/rules/merge_document.h"
+
 namespace waggle {
 namespace {
 
@@ -90,6 +92,33 @@ Verdict remove_fields(const FieldOp& op, Map map, const MergeSetting& s) {
   return Verdict::applies(std::move(map));
 }
 
+// The concurrent write that this one replaces in a register.
+std::optional<Dot> overruled_by(const Value& next, const Field& field, const MergeSetting& s) {
+  const auto unseen = [&](const Dot& dot) { return !s.author.seen_dot(dot); };
+  const auto last = std::find_if(field.updates.rbegin(), field.updates.rend(), unseen);
+  if (last == field.updates.rend() || next == field.value->value) return std::nullopt;
+  return *last;
+}
+
+// If the register of that name was written after `other`, the field of the operation's own type,
+// the operation applies to its JSON.
+std::optional<Verdict> edit_register(const FieldOp& op, std::size_t depth, const Field* other,
+                                     Map& map, const MergeSetting& s) {
+  const FieldId id{op.path[depth], ValueType::kRegister};
+  const Field* const field = map.fields.find(id);
+  if (field == nullptr || (other != nullptr && last_update(*other) >= last_update(*field)))
+    return std::nullopt;
+  const std::vector<std::string> below(op.path.begin() + static_cast<std::ptrdiff_t>(depth) + 1,
+                                       op.path.end());
+  std::optional<Verdict> edited =
+      merge_into_document(below.empty() ? op.op->op : field_op(below, op.op->op),
+                          std::get<Register>(field->value->value), s.author.appends);
+  if (!edited || edited->kind != Verdict::Kind::kApply) return edited;
+  map.fields.set(id,
+                 updated(field, *std::move(edited->value), std::max(field->hlc, s.author.hlc), s));
+  return Verdict::applies(std::move(map));
+}
+
 // Merges into `map`, which is reached through the first `depth` names.
 Verdict merge_at(const FieldOp& op, std::size_t depth, Map map, const MergeSetting& s) {
   const bool last = depth + 1 == op.path.size();
@@ -97,6 +126,8 @@ Verdict merge_at(const FieldOp& op, std::size_t depth, Map map, const MergeSetti
     return remove_fields(op, std::move(map), s);
   const FieldId id{op.path[depth], last ? *type_needed(op.op->op) : ValueType::kMap};
   const Field* field = map.fields.find(id);
+  if (id.type != ValueType::kRegister)
+    if (auto edited = edit_register(op, depth, field, map, s)) return *std::move(edited);
   if (field == nullptr && !grows(op.op->op) && !last) return Verdict::nothing();
   if (last && field != nullptr && id.type == ValueType::kRegister)
     if (std::optional<Verdict> lost = lost_field(op, *field, s)) return *std::move(lost);
@@ -112,8 +143,12 @@ Verdict merge_at(const FieldOp& op, std::size_t depth, Map map, const MergeSetti
   }
   if (inner.kind != Verdict::Kind::kApply) return inner;
   const Hlc hlc = field != nullptr ? std::max(field->hlc, s.author.hlc) : s.author.hlc;
+  if (field != nullptr && id.type == ValueType::kRegister)
+    inner.overruled = overruled_by(*inner.value, *field, s);
   map.fields.set(id, updated(field, *std::move(inner.value), hlc, s));
-  return Verdict::applies(std::move(map), std::move(inner.rule));
+  Verdict verdict = Verdict::applies(std::move(map), std::move(inner.rule));
+  verdict.overruled = std::move(inner.overruled);
+  return verdict;
 }
 
 }  // namespace

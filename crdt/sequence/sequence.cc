@@ -366,6 +366,11 @@ std::vector<UnitRef> Sequence::units_seen(const Author& author) const {
   return units;
 }
 
+bool Sequence::existed_at(Revision revision) const {
+  return tree_.any_of(
+      [&](const SequenceSpan& span) { return span.dot.revision <= revision.value(); });
+}
+
 Revision Sequence::newest() const {
   return std::max(base_, Revision(tree_.sum().newest.revision));
 }

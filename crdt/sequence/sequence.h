@@ -82,6 +82,8 @@ class Sequence {
 
   [[nodiscard]] Revision base() const { return base_; }
   [[nodiscard]] bool reaches(Revision seen) const { return seen >= base_; }
+  // True if it had a unit at that revision, even one that has been deleted since.
+  [[nodiscard]] bool existed_at(Revision revision) const;
   // The greatest revision of a dot in it; base() when there is none.
   [[nodiscard]] Revision newest() const;
   // What was done up to `floor` loses its names. What authors who have seen the floor do later

@@ -113,6 +113,16 @@ class SequenceTree {
       }
   }
 
+  // True if holds(const SequenceSpan&) for some span.
+  template <typename Holds>
+  [[nodiscard]] bool any_of(const Holds& holds) const {
+    for (const auto& group : root())
+      for (const auto& chunk : *group.node)
+        for (const SequenceSpan& span : chunk.node->spans)
+          if (holds(span)) return true;
+    return false;
+  }
+
   // Splits the span that is at() the place before the unit; gives the place between the halves.
   // REQUIRES: 0 < units < count.
   Place split(Place place, std::uint32_t units);

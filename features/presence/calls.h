@@ -75,7 +75,7 @@ struct PauseCall {
 // Reports that a call with privacy settings failed before it got here. Updates of its entities are
 // then refused until one gives privacy settings, or the entity is removed.
 struct BlockCall {
-  std::string space;
+  std::string space;  // empty, only within an agent: every entity
   std::vector<std::string> entities{};
 };
 

@@ -307,7 +307,8 @@ Status join_writes(Plan& plan, const Call& call) {
   // A creation starts with its text and ends with its place. An update starts with its metadata,
   // which has its own basis.
   if (std::holds_alternative<NewNode>(call.action))
-    std::ranges::stable_partition(group, [](const Entry& one) { return is_field(one.key, Field::kText); });
+    std::ranges::stable_partition(group,
+                                  [](const Entry& one) { return is_field(one.key, Field::kText); });
   if (std::holds_alternative<NodeUpdate>(call.action))
     std::ranges::stable_partition(group,
                                   [](const Entry& one) { return is_field(one.key, Field::kMeta); });

@@ -101,10 +101,13 @@ Status check_model_change(const Index& index, const Model& model) {
   Status same = check_same_model(*current, model);
   if (same) return same;
   const Slot* const node = index.any_with(Field::kVector);
-  const bool hidden = node->exists() && index.deleted_at(node) != nullptr;
+  // A command does not fetch the places.
+  const std::string_view state = !node->exists()                     ? "possibly deleted "
+                                 : index.deleted_at(node) != nullptr ? "deleted "
+                                                                     : "";
   same.error().text += fmt::format(
       "; to change the model, first remove all {} embeddings, such as that of the {}node '{}'",
-      index.count(Field::kVector), hidden ? "deleted " : "", printable(node->id, 64));
+      index.count(Field::kVector), state, printable(node->id, 64));
   return same;
 }
 

@@ -30,7 +30,8 @@ ShownKeys keys_shown_in(const Json& result) {
   for (const char* name : {"records", "changes"})
     if (const Json* list = result.find(name); list != nullptr && list->array() != nullptr)
       for (const Json& item : *list->array()) add_shown_key(item, shown);
-  return [shown = std::move(shown)](const Key& key) {
+  return [shown = std::move(shown), has_nodes = result.find("tree") != nullptr](const Key& key) {
+    if (has_nodes) return Shown::kWhole;
     const auto found = shown.find(key);
     return found != shown.end() ? found->second : Shown::kNothing;
   };

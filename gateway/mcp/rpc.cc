@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "ops/json_lines.h"
+#include "ops/presence/dropped_calls.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -61,9 +62,18 @@ RpcMessage parse_rpc(std::string_view line) {
   const auto refused = [](Json error) { return single_message(std::unexpected(std::move(error))); };
   if (line.size() > kMessageBytesMax) return refused(oversized_error(recover_id(line)));
   const Result<Json> message = parse_json(line);
-  if (!message)
-    return refused(
-        rpc_error(recover_id(line), RpcCode::kParseError, printable(message.error().text, 256)));
+  if (!message) {
+    const Json id = recover_id(line);
+    const std::string error = printable(message.error().text, 256);
+    // Later calls depend on this failure, so it must happen in the agent.
+    std::optional<Json> blocking =
+        unparsed_arguments(line, "the message is not valid JSON: " + error);
+    if (!blocking || id.is_null()) return refused(rpc_error(id, RpcCode::kParseError, error));
+    const Json params = Json::object(
+        {{"name", "presence_write"}, {"arguments", blocking->set("action", "presence_set")}});
+    return single_message(parse_request(Json::object(
+        {{"jsonrpc", "2.0"}, {"id", id}, {"method", "tools/call"}, {"params", params}})));
+  }
   const Json::Array* const items = message->array();
   if (items == nullptr) return single_message(parse_request(*message));
   if (items->empty() || items->size() > kBatchSizeMax)

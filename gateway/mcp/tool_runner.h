@@ -8,9 +8,8 @@
 #include <optional>
 #include <string>
 
-#include "gateway/mcp/call_steps.h"
-#include "gateway/mcp/reception.h"
 #include "gateway/mcp/results.h"
+#include "gateway/mcp/tool_run.h"
 #include "ops/call_queue.h"
 #include "ops/instance_finder.h"
 
@@ -44,33 +43,17 @@ class ToolRunner {
   [[nodiscard]] const std::optional<Error>& failure() const;
 
  private:
-  using Clock = AgentExecutor::Clock;
   struct Pending {
-    Pending(Json request_id, ToolCall call, ResultHandler handler)
-        : id(std::move(request_id)), steps(std::move(call)), on_result(std::move(handler)) {}
-    [[nodiscard]] std::chrono::milliseconds age() const {
-      return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - since);
-    }
-
     Json id;
-    CallSteps steps;
+    ToolRun run;
     ResultHandler on_result;
-    Clock::time_point since = Clock::now();
     DroppedCalls::Position position = 0;
-    CallQueue::CallId started = 0;  // the current step
-    std::optional<Json> result;     // of the current step
-    ObservedPtr observed;           // by the action
-    bool outdated = false;          // a long poll's keys changed after it started
   };
 
   void open_agent(std::chrono::milliseconds wait);
   void give_up_id();
-  void start(Pending& pending);
-  void note_received(ReceivedCommand command);
-  // Returns the result of the current step once it is due.
-  std::optional<Json> advance(Pending& pending, bool may_start);
-  void end_step(Pending& pending, Json result);
-  void release(const ToolCall& call, const Json& grant);
+  [[nodiscard]] ToolRun::Port port_for(const ToolCall& call, DroppedCalls::Position position);
+  void drop(const Pending& pending);
   void on_delivery(const Delivery& delivery);
 
   AgentRuntimeOptions options_;

@@ -66,7 +66,8 @@ std::vector<Tool> everyday_tools() {
 Tool advanced_tool(const std::vector<Tool>& others) {
   std::set<std::string_view> omitted{"unwatch",          "leave",         "subscribe",
                                      "unsubscribe",      "subscriptions", "presence_unwatch",
-                                     "realtime_unwatch", "stop_waiting"};
+                                     "realtime_unwatch", "stop_waiting",  "refused_list",
+                                     "refused_dismiss",  "refused_keep"};
   for (const Tool& other : others)
     for (const Operation* action : other.actions) omitted.insert(action->name);
   Tool tool{"advanced",

@@ -136,6 +136,12 @@ struct SettledWrite {
   WriteTicket ticket;  // number 0: written by an earlier process with the same `data`
   WriteResult result;
 };
+// A write of an earlier process that was refused. `result.returned` has what it wrote.
+struct KeptWrite {
+  std::uint64_t number = 0;
+  std::vector<std::string> keys;
+  WriteResult result;
+};
 struct OfferSettlement {
   std::string key;
   std::uint64_t round = 0;
@@ -405,6 +411,11 @@ class SwarmAgent {
   Expected<void> subscribe(const Subscription& subscription);
   Expected<void> unsubscribe(std::string_view name);
   [[nodiscard]] Expected<std::vector<SubscriptionStatus>> subscriptions();
+
+  // ---- refused writes of earlier processes, which stay in `data` until they are dismissed
+  [[nodiscard]] Expected<std::vector<KeptWrite>> refused_writes();
+  // Fails with kNotFound if no such write is kept.
+  Expected<void> dismiss_refused(std::uint64_t number);
 
   // ---- the link
   // Pulls what is missing now, whatever the broadcast says.

@@ -128,12 +128,19 @@ class VersionFinder {
       const Revision parent = step->second.parent;
       if (step->second.agent == owner_name(author.agent).value()) {
         Result<RecordPtr> own = find({query.key, version}, nullptr);
-        if (!own || !*own || author.own((*own)->writer)) return own;
-        // The author builds on what it wrote before the merge, which the log does not have.
+        if (!own || !*own) return own;
+        if (author.own((*own)->writer)) {
+          if (!query.only_own || parent <= author.seen) return own;
+          version = parent;
+          continue;
+        }
+        // The author builds on what it patched, or wrote before a merge, which is not a version.
         const auto merged = (*own)->metadata.find("merged_from");
-        if (merged != (*own)->metadata.end() && merged->second == author.agent.value())
+        if (author.wrote((*own)->writer) ||
+            (merged != (*own)->metadata.end() && merged->second == author.agent.value()))
           return RecordPtr();
       }
+      if (query.only_own) return RecordPtr();
       version = parent;
     }
     return version ? find({query.key, version}, nullptr) : RecordPtr();
@@ -192,7 +199,8 @@ Status HistoryReader::read(const HistoryRead& read, QueryResult& result) {
   if (const auto* query = std::get_if<AncestorQuery>(&read.query)) {
     const Result<RecordPtr> record = VersionFinder(log, bounds).find_ancestor(*query);
     if (!record) return std::unexpected(record.error());
-    if (register_of(record->get())) result.changes.push_back({query->key, *record});
+    if (*record && (query->only_own ? (*record)->live() : register_in(record->get()) != nullptr))
+      result.changes.push_back({query->key, *record});
     return {};
   }
   return list_operations(log, bounds, read, result);

@@ -108,16 +108,15 @@ Result<presence::Response> ask_presence(ClientExecutor& executor, const presence
 
 Result<Reply> call_presence(ClientExecutor& executor, const Request& request) {
   const auto response = ask_presence(executor, *get_as<PresenceCommand>(*request.command).call);
+  for (std::size_t i = 1; i < request.on_failure.size(); ++i)
+    (void)ask_presence(executor, *get_as<PresenceCommand>(request.on_failure[i]).call);
   if (request.refusal || !response || response->code != Code::kCommitted) {
     const Error error = request.refusal.value_or(response ? Error{response->code, response->text}
                                                           : response.error());
     // A coordinator that refuses the call itself also adds the warning, if it is due.
-    const bool told =
-        response && (request.refusal ? response->code == Code::kCommitted
-                                     : presence::form_for(executor.client().welcome().features) ==
-                                           presence::Form::kAny);
-    return std::unexpected(request.on_failure && !told ? presence::with_unblocked_warning(error)
-                                                       : error);
+    const bool told = response && (!request.refusal || response->code == Code::kCommitted);
+    return std::unexpected(
+        request.on_failure.empty() || told ? error : presence::with_unblocked_warning(error));
   }
   Result<Json> body = request.operation->presence_reply(request.arguments, *response);
   if (!body) return std::unexpected(body.error());

@@ -1,8 +1,10 @@
 // Operations on the agent itself.
 
+#include "base/parse_number.h"
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
 #include "protocol/calls/link.h"
+#include "protocol/calls/writes.h"
 
 namespace waggle::cli {
 namespace {
@@ -25,6 +27,18 @@ Status build_stop_waiting(Request& request) {
   return build_control<SessionControl::kStopWaiting>(request);
 }
 
+Status build_refused(Request& request) {
+  const Arguments& arguments = request.arguments;
+  RefusedCommand command{{}, arguments.natural("number")};
+  if (arguments.has("seq")) {
+    const auto incarnation = parse_number<std::uint64_t>(arguments.text("incarnation"), 16);
+    if (!incarnation) return wrong(R"("incarnation": expected that of the write's result)");
+    command.keep = {Incarnation(*incarnation), Seq(arguments.natural("seq"))};
+  }
+  request.command = command;
+  return {};
+}
+
 }  // namespace
 
 std::vector<Operation> session_rows() {
@@ -37,6 +51,25 @@ std::vector<Operation> session_rows() {
        .summary = "Report the agent's connection, cursor and outbox",
        .needs_agent = true,
        .build = build_plain<StatusCommand>},
+      {.name = "refused_list",
+       .summary = "List the refused writes that no caller has received",
+       .needs_agent = true,
+       .build = build_refused},
+      {.name = "refused_dismiss",
+       .summary = "Remove a refused write from that list",
+       .needs_agent = true,
+       .parameters =
+           {Parameter{"number", ParameterType::kPositive, "", "Its number in the list"}.required()},
+       .example = R"({"number":1})",
+       .build = build_refused},
+      {.name = "refused_keep",
+       .summary = "Add a write that was just refused to that list, because its caller is gone",
+       .needs_agent = true,
+       .parameters =
+           {Parameter{"incarnation", ParameterType::kString, "", "From its result"}.required(),
+            Parameter{"seq", ParameterType::kPositive, "", "From its result"}.required()},
+       .example = R"({"incarnation":"5f3a9c0e1b7d2468","seq":1})",
+       .build = build_refused},
       {.name = "watch",
        .summary = "Start sending change events",
        .needs_agent = true,

@@ -1,8 +1,11 @@
 #include "ops/tree/client_calls.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
+#include "agent/agent.h"
+#include "agent/reading/received_versions.h"
 #include "base/overload.h"
 #include "features/tree/planner.h"
 #include "features/tree/queries.h"
@@ -94,17 +97,45 @@ class TreeLoader {
   std::optional<Cursor> seen_;
 };
 
-Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
-                               std::optional<Cursor> seen) {
+// The key whose received version the edit is checked against. Other edits act on the current tree.
+std::optional<Key> chosen_key(const tree::Call& call) {
+  const auto key = [&](tree::Field field, const std::string& id) {
+    return std::optional(tree::make_key(call.tree, field, id));
+  };
+  return std::visit(
+      Overload{
+          [&](const tree::NodeUpdate& update) {
+            return update.content && !update.base ? key(tree::Field::kText, update.id)
+                                                  : std::nullopt;
+          },
+          [&](const tree::MoveNode& move) { return key(tree::Field::kPlace, move.id); },
+          [&](const tree::SoftDelete& deletion) { return key(tree::Field::kPlace, deletion.id); },
+          [&](const tree::HardDelete& deletion) { return key(tree::Field::kPlace, deletion.id); },
+          [](const auto&) { return std::optional<Key>(); }},
+      call.action);
+}
+
+bool is_deletion(const tree::Call& call) {
+  return is_one_of<tree::SoftDelete, tree::HardDelete>(call.action);
+}
+
+Result<Reply> commit_tree_plan(ClientExecutor& executor, const Request& request, tree::Plan plan,
+                               const std::optional<Cursor>& loaded_at) {
+  const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
+  const std::optional<Key> chosen = chosen_key(call);
   Outcome total = tree::initial_outcome(plan, executor.client().known().revision);
   for (std::vector<Entry>& entries : plan.writes) {
-    // Later parts of a creation build on the first, which a client knows only through its cursor.
-    const bool creates =
-        entries.size() > 1 && tree::is_field(entries.front().key, tree::Field::kText);
+    std::optional<Cursor> seen = loaded_at;
+    if (seen && request.received_at && (is_deletion(call) || entries.front().key == chosen))
+      seen->revision = std::min(seen->revision, *request.received_at);
+    std::vector<Observed::Write> known = writes_of(entries);
+    std::erase_if(known, [&](const Observed::Write& write) {
+      return write.key != chosen && !std::holds_alternative<tree::NewNode>(call.action);
+    });
     const auto outcome =
         executor.client().write(std::move(entries), executor.options().timeout_millis, seen);
     if (!outcome) return std::unexpected(outcome.error());
-    if (creates && outcome->changed && seen) seen->revision = outcome->revision;
+    executor.observed().add_written(std::move(known), *outcome);
     tree::combine_outcome(total, *outcome);
   }
   executor.observed().add_written({{Key()}}, total);
@@ -114,6 +145,14 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, tree::Plan plan,
 }
 
 }  // namespace
+
+std::optional<Revision> node_received_at(const Agent& agent, const tree::Call& call) {
+  const std::optional<Key> key = chosen_key(call);
+  if (!key) return std::nullopt;
+  if (is_deletion(call)) return agent.received().tree_read_at(*key);
+  const agent_core::Basis basis = agent.received().received_basis({*key, {}, DeleteOp{}, {}});
+  return basis.behind ? std::optional(basis.seen.revision) : std::nullopt;
+}
 
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
   const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
@@ -127,10 +166,15 @@ Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
     Result<tree::Plan> plan = tree::plan_edit(index, call, tree::Coverage::kNamedNodes, {},
                                               executor.client().welcome().tree_merges);
     if (!plan) return std::unexpected(plan.error());
-    return commit_tree_plan(executor, *std::move(plan), loader.seen());
+    return commit_tree_plan(executor, request, *std::move(plan), loader.seen());
   }
   const Result<tree::Answer> answer = tree::run_query(index, call);
   if (!answer) return std::unexpected(answer.error());
+  for (const tree::Node& node : answer->nodes)
+    for (const tree::Field field : {tree::Field::kText, tree::Field::kPlace})
+      if (const std::optional<Cursor>& at = loader.seen())
+        executor.observed().read.push_back(
+            {index.key(field, node.id), *at, false, {}, {}, at->revision});
   return Reply{tree_answer_json(*request.operation, request.arguments, *answer)};
 }
 

@@ -4,8 +4,17 @@
 
 #include "ops/client_executor.h"
 
+namespace waggle {
+class Agent;
+namespace tree {
+struct Call;
+}
+}  // namespace waggle
+
 namespace waggle::cli {
 
+// For Request::received_at.
+[[nodiscard]] std::optional<Revision> node_received_at(const Agent& agent, const tree::Call& call);
 // REQUIRES: the request's command is a TreeCommand.
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request);
 Result<Reply> call_tree_list(ClientExecutor& executor, const Request& request);

@@ -41,6 +41,8 @@ struct ReceivedCommand {
     bool absent = false;
     RecordPtr record{};                          // optional
     std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
+    Revision read_at{};   // of a direct read: the key still had that value at this later revision
+    bool edited = false;  // by writes of an earlier membership, which this agent does not know
   };
   std::vector<Item> items;
   Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it

@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "protocol/call.h"
@@ -39,6 +40,9 @@ struct UpdateCommand {
   // one is refused.
   bool appends = false;
   std::string patch{};  // see resolver/update.h
+  // For an agent that does not hold the key: its record, or null, as the coordinator had it then.
+  RecordPtr fetched{};
+  std::optional<Cursor> fetched_at{};
 };
 // The write is in the outbox (durable with a data directory) and in the view.
 struct WriteQueued {
@@ -58,6 +62,25 @@ struct WriteSettled {
   Outcome outcome;
   // The key that a sealed `outcome.returned` was written to, where `outcome.key` is a dependency.
   Key returned_key{};
+  bool takes_in_unseen = false;  // it was made of a value that the application has not received
+};
+// A refused write that no caller has received. `settled` hands back what it wrote.
+struct KeptRefusal {
+  std::uint64_t number = 0;
+  WriteSettled settled{};
+  std::vector<std::pair<Key, std::string>> operations{};  // the verb for each key
+};
+// Lists the kept refusals, unless it names one.
+struct RefusedCommand {
+  static constexpr CommandKind kKind{18};
+  RequestId request;
+  std::uint64_t dismiss = 0;
+  OwnThrough keep{};  // a recent refusal that has not reached its caller after all
+};
+struct RefusedListed {
+  static constexpr DeliveryKind kKind{29};
+  RequestId request;
+  std::vector<KeptRefusal> writes{};  // all, or the one that was named
 };
 // A committed register of this agent's id no longer stands, or was merged: a rule chose between it
 // and a concurrent write, or a round, or a person did. Told once the view has what stands now, so

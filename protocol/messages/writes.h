@@ -28,6 +28,8 @@ struct MutationResult {
   // revisions. The agent's codec expands them into separate results.
   std::uint32_t followers = 0;
 };
+// Appends one result for each mutation of the run.
+void expand_run(MutationResult run, std::vector<MutationResult>& results);
 struct SubmitResult {
   static constexpr MessageKind kKind{11, "submit_result"};
   SessionId session;

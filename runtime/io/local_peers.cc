@@ -18,8 +18,9 @@ MessagePtr with_expanded_results(MessagePtr message) {
   const auto* submitted = get_if<SubmitResult>(message.get());
   if (submitted == nullptr || std::ranges::none_of(submitted->results, &MutationResult::followers))
     return message;
-  Result<Message> expanded = decode(encode(*message));
-  return expanded ? make_message(*std::move(expanded)) : message;
+  SubmitResult expanded{submitted->session, submitted->epoch, {}};
+  for (const MutationResult& run : submitted->results) expand_run(run, expanded.results);
+  return make_message(std::move(expanded));
 }
 
 }  // namespace

@@ -96,7 +96,7 @@ struct KeptBench {
   Cursor at{Epoch(1), Revision(2)};
   Instant now{1'000};
   Replica replica;
-  agent_core::KeptValues values{replica};
+  agent_core::KeptValues values{replica, [](const Key&) { return true; }};
 };
 
 BOOST_AUTO_TEST_CASE(a_put_or_deletion_before_the_first_state_counts) {
@@ -106,7 +106,7 @@ BOOST_AUTO_TEST_CASE(a_put_or_deletion_before_the_first_state_counts) {
     agent.load();
     agent.commit(1);
     agent.hear(Newcomer::update(1, 3, {Newcomer::change("x", 3, "new")}));
-    BOOST_TEST(agent.put("x") == 1U);
+    BOOST_TEST(agent.put("x") == 2U);
   }
 }
 
@@ -198,13 +198,6 @@ BOOST_AUTO_TEST_CASE(an_own_addition_does_not_let_a_removal_drop_an_unreceived_o
       BOOST_TEST((count_of(*agent.core.view(Key("m"))->value) == 0) == received);
     }
   }
-}
-
-BOOST_FIXTURE_TEST_CASE(adding_another_element_applies_to_the_view, CollectionReceiver) {
-  get("m");
-  other_applies(SetAddOp{{"q"}});
-  BOOST_TEST(applies(SetAddOp{{"p"}}) == 2U);
-  BOOST_TEST(applies(SetAddOp{{"p"}}) == 3U);
 }
 
 // The application has received the map m with the field b at revision 2.

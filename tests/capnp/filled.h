@@ -159,7 +159,7 @@ inline constexpr int kFields<Writer> = 3;
 template <>
 inline constexpr int kFields<Dot> = 3;
 template <>
-inline constexpr int kFields<Record> = 14;
+inline constexpr int kFields<Record> = 15;
 template <>
 inline constexpr int kFields<Change> = 0;
 template <>
@@ -179,7 +179,9 @@ inline constexpr int kFields<ExpectMine> = 1;
 template <>
 inline constexpr int kFields<Dependency> = 2;
 template <>
-inline constexpr int kFields<Entry> = 8;
+inline constexpr int kFields<Entry> = 9;
+template <>
+inline constexpr int kFields<BaseDetails> = 5;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>
@@ -197,7 +199,7 @@ inline constexpr int kFields<HeadSample> = 2;
 template <>
 inline constexpr int kFields<SwarmRow> = 12;
 template <>
-inline constexpr int kFields<WriterRow> = 8;
+inline constexpr int kFields<WriterRow> = 10;
 template <>
 inline constexpr int kFields<RefusedWrite> = 7;
 template <>
@@ -589,7 +591,10 @@ class Filler {
   static void repair(StateRequest& request) { request.all = false; }
   static void repair(SyncRequest& request) { request.all = false; }
   static void repair(WriterRow& row) { row.gone = false; }
-  static void repair(Record& record) { record.ephemeral = false; }
+  static void repair(Record& record) {
+    record.ephemeral = false;
+    record.others_until = Record().others_until;
+  }
   void repair(EphemeralUpdate& update) { make_ephemeral(update.changes); }
   void repair(EphemeralState& state) { make_ephemeral(state.changes); }
   void make_ephemeral(std::vector<Change>& changes) {

@@ -92,6 +92,8 @@ class Operations(ReplyCase):
         call = {**row["example"], **more}
         if row["name"] == "realtime_input":  # only a C++ program can be its authority
             self.assertIn("has no authority", caller.run(call)[1]["text"])
+        elif row["name"] in ("refused_dismiss", "refused_keep"):  # see refused_work_test.py
+            self.assertIn("no such refused write", caller.run(call)[1]["text"])
         else:
             caller.ask(call)
 

@@ -97,7 +97,7 @@ class OrdinaryInput(program.Case):
         self.out("state", "put", "typed", "[]")
         self.out("state", "append", "typed", "a")
         self.assertEqual(self.value("typed"), ["a"])
-        self.do("put", key="full", value=[1])
+        self.do("put", key="full", value={"a": 1})
         self.assertIn("type register", self.refusal("append", key="full", elements=["a"]))
 
     def test_a_long_string_is_an_element(self):

@@ -161,13 +161,13 @@ class Types(program.Case):
         self.write("setfield", "m", "f", "text")
         self.write("incr", "m", "2", "--field", "f")
         done = self.expect(0, "state", "get", "m", "--field", "f")
-        self.assertEqual(done.stdout, "text")
-        self.assertIn("several types: text, counter", done.stderr)
+        self.assertEqual(done.stdout, "2\n")
+        self.assertIn("several types: counter, text", done.stderr)
         found = self.json("state", "get", "m", "--field", "f")
         self.assertEqual((found["key"], found["field"], found["exists"], found["version"]),
                          ("m", ["f"], True, 2))
         self.assertEqual([(f["name"], f["type"], f["value"]) for f in found["fields"]],
-                         [("f", "text", "text"), ("f", "counter", 2)])
+                         [("f", "counter", 2), ("f", "text", "text")])
         self.write("rmfield", "m", "f", "--type", "text")
         self.assertEqual(self.out("state", "get", "m", "--field", "f"), "2\n")
         absent = self.json("state", "get", "m", "--field", "nope", code=3)

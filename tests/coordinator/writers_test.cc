@@ -264,7 +264,7 @@ BOOST_AUTO_TEST_CASE(outcomes_of_those_who_are_away_are_bounded_and_never_told_a
   BOOST_TEST((table.turn(Departed::kWrites + 1, 0, 0, AgentId("a1")) == Writers::Turn::kNext));
   table.writers.came(AgentId("a1"));
   table.writers.confirm(AgentId("a1"), {{kIncarnation, Seq(Departed::kWrites)}}, table.rows);
-  BOOST_TEST(departed.told(table.writers, "a1", 1) == nullptr);
+  BOOST_TEST((table.turn(1, 0, 0, AgentId("a1")) == Writers::Turn::kMaybeRefused));
 }
 
 BOOST_AUTO_TEST_CASE(who_comes_back_in_time_is_counted_no_more) {

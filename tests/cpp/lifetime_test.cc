@@ -60,6 +60,12 @@ BOOST_AUTO_TEST_CASE(a_refused_write_of_an_earlier_process_is_a_warning) {
   events.on_warning = [&](const std::string& text) { warned = warned || text.contains("'note'"); };
   const auto ada = join(config, events);
   BOOST_TEST(eventually([&] { return warned.load(); }));
+
+  const std::vector<KeptWrite> kept = take(ada->refused_writes());
+  BOOST_TEST_REQUIRE(kept.size() == 1U);
+  BOOST_TEST(kept.front().keys == std::vector<std::string>{"note"});
+  BOOST_TEST(ada->dismiss_refused(kept.front().number).has_value());
+  BOOST_TEST(take(ada->refused_writes()).empty());
 }
 
 BOOST_AUTO_TEST_CASE(leaving_fails_if_the_directory_with_unsent_writes_is_gone) {

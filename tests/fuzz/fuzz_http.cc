@@ -10,7 +10,6 @@
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/members/call_batch.h"
-#include "gateway/http/members/read_versions.h"
 #include "gateway/http/transport/request_parser.h"
 #include "tests/fuzz/target.h"
 
@@ -76,12 +75,6 @@ void check_batch(std::string_view bytes) {
   Result<CallBatch> batch = parse_call_batch(bytes, AgentId("ada"), bytes.size() % 8 == 0);
   if (!batch) return;
   WAGGLE_CHECK(batch->first_seq > 0 && batch->lines.size() <= kBatchLinesMax);
-  const ReadVersions versions;
-  for (CallBatch::Line& line : batch->lines)
-    if (auto* call = std::get_if<CallBatch::Call>(&line)) {
-      const ReadVersions::Basis basis = versions.basis_of(call->call.json);
-      (void)versions.apply(call->call.json, basis);
-    }
 }
 
 void try_input(const std::uint8_t* data, std::size_t size) {

@@ -14,6 +14,7 @@
 #include "base/json/json_number.h"
 #include "base/json/json_pointer.h"
 #include "base/limits.h"
+#include "crdt/rules/merge_document.h"
 #include "protocol/shape.h"
 #include "resolver/json/json_patch.h"
 #include "tests/fuzz/input.h"
@@ -66,6 +67,15 @@ void try_merge_patch(std::string_view document, std::string_view patch) {
   if (has_negative_zero(*patched)) return;
   // Once more changes nothing: a merge patch says what is, not what to add.
   WAGGLE_CHECK(apply_merge_patch(*patched, patch) == *patched);
+}
+
+void try_operations(std::string_view document, const std::string& operand) {
+  if (!is_utf8(operand)) return;
+  const Register held{ContentType::kJson, std::string(document)};
+  for (const Op& op : {Op(IncrOp{1}), Op(SetAddOp{{operand}}), Op(SetRemoveOp{{operand}})})
+    for (const Op& placed : {op, Op(field_op({"a", operand}, op))})
+      if (const auto verdict = merge_into_document(placed, held, true); verdict && verdict->value)
+        WAGGLE_CHECK(try_document(std::get<Register>(*verdict->value).bytes).has_value());
 }
 
 void try_pointer(std::string_view text) {
@@ -136,7 +146,9 @@ void try_input(const std::uint8_t* data, std::size_t size) {
     case 2:
     case 3: {
       const std::string_view document = input.up_to('\0');
-      try_merge_patch(document, input.rest());
+      const std::string_view patch = input.rest();
+      try_merge_patch(document, patch);
+      try_operations(document, std::string(patch));
       break;
     }
     case 4:

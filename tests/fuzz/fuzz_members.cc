@@ -1,4 +1,4 @@
-// Any bytes as the key and as the value of a member's row. What decodes must encode stably.
+// Any bytes as the key and as the value of an auxiliary row. What decodes must encode stably.
 
 #include <cstddef>
 #include <cstdint>
@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/writing/refused_work.h"
 #include "base/check.h"
 #include "coordinator/state/member_entry.h"
 #include "memory/rows/store_keys.h"
@@ -23,6 +24,11 @@ void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   if (const std::optional<AuxRow> row = store_keys::read_aux(input))
     WAGGLE_CHECK(store_keys::aux(*row) == input);
+  if (const Result<KeptRefusal> write = agent_core::decode_refusal(input)) {
+    const std::string encoded = agent_core::encode_refusal(*write);
+    WAGGLE_CHECK(agent_core::encode_refusal(agent_core::decode_refusal(encoded).value()) ==
+                 encoded);
+  }
   const Result<coord::MemberEntry> entry = decode_member(input, kNow);
   if (!entry) return;
   const std::string encoded = encode_member(*entry, kNow);

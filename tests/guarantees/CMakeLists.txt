@@ -49,9 +49,11 @@ waggle_add_test(guarantees_model_remote
     --front-end mcp typescript mcp_http)
 waggle_add_test(guarantees_invariance
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3
-    --variation restart partial interval no_replica)
+    --variation restart partial interval no_replica agent_restart)
+waggle_add_test(guarantees_invariance_front_ends
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3 --variation front_ends)
 waggle_add_test(guarantees_invariance_takeover
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)
-waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity)"
+waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_front)"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

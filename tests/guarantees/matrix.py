@@ -44,8 +44,6 @@ EXCLUSIONS = [
      "A member over HTTP receives no broadcasts."),
     ({"front_end": HOSTED, "workload": {"offline_restart"}},
      "A member over HTTP cannot read while offline."),
-    ({"front_end": HOSTED, "workload": {"merged_puts"}},
-     "A member's put has a base version only for the keys that it subscribes to."),
     ({"front_end": {"http_member", "mcp_http"}, "workload": {"call_order", "next_task"}},
      "Concurrent HTTP requests have no order. The TypeScript package adds one."),
 ]

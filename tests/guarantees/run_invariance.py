@@ -1,4 +1,4 @@
-"""Checks that restarts, takeovers and the kind of replica change no answer of a random script."""
+"""Checks that restarts, takeovers, replicas and front ends change no answer of a random script."""
 
 import argparse
 import functools
@@ -7,7 +7,6 @@ import time
 import unittest
 
 from invariance.compare import Comparison
-from invariance.script import draw_script
 from invariance.variations import VARIATIONS
 from model.check import Mismatch
 from model.shorten import shorten
@@ -15,11 +14,10 @@ from model.shorten import shorten
 
 def check_seed(seed, names, shortens):
     """Returns the variations under which the seed fails."""
-    setup, steps = draw_script(seed)
     comparison, failed = Comparison(), []
     for name in names:
         started = time.monotonic()
-        variation = VARIATIONS[name](seed, steps)
+        setup, steps, variation = VARIATIONS[name](seed)
         compare = functools.partial(comparison.compare, variation)
         run = compare(setup, steps)
         print(f"seed {seed} ({name}): {'FAILED' if run.error else 'ok'}, "
@@ -33,6 +31,9 @@ def check_seed(seed, names, shortens):
         for number, fault in variation.faults:
             if number in [step.number for step in run.steps]:
                 print(f"  before step {number}: {fault}")
+        for step in run.steps:
+            if step.number in variation.agent_restarts:
+                print(f"  at step {step.number}, {step.actor} restarts")
         print(f"  repeat it with: ./dev soak invariance --seed {seed} --variation {name}",
               flush=True)
     return failed

@@ -68,17 +68,17 @@ BOOST_FIXTURE_TEST_CASE(both_executors_run_the_same_calls, ExecutorFixture) {
 }
 
 BOOST_FIXTURE_TEST_CASE(privacy_that_overflows_a_queue_blocks_in_its_turn, ExecutorFixture) {
-  CallQueue calls(*agent, AgentId("ada"), /*bytes_max=*/1);
+  CallQueue calls(*agent, /*bytes_max=*/1);
   const std::string move = R"({"op":"presence_set","space":"s","entity":"e","at":[1,2])";
   for (const char* rest : {R"(,"privacy":{}})", R"(,"privacy":{"noise":9}})"})
-    calls.add(test::take(parse_json(move + rest)), [](const Json&) {});
+    calls.add(make_request(test::take(parse_json(move + rest))), [](const Reply&) {});
   calls.start();
   BOOST_TEST(run(*agent, move + "}").message.contains("privacy settings"));
   calls.close();
 }
 
 BOOST_FIXTURE_TEST_CASE(a_filter_takes_outcomes_unless_the_reply_names_a_task, ExecutorFixture) {
-  CallQueue calls(*agent, AgentId("ada"));
+  CallQueue calls(*agent);
   std::vector<Json> results;
   std::vector<Code> seen;
   const auto take_commits = [&](const WriteSettled& settled) {
@@ -87,9 +87,8 @@ BOOST_FIXTURE_TEST_CASE(a_filter_takes_outcomes_unless_the_reply_names_a_task, E
   for (const char* call :
        {R"({"op":"put","key":"k","value":1})",
         R"({"op":"put","key":"k","value":2,"if_absent":true})", R"({"op":"task_add","title":"t"})"})
-    calls.add(
-        test::take(parse_json(call)), [&](Json result) { results.push_back(std::move(result)); },
-        {}, {}, take_commits);
+    calls.add(make_request(test::take(parse_json(call)), AgentId("ada")),
+              [&](const Reply& reply) { results.push_back(reply.body); }, {.filter = take_commits});
   calls.start();
   BOOST_REQUIRE(test::eventually([&] {
     agent->poll();

@@ -23,6 +23,9 @@ Entry random_entry(Prng& random, std::uint64_t number) {
     entry.metadata = {{"why", ""}};
   entry.saw_absent = random.chance(1, 4);
   if (random.chance(1, 4)) entry.seen = Revision(random.below(1'000));
+  if (random.chance(1, 4))
+    entry.base = {Revision(random.below(1'000)), Seq(random.below(3)), random.chance(1, 2),
+                  random.chance(1, 2)};
   return entry;
 }
 

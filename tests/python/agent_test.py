@@ -52,7 +52,7 @@ class AgentTest(Case):
         for value in (float("nan"), object(), "\ud800", "x" * (2 << 20)):
             self.assertRaises(waggle.Rejected, self.ada.put, "k", value)
         self.assertRaises(waggle.Rejected, self.ada.put, "k", 2, ttl="soon")
-        self.assertRaises(waggle.Rejected, self.ada.incr, "k")
+        self.assertRaises(waggle.Rejected, self.ada.add, "k", ["a"])
         self.assertRaises(waggle.Rejected, self.join, "two words")
         self.assertRaises(waggle.Denied, self.join("eve", observer=True).put, "k", 2)
         self.assertEqual(self.ada.get("k"), 1)

@@ -48,6 +48,21 @@ class LossesTest(Case):
         self.assertEqual(len(logs.records), 1)
         self.assertIn("'note/unseen'", logs.output[0])
 
+    def test_a_refusal_that_nobody_examined_is_kept(self):
+        with self.assertLogs("waggle", "WARNING"), self.join(data=self.data) as ada:
+            self.assertRaises(waggle.Rejected, ada.put, "note/seen", 1)
+            ada.nowait.put("note/unseen", 2)
+        [write] = self.offline().refused_list().writes
+        self.assertEqual((write["key"], write["returned"]["value"]), ("note/unseen", 2))
+
+    def test_an_export_keeps_every_digit_of_a_counter(self):
+        ada = self.join()
+        ada.incr("cost", "12.5333333333333333")
+        exported = ada.export().records
+        ada.delete("cost")
+        ada.import_(exported)
+        self.assertEqual(self.out("state", "get", "cost").strip(), "12.5333333333333333")
+
     def test_a_write_that_is_refused_after_its_timeout_is_logged(self):
         ada = self.join()
         ada.timeout = 0.05

@@ -451,7 +451,8 @@ BOOST_AUTO_TEST_CASE(unchanged_looks_behind_an_own_write_into_sets) {
                                kBehind, kMe, kMillis, 4);
   BOOST_TEST(describe(judged(SetAddOp{{"z"}}, &set, {}, author(), ExpectUnchanged{})) ==
              "version_mismatch");
-  const Record own = record_of(set_of({{"y", {dot(kBehind, kMe, 4)}}}), kBehind, kMe, kMillis, 4);
+  Record own = record_of(set_of({{"y", {dot(kBehind, kMe, 4)}}}), kBehind, kMe, kMillis, 4);
+  own.others_until = Revision(kSeen);
   BOOST_TEST(describe(judged(SetAddOp{{"z"}}, &own, {}, author(), ExpectUnchanged{})) == "put");
 }
 

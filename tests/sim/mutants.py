@@ -169,7 +169,8 @@ MUTANTS = [
          "false")],
      "plan.guarantees"),
     ("a write is checked against the replica, not the last read", "", [
-        ("agent/reading/received_versions.cc", "is_current(*found, held.get())", "true")],
+        ("agent/reading/received_versions.cc", "refers_to_received(entry, *received, held.get())",
+         "false")],
      "plan.guarantees"),
     ("callers of one agent share a claim", "", [
         ("agent/claims/claim_client.cc", "call.command = command;",

@@ -30,7 +30,7 @@ class SmallWorld {
     Policies policies = {};
     bool asks_application = false;
     bool power_failures = true;  // a restart loses a random part of what was not synced
-    // Replaces a message that is no broadcast, or drops it by returning null.
+    // Replaces a message, or drops it by returning null.
     std::function<MessagePtr(std::size_t sender, MessagePtr)> intercept = {};
   };
 
@@ -144,7 +144,9 @@ class SmallWorld {
       if (const MessagePtr message = intercepted(n, to->message))
         network_.send_down(to->peer, through_codec(message, to->compression));
     }
-    if (const auto* all = get_if<Broadcast>(&send)) network_.broadcast(through_codec(all->message));
+    if (const auto* all = get_if<Broadcast>(&send))
+      if (const MessagePtr message = intercepted(n, all->message))
+        network_.broadcast(through_codec(message));
     if (const auto* open = get_if<OpenChannel>(&send)) network_.open_channel(*open);
     if (const auto* join = get_if<JoinChannel>(&send)) network_.join_channel(n, *join);
     if (holds_alternative<LeaveChannel>(send)) network_.leave_channel(n);

@@ -115,6 +115,34 @@ await scenario("after a restart, an agent rejoins without its claims", async (sw
   assert.equal((await ada.decision((await ada.propose("again")).id)).state, "approved");
 });
 
+await scenario("writes still follow the reads of the previous membership", async (swarm) => {
+  const [ada, other] = [await swarm.agent("ada"), swarm.client()];
+  const keys = ["merge/read", "merge/put", "merge/patched", "merge/alone"];
+  for (const key of keys) {
+    await other.put(key, { x: 0, y: 0 });
+    await ada.get(key);
+    if (key !== "merge/alone") await other.patch(key, { x: 1 });
+  }
+  await ada.put("merge/put", { x: 0, y: 1 });
+  await ada.patch("merge/patched", { y: 2 });
+  await ada.patch("merge/alone", { x: 5 });
+  await other.append("edited", { text: "text" });
+  await ada.get("edited");
+  await ada.call("insert", { key: "edited", at: 0, text: "my " });
+  await other.call("setfield", { key: "map", field: "other", value: 1 });
+  await ada.get("map");
+
+  const events = ada.events("rejoined");
+  await swarm.restart();
+  await take(events, 1);
+  for (const key of keys) {
+    await ada.put(key, { x: 0, y: key === "merge/put" ? 1 : 2 });
+    assert.equal((await other.get(key)).x, key === "merge/alone" ? 0 : 1, key);
+  }
+  await assert.rejects(ada.call("erase", { key: "edited", at: 0, count: 3 }), waggle.Conflict);
+  for (const at of [0, 1]) await ada.call("insert", { key: "map", field: "new", at, text: "a" });
+});
+
 await scenario("an instance rejoins under its own name", async (swarm) => {
   const first = await swarm.agent("ada");
   const second = await swarm.agent("ada");

@@ -17,7 +17,15 @@ import { Agent, Client } from "../../bindings/typescript/dist/index.js";
 const PROGRAM = process.env.WAGGLE_PROGRAM;
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("WAGGLE_"));
 const env = Object.fromEntries(inherited);
-const POLICIES = '[[policy]]\nprefix = "cursor"\nclass = "ephemeral"\n';
+const POLICIES = `
+[[policy]]
+prefix = "cursor"
+class = "ephemeral"
+
+[[policy]]
+prefix = "merge/"
+strategy = "merge"
+`;
 export const PATIENCE = 40_000;
 
 export async function until(condition) {

@@ -69,6 +69,9 @@ AgentRuntimeOptions runtime_options(const Arguments& given) {
 
 class NativeAgent : public ProcessBound {
  public:
+  // Adds what JSON cannot express to a call's request.
+  using Amendment = std::function<void(cli::Request&)>;
+
   // A ticket with the list of its results, or 0 with an event.
   using Output = std::vector<std::pair<std::uint64_t, std::string>>;
 
@@ -97,7 +100,7 @@ class NativeAgent : public ProcessBound {
     check_process();
     std::optional<Json::Array> calls = convert_plain_calls(given);
     if (!calls) calls = *value_or_throw(parse_json(encode(given).cast<std::string>())).array();
-    cli::CallQueue::Amendment mark;
+    Amendment mark;
     if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
     start_batch(ticket, *std::move(calls), mark);
   }
@@ -262,7 +265,7 @@ class NativeAgent : public ProcessBound {
   void open(const AgentRuntimeOptions& options, std::int64_t timeout_millis) {
     id_ = options.agent;
     executor_ = value_or_throw(cli::AgentExecutor::open(options, timeout_millis, callbacks()));
-    calls_.emplace(*executor_, id_);
+    calls_.emplace(*executor_);
   }
 
   // Waits for the coordinator's first answer, because the id may be in use on another machine.
@@ -290,12 +293,11 @@ class NativeAgent : public ProcessBound {
     }
   }
 
-  void start_batch(std::uint64_t ticket, Json::Array calls,
-                   const cli::CallQueue::Amendment& amend = {}) {
+  void start_batch(std::uint64_t ticket, Json::Array calls, const Amendment& amend = {}) {
     const CallGate::Pass pass(gate_);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
     if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax) {
-      for (const Json& call : calls) calls_->note_dropped(call);
+      for (const Json& call : calls) calls_->note_dropped(cli::make_request(call, id_));
       throw CodedError(Code::kOverloaded, "too many calls are open; wait for their results");
     }
     report_received();
@@ -303,19 +305,21 @@ class NativeAgent : public ProcessBound {
         batches_.emplace(ticket, Batch{ticket, BatchResults(calls.size())}).first->second;
     for (Json& call : calls) {
       const std::size_t index = batch.ids.size();
-      const auto on_result = [this, &batch, index](const Json& result) {
-        batch.results.set(index, result);
+      const auto on_result = [this, &batch, index](const cli::Reply& reply) {
+        if (const cli::ObservedPtr& seen = reply.observed;
+            seen && (!seen->read.empty() || seen->listing))
+          batch.reads.push_back(seen);
+        batch.results.set(index, reply.body);
         if (batch.results.complete()) complete(batch);
       };
       const auto add_to_range = [&batch, index](const WriteSettled& settled) {
         return batch.results.add_to_range(index, settled);
       };
-      const auto note_read = [&batch](const cli::ObservedPtr& seen) {
-        if (!seen->read.empty() || seen->listing) batch.reads.push_back(seen);
-      };
       batch.bytes += json_bytes(call);
       batch.writes.push_back(outlives_its_caller(call));
-      batch.ids.push_back(calls_->add(std::move(call), on_result, amend, note_read, add_to_range));
+      Result<cli::Request> request = cli::make_request(std::move(call), id_);
+      if (request && amend) amend(*request);
+      batch.ids.push_back(calls_->add(std::move(request), on_result, {.filter = add_to_range}));
     }
     open_bytes_ += batch.bytes;
     if (calls.empty()) complete(batch);

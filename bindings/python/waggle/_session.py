@@ -68,6 +68,7 @@ class Session:
         self._batches_writes = "sync_every" in options
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
+        self._unreceived: list[Call] = []  # see log_failure()
         self._exact: set[int] = set()  # the tickets of ExactRead calls
         self._listeners: set[Listener] = set()
         self._pumping = threading.RLock()
@@ -132,6 +133,10 @@ class Session:
         """Logs a failure that no caller receives. The log record has the result in `reply`."""
         if self.forked:
             return
+        if "seq" in result and not result.get("earlier"):
+            # This may run in a finalizer, so the next pump() tells the agent.
+            self._unreceived.append(
+                dict(op="refused_keep", incarnation=result["incarnation"], seq=result["seq"]))
         key = result.get("returned_key") or key or result.get("key")
         log.warning("%s: %s%s failed: %s: %s", self.id, what, f" of '{key}'" if key else "",
                     result["code"], error_from(result), extra={"reply": Reply(result)})
@@ -153,6 +158,8 @@ class Session:
                     self._waiting.pop(ticket, self.discard)(json.loads(text))
                 else:
                     self._dispatch(Reply(json.loads(text)))
+            while self._unreceived:
+                self.send(self._unreceived.pop(0))
 
     def wait(self, millis: int) -> None:
         readable = select.poll()
@@ -169,6 +176,7 @@ class Session:
             while self.draining(since):
                 self.wait(10)
                 self.pump()
+            self.pump()  # so that the agent keeps the last refusals
         finally:
             self.native.close()
             self.pump()

@@ -1082,6 +1082,27 @@ class Operations(ABC, Generic[R]):
         """Report the agent's connection, cursor and outbox."""
         return self._call("status", locals())
 
+    @returns(replies.RefusedReply)
+    def refused_list(
+        self,
+    ) -> R:
+        """List the refused writes that no caller has received."""
+        return self._call("refused_list", locals())
+
+    @returns(replies.RefusedReply)
+    def refused_dismiss(
+        self, number: int,
+    ) -> R:
+        """Remove a refused write from that list."""
+        return self._call("refused_dismiss", locals())
+
+    @returns(replies.RefusedReply)
+    def refused_keep(
+        self, incarnation: str, seq: int,
+    ) -> R:
+        """Add a write that was just refused to that list, because its caller is gone."""
+        return self._call("refused_keep", locals())
+
     @returns(replies.StopWaitingReply)
     def stop_waiting(
         self, call: Any = None, *, caller: str | None = None,

@@ -266,11 +266,12 @@ class PutReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
     ephemeral: bool
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed", "ephemeral"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged", "ephemeral"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -316,10 +317,11 @@ class WriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -955,12 +957,13 @@ class TaskWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
     id: str
     task_id: str
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -1211,12 +1214,13 @@ class SendReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
     message_id: str
     recipients: int
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -1318,12 +1322,13 @@ class ProposalWriteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
     id: str
     proposal_id: str
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -1370,12 +1375,13 @@ class VoteReply(Reply):
     returned: RegisterValue
     incarnation: str
     seq: int
+    merged: bool
     returned_key: str
     id: str
     proposal_id: str
 
     @overload
-    def __getitem__(self, name: Literal["ok", "changed"]) -> bool: ...
+    def __getitem__(self, name: Literal["ok", "changed", "merged"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["code"]) -> Code: ...
@@ -2987,6 +2993,51 @@ class StatusReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["counters"]) -> dict[str, int]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class RefusedOperation(TypedDict):
+    """An operation of a refused write."""
+
+    op: str
+    key: str
+
+
+class RefusedWrite(TypedDict):
+    """A refused write that is kept in the agent's data directory."""
+
+    number: int
+    operations: list[RefusedOperation]
+    ok: NotRequired[bool]
+    code: NotRequired[Code]
+    level: NotRequired[Level]
+    revision: NotRequired[int]
+    changed: NotRequired[bool]
+    reason: NotRequired[str]
+    text: NotRequired[str]
+    key: NotRequired[str]
+    conflict: NotRequired[str]
+    committed: NotRequired[KeyRecord]
+    parked: NotRequired[str]
+    returned: NotRequired[RegisterValue]
+    incarnation: NotRequired[str]
+    seq: NotRequired[int]
+    merged: NotRequired[bool]
+    returned_key: NotRequired[str]
+
+
+class RefusedReply(Reply):
+    """Kept refusals."""
+
+    writes: list[RefusedWrite]
+
+    @overload
+    def __getitem__(self, name: Literal["writes"]) -> list[RefusedWrite]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -15,7 +15,7 @@ function identityOf({ incarnation, seq, revision }: Partial<LostWrites>): string
 
 export class AcknowledgedWrites {
   private writes: AcknowledgedWrite[] = [];
-  private epoch: string | undefined;
+  epoch: string | undefined;
   /** Replies can precede the event that names the epoch of a new connection. */
   private sinceConnecting = new WeakSet<AcknowledgedWrite>();
 

@@ -347,7 +347,7 @@ export class Agent extends Client {
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
     if (event.event === "subscription_expired") this.subscribed.forget(event.name);
-    if (event.event === "rejoined") this.resubscribe(session.ended.signal);
+    if (event.event === "rejoined") this.restoreSession(session.ended.signal);
     if (event.event === "change") this.unseenChanges.set(event, session);
     this.hub.emit(event);
   }
@@ -360,16 +360,20 @@ export class Agent extends Client {
         this.unseenChanges.delete(event);
         const seen = (event.changes as JsonObject[])
           .filter(({ ephemeral }) => !ephemeral)
-          .map(({ key, version, deleted }) => ({ key, version, deleted }) as JsonObject);
+          .map(
+            ({ key, version, deleted, type }) => ({ key, version, deleted, type }) as JsonObject,
+          );
+        for (const change of seen) this.calls.received.add(change);
         this.calls.send({ seen }, session.ended.signal).catch(ignore);
       }
       yield event;
     }
   }
 
-  private resubscribe(ended: AbortSignal): void {
+  private restoreSession(ended: AbortSignal): void {
     const report = (error: unknown) => ended.aborted || this.connection.report(error);
-    for (const line of this.subscribed.lines()) this.calls.send(line, ended, true).catch(report);
+    for (const line of [...this.subscribed.lines(), ...this.calls.received.lines()])
+      this.calls.send(line, ended, true).catch(report);
   }
 
   private async answerRound(event: StateRequestEvent, session: Session): Promise<void> {

@@ -19,6 +19,7 @@ import type { HeldClaims } from "./held_claims.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
+import { ReceivedVersions } from "./received_versions.js";
 import { unknownOutcome } from "./retry.js";
 import type { Subscriptions } from "./subscriptions.js";
 import type { Request } from "./transport.js";
@@ -60,6 +61,7 @@ interface Pending {
 }
 
 export class MemberCalls implements Calls {
+  readonly received = new ReceivedVersions(() => this.membership.writes.epoch);
   /** The calls that can hold up later ones, in the order made, and their results. */
   private readonly blocking = new Map<Pending, Promise<unknown>>();
   private advancedAt = -Infinity; // when the first of them last stopped holding up others
@@ -190,6 +192,9 @@ export class MemberCalls implements Calls {
       settle: (outcome) => {
         this.claims.note(name, args, outcome);
         if (!(outcome instanceof WaggleError)) this.subscriptions.note(name, args);
+        const reply = outcome instanceof WaggleError ? (outcome.reply as JsonObject) : outcome;
+        if (!internal && (reply === outcome || reply.exists === false))
+          this.received.note(name, args, reads, reply);
       },
       repeatable: reads || REPEATABLE.has(name),
       internal,

@@ -52,7 +52,7 @@ export class Membership {
   /** Why the last request failed. Undefined if it succeeded. */
   trouble: WaggleError | undefined;
   private readonly outbox = new Outbox();
-  private readonly writes = new AcknowledgedWrites();
+  readonly writes = new AcknowledgedWrites();
   private server: Transport;
   private stream: MemberStream | undefined;
   private joinRequest: Request | undefined; // repeated unchanged until it is answered

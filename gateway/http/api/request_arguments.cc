@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "gateway/http/api/query_arguments.h"
+#include "ops/presence/dropped_calls.h"
 
 namespace waggle::gateway::http {
 
@@ -25,9 +26,13 @@ OrResponse<Json> read_arguments(Connection& connection, const Operation& operati
         400, fmt::format("unexpected query parameter '{}'; with a body, only 'swarm' is allowed",
                          printable(query.begin()->first, 64))));
   Result<Json> arguments = parse_json(*body);
-  if (!arguments)
-    return std::unexpected(
-        error_response(400, "the body is not valid JSON: " + arguments.error().text));
+  if (!arguments) {
+    const std::string error = "the body is not valid JSON: " + arguments.error().text;
+    if (operation.effect == Effect::kWrite)
+      if (std::optional<Json> blocking = unparsed_arguments(*body, error))
+        return *std::move(blocking);
+    return std::unexpected(error_response(400, error));
+  }
   if (arguments->find("swarm") != nullptr)
     return std::unexpected(error_response(400, "give the swarm in the URL: ?swarm=NAME"));
   // The examples in the operation reference include "op".

@@ -11,18 +11,6 @@ namespace {
 
 constexpr std::size_t kEntryOverheadBytes = 384;
 
-// False for the plain outcome of a write.
-bool may_hold_value(const Response& response) {
-  static const std::set<std::string_view> kOutcomeFields = {
-      "changed", "code",        "ephemeral", "id",  "incarnation", "key",        "level",
-      "ok",      "proposal_id", "revision",  "seq", "task_id",     "message_id", "recipients"};
-  const Result<Json> body = parse_json(response.body);
-  if (!body || body->object() == nullptr) return true;
-  return std::ranges::any_of(*body->object(), [](const auto& field) {
-    return !kOutcomeFields.contains(field.first) && field.second != Json("");
-  });
-}
-
 Response withheld_response(int status) {
   return error_response(
       {Code::kUnknown,
@@ -32,6 +20,15 @@ Response withheld_response(int status) {
 }
 
 }  // namespace
+
+bool may_hold_value(const Json& body) {
+  static const std::set<std::string_view> kOutcomeFields = {
+      "changed", "code",        "ephemeral", "id",  "incarnation", "key",        "level",
+      "ok",      "proposal_id", "revision",  "seq", "task_id",     "message_id", "recipients"};
+  return body.object() == nullptr || std::ranges::any_of(*body.object(), [](const auto& field) {
+           return !kOutcomeFields.contains(field.first) && field.second != Json("");
+         });
+}
 
 OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& request, Instant now,
                                         const CopyStamp& stamp) {
@@ -49,7 +46,7 @@ OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& r
                       {"text", "a request with this Idempotency-Key is still running; retry later"},
                       {"in_progress", true}}),
         409));
-  if (entry.stamp != stamp && may_hold_value(*entry.response))
+  if (entry.stamp != stamp && may_hold_value(parse_json(entry.response->body).value_or(Json())))
     return std::unexpected(withheld_response(entry.response->status));
   Response replay = *entry.response;
   replay.headers["Idempotent-Replayed"] = "true";

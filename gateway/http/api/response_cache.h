@@ -16,6 +16,9 @@
 
 namespace waggle::gateway::http {
 
+// False for the plain outcome of a write.
+[[nodiscard]] bool may_hold_value(const Json& body);
+
 class ResponseCache {
  public:
   static constexpr Millis kRetention{24 * 3'600'000};

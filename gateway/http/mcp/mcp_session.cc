@@ -17,34 +17,11 @@ using std::chrono::milliseconds;
 constexpr milliseconds kMcpKeepAlive{15'000};
 constexpr Millis kMcpStreamCheck{1'000};
 constexpr Millis kTtlAfterStream{30'000};
-constexpr milliseconds kChangesPauseMin{50};
-constexpr milliseconds kChangesPauseMax{1'000};
 constexpr std::int64_t kNewEpochNoticeMillis = 3'600'000;  // the longest ttl of a session
 
 bool is_waiting_call(const mcp::ToolCall& call) {
   return call.paging.millis("wait") > 0 || call.arguments.millis("wait") > 0 ||
          call.arguments.has("at_least") || call.operation->runs_round;
-}
-
-// A member reads from the coordinator, like a client. Tools answer as a replica does.
-Json as_replica_read(const mcp::ToolCall& call, Json result) {
-  Arguments read(std::move(result));
-  if (!call.operation->reads_replica || !read.has("cursor")) return read.json();
-  read.set("at", read.text("cursor"));
-  if (read.has("exists") && !read.flag("exists"))
-    for (const char* field : {"ok", "code", "text"}) read.erase(field);
-  return read.json();
-}
-
-// A disconnected member refuses calls, and would renew the claim once it is back.
-void release_grant(const std::weak_ptr<Member>& weak, const Json& grant) {
-  const std::shared_ptr<Member> member = weak.lock();
-  if (member == nullptr || !member->alive()) return;
-  member->call(release_call(Arguments(grant)),
-               [weak, grant](Json result, const ObservedPtr& /*observed*/) {
-                 if (Arguments(std::move(result)).text("code") == to_text(Code::kUnavailable))
-                   release_grant(weak, grant);
-               });
 }
 
 std::optional<std::string> path_below(const std::string& root, const std::string& path) {
@@ -112,74 +89,52 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
   std::unique_lock lock(shared_->mutex);
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
-  mcp::CallSteps steps(call);
-  while (!steps.done()) {
-    std::optional<Json> result = await_final(caller, running, steps);
-    if (!result) break;
-    steps.accept(*std::move(result), running->age());
+  mcp::ToolRun run(call, port_for(running));
+  bool done = false;
+  while (!(done = run.advance(member_->agent(), member_->state().connected, true))) {
+    if (running->cancelled || caller.is_gone(Millis{0})) {
+      // Unless the action can be undone, its result is still worth sending.
+      done = run.steps().is_optional() && !call.takes_claim &&
+             run.advance(member_->agent(), false, false);
+      break;
+    }
+    running->changed.wait_interruptibly(run.time_left());
   }
-  if (!steps.done() && steps.new_grant() != nullptr) release_grant(member_, *steps.new_grant());
+  if (!done) run.cancel();
   lock.lock();
   shared_->running.erase(entry);
-  if (!steps.done()) return std::nullopt;
+  if (!done) return std::nullopt;
   Json::Array notices = shared_->notices.take(member_->agent());
   if (call.is_sessionless) shared_->lost_claims.update(call, notices, Clock::now());
   lock.unlock();
-
-  Json shown = steps.finish(member_->agent(), std::move(notices));
-  const auto note = [weak = std::weak_ptr(member_)](ReceivedCommand command) {
-    if (const std::shared_ptr<Member> member = weak.lock())
-      member->note_received(std::move(command));
-  };
-  return Answer{std::move(shown), {running->observed, note}};
+  return Answer{run.finish(member_->agent(), std::move(notices)), run.reception()};
 }
 
-// Without a replica the member is not told of changes, so a wait for one repeats the query.
-std::optional<Json> McpSession::await_final(const Caller& caller,
-                                            const std::shared_ptr<Running>& running,
-                                            const mcp::CallSteps& steps) {
-  if (steps.is_optional() && (!member_->state().connected || running->age() >= steps.time_limit()))
-    return Json();
-  const mcp::ToolCall& call = steps.call();
-  while (true) {
-    std::optional<Json> result = await_one(caller, running, steps);
-    if (!result || !steps.is_action()) return result;
-    const milliseconds age = running->age();
-    if (!call.keeps_waiting(*result, age)) return as_replica_read(call, *std::move(result));
-    const milliseconds left = milliseconds(call.paging.millis("wait")) - age;
-    running->changed.wait_interruptibly(
-        std::min(left, std::clamp(age / 8, kChangesPauseMin, kChangesPauseMax)));
-    if (running->cancelled || caller.is_gone(Millis{0})) return std::nullopt;
-  }
-}
-
-std::optional<Json> McpSession::await_one(const Caller& caller,
-                                          const std::shared_ptr<Running>& running,
-                                          const mcp::CallSteps& steps) {
-  // Guarded by Shared::mutex. Each step has its own, because an abandoned one may still answer.
-  const auto answer = std::make_shared<std::optional<Answer>>();
-  const Member::CallId started =
-      member_->call(steps.next_call(member_->agent()),
-                    [shared = shared_, running, answer](Json result, const ObservedPtr& observed) {
-                      const std::lock_guard lock(shared->mutex);
-                      *answer = Answer{std::move(result), {observed}};
-                      running->changed.notify();
-                    });
-  while (true) {
-    const milliseconds left = steps.time_limit() - running->age();
-    const bool unwanted = running->cancelled || caller.is_gone(Millis{0});
-    if (const std::lock_guard lock(shared_->mutex); *answer) {
-      if (steps.is_action()) running->observed = (*answer)->reception.observed;
-      return std::move((*answer)->result);
-    }
-    if (unwanted || left.count() <= 0) {
-      member_->abandon(started);
-      // The action is over. Unless it can be undone, its result is still worth sending.
-      if (steps.is_optional() && !(unwanted && steps.call().takes_claim)) return Json();
-      return unwanted ? std::nullopt : std::optional(mcp::timeout_result());
-    }
-    running->changed.wait_interruptibly(left);
-  }
+mcp::ToolRun::Port McpSession::port_for(const std::shared_ptr<Running>& running) const {
+  return {.start =
+              [this, running](Json step, ReplyHandler on_reply) {
+                Result<Request> request = make_request(std::move(step), member_->agent());
+                return member_->call({std::move(request)},
+                                     [running, on_reply = std::move(on_reply)](const Reply& reply) {
+                                       on_reply(reply);
+                                       running->changed.notify();
+                                     });
+              },
+          .abandon = [this](Member::CallId id) { member_->abandon(id); },
+          // It waits for a connection, because the member would renew the claim once it is back.
+          .release =
+              [this](const Json& grant) {
+                member_->call(
+                    {.request = make_request(release_call(Arguments(grant)), member_->agent()),
+                     .numbered = true},
+                    [](const Reply&) {});
+              },
+          .note_received =
+              [weak = std::weak_ptr(member_)](ReceivedCommand command) {
+                if (const std::shared_ptr<Member> member = weak.lock())
+                  member->note_received(std::move(command));
+              },
+          .has_replica = false};
 }
 
 void McpSession::cancel(const Json& id) {

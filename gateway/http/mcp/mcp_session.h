@@ -12,10 +12,10 @@
 
 #include "gateway/http/members/member_host.h"
 #include "gateway/http/transport/message.h"
-#include "gateway/mcp/call_steps.h"
 #include "gateway/mcp/protocol.h"
 #include "gateway/mcp/results.h"
 #include "gateway/mcp/sessionless.h"
+#include "gateway/mcp/tool_run.h"
 
 namespace waggle::gateway::http {
 
@@ -55,15 +55,9 @@ class McpSession {
  private:
   using Clock = std::chrono::steady_clock;
   struct Running {
-    [[nodiscard]] std::chrono::milliseconds age() const {
-      return std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - since);
-    }
-
     Json id;
-    Clock::time_point since = Clock::now();
     WakeSignal changed;
     std::atomic<bool> cancelled = false;
-    ObservedPtr observed;  // by the action
   };
   // The member's callbacks may outlive the session.
   struct Shared {
@@ -73,10 +67,7 @@ class McpSession {
     std::list<std::shared_ptr<Running>> running;
   };
 
-  std::optional<Json> await_final(const Caller& caller, const std::shared_ptr<Running>& running,
-                                  const mcp::CallSteps& steps);
-  std::optional<Json> await_one(const Caller& caller, const std::shared_ptr<Running>& running,
-                                const mcp::CallSteps& steps);
+  [[nodiscard]] mcp::ToolRun::Port port_for(const std::shared_ptr<Running>& running) const;
 
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   std::shared_ptr<Member> member_;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "ops/durations.h"
+#include "ops/presence/dropped_calls.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -59,18 +60,22 @@ CallBatch::Line parse_control_line(const std::string& name, const Json& value,
 
 CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bool is_observer) {
   Result<Json> json = parse_json(line);
-  if (!json) return Error{Code::kRejected, "the call is not valid JSON: " + json.error().text};
-  if (const Json::Object* fields = json->object();
+  if (const Json::Object* fields = json ? json->object() : nullptr;
       fields != nullptr && fields->size() == 1 && !fields->contains("op"))
     return parse_control_line(fields->begin()->first, fields->begin()->second, agent);
-  const Result<Request> request = make_request(*json, agent);
+  Result<Request> request =
+      json
+          ? make_request(*std::move(json), agent)
+          : refuse_call(line, {Code::kRejected, "the call is not valid JSON: " + json.error().text},
+                        agent);
   if (!request) return request.error();
   if (request->operation->ends_session)
     return Error{Code::kRejected, "to leave, send DELETE /v1/members"};
-  Result<MemberCall> call = check_member_call(*request, *std::move(json), is_observer);
+  WriteSubject subject(*request);
+  Result<MemberCall> call = check_member_call(*std::move(request), is_observer);
   if (!call) return call.error();
   call->numbered = true;
-  return CallBatch::Call{*std::move(call), WriteSubject(*request)};
+  return CallBatch::Call{*std::move(call), std::move(subject)};
 }
 
 }  // namespace

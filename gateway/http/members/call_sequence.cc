@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "gateway/http/api/response_cache.h"
 #include "gateway/http/members/member_agent.h"
 #include "runtime/io/system_clock.h"
 
@@ -53,7 +54,7 @@ void CallSequence::run(std::uint64_t seq, const Error& error) {
 }
 
 void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
-  line.call.may_be_from_handler = agent_.awaits_answer(confirmed_);
+  line.call.request->from_handler = agent_.awaits_answer(confirmed_);
   agent_.call(sequenced_call_id(seq), std::move(line.call),
               std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject)));
 }
@@ -88,12 +89,12 @@ void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Abandon abandon) {
   agent_.withdraw(sequenced_call_id(abandon.seq));
 }
 
-void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, Json result,
-                             const ObservedPtr& observed) {
-  Unconfirmed kept{.seq = seq, .grant = MemberAgent::grant_in(result)};
-  kept.may_hold_value = !subject.is_write || is_failure(result) || result.find("conflict");
-  if (observed) kept.reads = received_reads(*observed, shown_whole);
-  reply(reply_response(member_reply(std::move(result), subject)), std::move(kept));
+void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer) {
+  Unconfirmed kept{.seq = seq, .grant = MemberAgent::grant_in(answer.body)};
+  if (answer.observed) kept.reads = received_reads(*answer.observed, shown_whole);
+  const Reply shown = member_reply(answer, subject);
+  kept.may_hold_value = may_hold_value(shown.body);
+  reply(reply_response(shown), std::move(kept));
 }
 
 void CallSequence::reply(const Response& response, Unconfirmed kept) {

@@ -44,8 +44,7 @@ class CallSequence {
   void run(std::uint64_t seq, ReceivedCommand seen);
   void run(std::uint64_t seq, CallBatch::Received received);
   void run(std::uint64_t seq, CallBatch::Abandon abandon);
-  void on_result(std::uint64_t seq, const WriteSubject& subject, Json result,
-                 const ObservedPtr& observed);
+  void on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer);
   void reply(const Response& response, Unconfirmed kept);
   // Releases its grant, and forgets what it read.
   void discard(Unconfirmed& kept);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "ops/call_queue.h"
 #include "ops/reports.h"
@@ -38,11 +39,13 @@ WriteSubject::WriteSubject(const Request& request)
       key(request.arguments.text("key")),
       not_found(request.not_found) {}
 
-Result<MemberCall> check_member_call(const Request& request, Json arguments, bool is_observer) {
+Result<MemberCall> check_member_call(Request request, bool is_observer) {
   if (is_observer && request.operation->effect != Effect::kRead)
     return failed(Code::kDenied, R"(an observer can only read and watch; join without "observer")");
-  arguments.set("op", request.operation->name);
-  return MemberCall{std::move(arguments), lookup_call(request), is_plain_renewal(request)};
+  Json lookup = lookup_call(request);
+  const bool urgent = is_plain_renewal(request);
+  request.from_handler = true;
+  return MemberCall{std::move(request), std::move(lookup), urgent};
 }
 
 const Operation& answer_operation() {
@@ -78,11 +81,17 @@ ReceivedCommand versions_in(const Json::Array& changes) {
     const Json* const key = change.find("key");
     const Json* const number = change.find("version");
     std::uint64_t version = 0;
-    if (key != nullptr && key->text() != nullptr && check_key(*key->text()) &&
-        change.find("ephemeral") == nullptr && number != nullptr && number->natural(version) &&
-        version <= limits::kNumberMax)
-      command.items.push_back(
-          {Key(*key->text()), {{}, Revision(version)}, change.find("deleted") != nullptr});
+    if (key == nullptr || key->text() == nullptr || !check_key(*key->text()) ||
+        change.find("ephemeral") != nullptr || number == nullptr || !number->natural(version) ||
+        version > limits::kNumberMax)
+      continue;
+    const Json* const epoch = change.find("epoch");
+    const std::string_view digits = epoch && epoch->text() ? std::string_view(*epoch->text()) : "";
+    command.items.push_back(
+        {.key = Key(*key->text()),
+         .at = {Epoch(parse_number<std::uint64_t>(digits, 16).value_or(0)), Revision(version)},
+         .absent = change.find("deleted") != nullptr,
+         .edited = change.find("edited") != nullptr});
   }
   return command;
 }
@@ -98,7 +107,8 @@ Code code_of_result(const Json& result) {
   return is_failure(result) ? Code::kInternal : Code::kCommitted;
 }
 
-Reply member_reply(Json result, const WriteSubject& subject) {
+Reply member_reply(Reply answer, const WriteSubject& subject) {
+  Json& result = answer.body;
   Reply reply{{}, code_of_result(result)};
   const Json* const text = result.find("text");
   if (!reply.ok() && text != nullptr && *text == Json("")) result.erase("text");

@@ -14,7 +14,7 @@
 namespace waggle::gateway::http {
 
 struct MemberCall {
-  Json json;  // {"op":NAME, ...arguments}
+  Result<Request> request;
   // A call that shows the task or proposal which this one changes; may be null. If nothing changed
   // because there is none, its result is reported instead.
   Json lookup{};
@@ -22,7 +22,6 @@ struct MemberCall {
   // A CallSequence keeps its grant. A repeat would lose its place, so it waits for a connection
   // until it is abandoned.
   bool numbered = false;
-  bool may_be_from_handler = true;
 };
 
 // What a client adds to the outcome of a write, and an agent does not.
@@ -39,9 +38,7 @@ struct StateAnswer {
   Result<std::vector<OfferCommand>> offers;  // an error if the handler has failed
 };
 
-// `request` must have been made from `arguments`.
-[[nodiscard]] Result<MemberCall> check_member_call(const Request& request, Json arguments,
-                                                   bool is_observer);
+[[nodiscard]] Result<MemberCall> check_member_call(Request request, bool is_observer);
 [[nodiscard]] const Operation& answer_operation();
 [[nodiscard]] Result<StateAnswer> check_answer(Json arguments, const AgentId& agent);
 // The versions in the "changes" of an event. Skips what is not a change of a stored key.
@@ -49,6 +46,6 @@ struct StateAnswer {
 
 [[nodiscard]] Response ok_response();
 [[nodiscard]] Code code_of_result(const Json& result);
-[[nodiscard]] Reply member_reply(Json result, const WriteSubject& subject);
+[[nodiscard]] Reply member_reply(Reply answer, const WriteSubject& subject);
 
 }  // namespace waggle::gateway::http

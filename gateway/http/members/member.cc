@@ -115,11 +115,11 @@ void Member::post(Task task, const ResultHandler& on_refusal) {
   }
 }
 
-Member::CallId Member::call(MemberCall call, CallHandler on_result) {
+Member::CallId Member::call(MemberCall call, const ReplyHandler& on_reply) {
   const CallId id = ++last_call_;
-  post([id, call = std::move(call), on_result](
-           MemberAgent& agent) mutable { agent.call(id, std::move(call), std::move(on_result)); },
-       [&on_result](Json refusal) { on_result(std::move(refusal), nullptr); });
+  post([id, call = std::move(call),
+        on_reply](MemberAgent& agent) mutable { agent.call(id, std::move(call), on_reply); },
+       [&on_reply](const Json& refusal) { on_reply({refusal, code_of_result(refusal)}); });
   return id;
 }
 

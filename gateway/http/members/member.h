@@ -49,9 +49,6 @@ struct MemberOptions {
 class Member {
  public:
   using CallId = std::uint64_t;
-  // Receives a result as CallQueue (ops/call_queue.h) describes it.
-  // `observed` may be null.
-  using CallHandler = std::function<void(Json result, const ObservedPtr& observed)>;
   using ResultHandler = std::function<void(Json)>;
 
   // `wake` asks the host to call step().
@@ -88,14 +85,11 @@ class Member {
   // Finishes pending writes, leaves the swarm and releases all claims.
   void close(Error why = {Code::kStale, "the membership was closed"});
 
-  // Runs {"op":NAME, ...arguments}. Calls start in order. While the member is disconnected, a call
+  // The reply is one of a CallQueue. Calls start in order. While the member is disconnected, a call
   // waits for the caller's timeout and then fails with kUnavailable without having run. A call
   // that is refused at once gets its result before this returns.
   // What it has read counts only once it is passed to note_received().
-  CallId call(MemberCall call, CallHandler on_result);
-  CallId call(Json json, CallHandler on_result) {
-    return call(MemberCall{std::move(json)}, std::move(on_result));
-  }
+  CallId call(MemberCall call, const ReplyHandler& on_reply);
   // The result is a failure, or the number of the last line that was accepted.
   void submit(CallBatch batch, const ResultHandler& on_result);
   // Discards the result. The call may still run, but a claim that it obtains is released.

@@ -16,7 +16,7 @@ namespace waggle::gateway::http {
 namespace {
 
 constexpr std::size_t kMemberCallsMax = 16'384;
-constexpr std::size_t kMemberCallBytesMax = std::size_t{64} << 20;
+constexpr std::size_t kMemberCallBytesMax = std::size_t{128} << 20;  // a value counts twice
 constexpr std::size_t kRecentGrantsMax = 16;
 
 std::string text_member(const Json& object, std::string_view name) {
@@ -77,36 +77,43 @@ Result<std::unique_ptr<MemberAgent>> MemberAgent::open(const Member& member,
   if (!executor) return std::unexpected(executor.error());
   self->executor_ = *std::move(executor);
   self->executor_->watch(true);
-  self->calls_.emplace(*self->executor_, self->agent_, kMemberCallBytesMax);
+  self->calls_.emplace(*self->executor_, kMemberCallBytesMax);
+  self->start_calls();
   return agent;
 }
 
-void MemberAgent::call(CallId id, MemberCall call, ResultHandler on_result) {
-  if (waiting_.size() + calls_->size() >= kMemberCallsMax ||
-      waiting_bytes_ >= kMemberCallBytesMax) {
-    dropped_.add(call.json, last_position_);
-    return on_result(
-        failure_json({Code::kOverloaded, "too many calls of this member are open; retry later"}),
-        nullptr);
+void MemberAgent::call(CallId id, MemberCall call, ReplyHandler on_reply) {
+  Result<Request>& request = call.request;
+  if (calls_->size() >= kMemberCallsMax) {
+    calls_->note_dropped(request);
+    return on_reply(
+        failure_reply({Code::kOverloaded, "too many calls of this member are open; retry later"}));
   }
-  const std::size_t bytes = json_bytes(call.json);
-  const Instant deadline = call.numbered ? Instant::never() : monotonic_now() + timeout_;
-  ReadVersions::Basis basis = versions_.basis_of(call.json);
-  waiting_bytes_ += bytes;
-  waiting_.push_back({id, std::move(call), std::move(basis), std::move(on_result), deadline, bytes,
-                      ++last_position_});
-  if (connected()) start_waiting();
+  if (request && request->operation->switches_events)
+    return executor_->run(Json::object({{"op", request->operation->name}}),
+                          [&](const Reply& reply) { on_reply({result_json(reply), reply.code}); });
+  if (request && request->operation->subscribes)
+    proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
+  auto on_result = [this, id, numbered = call.numbered, lookup = std::move(call.lookup),
+                    report = std::move(on_reply)](const Reply& reply) {
+    open_.erase(id);
+    if (!lookup.is_null() && may_lack_document(reply.body))
+      return look_up(id, lookup, reply, report);
+    if (!numbered) remember_grant(id, reply.body);
+    report(reply);
+  };
+  // An urgent call that fails at once has its reply before add() returns.
+  open_[id] = 0;
+  const CallQueue::CallId added =
+      calls_->add(std::move(request), std::move(on_result),
+                  {.start_by = call.numbered ? Instant::never() : monotonic_now() + timeout_,
+                   .urgent = call.urgent});
+  if (const auto open = open_.find(id); open != open_.end()) open->second = added;
+  start_calls();
 }
 
 void MemberAgent::withdraw(CallId id) {
-  if (const auto waiting = std::ranges::find(waiting_, id, &WaitingCall::id);
-      waiting != waiting_.end()) {
-    waiting_bytes_ -= waiting->bytes;
-    dropped_.add(waiting->call.json, waiting->position);
-    pass_received(waiting, std::move(waiting->received_after));
-    waiting_.erase(waiting);
-  }
-  if (const auto started = started_.extract(id)) calls_->abandon(started.mapped());
+  if (const auto open = open_.extract(id)) calls_->abandon(open.mapped());
 }
 
 void MemberAgent::abandon(CallId id) {
@@ -117,81 +124,27 @@ void MemberAgent::abandon(CallId id) {
 void MemberAgent::poll() {
   executor_->poll();
   joined_ = has_state_;
-  versions_.forget_old(monotonic_now());
-  start_waiting();
+  start_calls();
 }
 
-void MemberAgent::start_waiting() {
-  if (waiting_.empty()) calls_->note_dropped(dropped_, DroppedCalls::kEnd);
+void MemberAgent::start_calls() {
+  if (connected())
+    calls_->set_paused(std::nullopt);
+  else
+    calls_->set_paused(
+        Error{Code::kUnavailable, fmt::format("the member is not connected: {}; nothing was done",
+                                              offline_reason_.value_or(Error{}).text)});
   calls_->start();
-  const Instant now = monotonic_now();
-  while (!waiting_.empty() && (connected() || waiting_.front().deadline <= now)) {
-    WaitingCall next = std::move(waiting_.front());
-    waiting_.pop_front();
-    waiting_bytes_ -= next.bytes;
-    ReceivedCommand received = std::move(next.received_after);
-    calls_->note_dropped(dropped_, next.position);
-    if (connected()) {
-      start(std::move(next));
-    } else {
-      calls_->note_dropped(next.call.json);
-      next.on_result(failure_json({Code::kUnavailable,
-                                   fmt::format("the member is not connected: {}; nothing was done",
-                                               offline_reason_.value_or(Error{}).text)}),
-                     nullptr);
-    }
-    calls_->start();
-    if (!received.items.empty()) calls_->note_received(std::move(received));
-  }
 }
 
-void MemberAgent::start(WaitingCall waiting) {
-  Json& json = waiting.call.json;
-  const Operation* const operation = find_operation(text_member(json, "op"));
-  if (operation != nullptr && operation->switches_events)
-    return executor_->run(std::move(json), [&](const Reply& reply) {
-      waiting.on_result(result_json(reply), nullptr);
-    });
-  if (operation != nullptr && operation->subscribes)
-    if (const Result<Request> request = make_request(json, agent_))
-      proposals_.on_subscribe(get_as<SubscriptionCommand>(*request->command).subscription);
-  std::function<Result<Request>()> rebuild;
-  if (!waiting.basis.empty())
-    rebuild = [this, call = json, basis = std::move(waiting.basis)]() mutable -> Result<Request> {
-      if (Status applied = versions_.apply(call, basis); !applied)
-        return std::unexpected(std::move(applied.error()));
-      return make_request(std::move(call), agent_);
-    };
-  auto amend = [rebuild = std::move(rebuild),
-                from_handler = waiting.call.may_be_from_handler](Request& request) mutable {
-    request.rebuild = std::move(rebuild);
-    request.from_handler = from_handler;
-  };
-  const auto observed = std::make_shared<ObservedPtr>();
-  const auto observe = [this, observed](const ObservedPtr& seen) {
-    versions_.note_writes(seen->written);
-    *observed = seen;
-  };
-  auto on_result = [this, id = waiting.id, numbered = waiting.call.numbered, observed,
-                    lookup = std::move(waiting.call.lookup),
-                    report = std::move(waiting.on_result)](Json result) {
-    started_.erase(id);
-    if (!lookup.is_null() && may_lack_document(result))
-      return look_up(id, lookup, std::move(result), report);
-    if (!numbered) remember_grant(id, result);
-    report(std::move(result), *observed);
-  };
-  started_[waiting.id] =
-      calls_->add(std::move(json), std::move(on_result), std::move(amend), observe);
-  if (waiting.call.urgent) calls_->start_last();
-}
-
-void MemberAgent::look_up(CallId id, Json lookup, Json result, ResultHandler report) {
-  started_[id] = calls_->add(std::move(lookup), [this, id, result = std::move(result),
-                                                 report = std::move(report)](const Json& found) {
-    started_.erase(id);
-    report(code_of_result(found) == Code::kNotFound ? found : result, nullptr);
-  });
+void MemberAgent::look_up(CallId id, Json lookup, Reply reply, ReplyHandler report) {
+  open_[id] = calls_->add(
+      make_request(std::move(lookup), agent_),
+      [this, id, reply = std::move(reply), report = std::move(report)](const Reply& found) {
+        open_.erase(id);
+        report(found.code == Code::kNotFound ? found : reply);
+      },
+      {.start_by = monotonic_now()});
 }
 
 void MemberAgent::remember_grant(CallId id, const Json& result) {
@@ -210,21 +163,6 @@ Json MemberAgent::grant_in(const Json& result) {
   if (const Json* checkpoint = result.find("checkpoint"); checkpoint && !result.find("task_id"))
     grant.set("checkpoint", *checkpoint);
   return grant;
-}
-
-void MemberAgent::note_received(ReceivedCommand command) {
-  versions_.note_reads(command);
-  pass_received(waiting_.end(), std::move(command));
-}
-
-void MemberAgent::pass_received(std::list<WaitingCall>::iterator before, ReceivedCommand command) {
-  if (before == waiting_.begin()) return calls_->note_received(std::move(command));
-  // Without it, a later write is checked against an older version.
-  if (waiting_bytes_ >= kMemberCallBytesMax) return;
-  WaitingCall& last = *std::prev(before);
-  const std::size_t bytes = append_without_records(last.received_after, std::move(command));
-  last.bytes += bytes;
-  waiting_bytes_ += bytes;
 }
 
 Status MemberAgent::answer(StateAnswer answer) {
@@ -295,9 +233,6 @@ Cursor MemberAgent::cursor() {
 void MemberAgent::close(bool as_lost) {
   if (as_lost) executor_->leave_as_lost();
   calls_->close();
-  for (const WaitingCall& waiting : std::exchange(waiting_, {}))
-    waiting.on_result(failure_json({Code::kUnavailable, "the agent left before it ran this"}),
-                      nullptr);
 }
 
 }  // namespace waggle::gateway::http

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -13,7 +12,6 @@
 #include "gateway/http/members/member.h"
 #include "gateway/http/members/member_services.h"
 #include "gateway/http/members/proposal_notices.h"
-#include "gateway/http/members/read_versions.h"
 #include "ops/call_queue.h"
 
 namespace waggle::gateway::http {
@@ -21,7 +19,6 @@ namespace waggle::gateway::http {
 class MemberAgent {
  public:
   using CallId = Member::CallId;
-  using ResultHandler = Member::CallHandler;
   struct Hooks {
     std::function<void()> wake;  // called from any thread when poll() has work
     std::function<void(const Json&)> on_event;
@@ -36,10 +33,10 @@ class MemberAgent {
                                                                  Hooks hooks);
 
   // See Member for these.
-  void call(CallId id, MemberCall call, ResultHandler on_result);
+  void call(CallId id, MemberCall call, ReplyHandler on_reply);
   void abandon(CallId id);
   [[nodiscard]] Status answer(StateAnswer answer);
-  void note_received(ReceivedCommand command);
+  void note_received(ReceivedCommand command) { calls_->note_received(std::move(command)); }
 
   // abandon() for a call that has no result yet. Ignores any other.
   void withdraw(CallId id);
@@ -63,20 +60,10 @@ class MemberAgent {
   [[nodiscard]] const std::optional<Error>& offline_reason() const { return offline_reason_; }
   [[nodiscard]] const std::optional<Error>& failure() const { return executor_->failure(); }
   // True while a call waits for a connection. poll() must then be called regularly.
-  [[nodiscard]] bool has_waiting_call() const { return !waiting_.empty(); }
+  [[nodiscard]] bool has_waiting_call() const { return !connected() && calls_->has_waiting_call(); }
   [[nodiscard]] bool writing() const { return calls_->writing(); }
 
  private:
-  struct WaitingCall {
-    CallId id;
-    MemberCall call;
-    ReadVersions::Basis basis;
-    ResultHandler on_result;
-    Instant deadline;
-    std::size_t bytes;
-    DroppedCalls::Position position;
-    ReceivedCommand received_after{};
-  };
   struct AskedRound {
     RoundId round;
     Instant deadline;
@@ -85,12 +72,9 @@ class MemberAgent {
 
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);
 
-  // Tells the agent core, but after the waiting calls that were made without these versions.
-  void pass_received(std::list<WaitingCall>::iterator before, ReceivedCommand command);
-  void start_waiting();
-  void start(WaitingCall waiting);
-  // Reports `result`, unless the lookup finds that its task or proposal does not exist.
-  void look_up(CallId id, Json lookup, Json result, ResultHandler report);
+  void start_calls();
+  // Reports `reply`, unless the lookup finds that its task or proposal does not exist.
+  void look_up(CallId id, Json lookup, Reply reply, ReplyHandler report);
   void remember_grant(CallId id, const Json& result);
   void on_event(const Json& event);
   void on_delivery(const Delivery& delivery);
@@ -100,14 +84,9 @@ class MemberAgent {
   const Millis timeout_;
   const Hooks hooks_;
   ProposalNotices proposals_;
-  ReadVersions versions_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;
-  std::list<WaitingCall> waiting_;
-  std::size_t waiting_bytes_ = 0;
-  DroppedCalls dropped_;
-  DroppedCalls::Position last_position_ = 0;
-  std::map<CallId, CallQueue::CallId> started_;
+  std::map<CallId, CallQueue::CallId> open_;
   std::map<CallId, Json> recent_grants_;        // a grant can cross the abandonment of its call
   std::map<std::uint64_t, AskedRound> rounds_;  // by request id
   std::uint64_t last_request_ = 0;

@@ -144,29 +144,29 @@ Json member_gone_json(const std::string& text) {
 Response call_as_member(const Caller& caller, Member& member, const Operation& operation,
                         Json arguments, const std::optional<std::string>& idempotency_key,
                         ResponseCache& cache) {
-  const Result<Request> request = make_request(operation, arguments, member.agent());
+  Result<Request> request = make_request(operation, arguments, member.agent());
   if (!request) return error_response(request.error());
-  Result<MemberCall> call =
-      check_member_call(*request, std::move(arguments), member.options().observer);
-  if (!call) return error_response(call.error());
   if (request->arguments.has("at_least")) {
     // Waiting here occupies no thread.
     if (const Status room = caller.begin_wait(); !room) return error_response(room.error());
     Response reached = call_operation(caller, operation, request->arguments.json());
     if (reached.status != 200 && reached.status != status_of(Code::kNotFound)) return reached;
-    call->json.erase("at_least");
+    arguments.erase("at_least");
+    request = make_request(operation, arguments, member.agent());
   } else if (request->arguments.millis("wait") > 0) {
     if (const Status room = caller.begin_wait(); !room) return error_response(room.error());
   }
+  Result<MemberCall> call = check_member_call(*request, member.options().observer);
+  if (!call) return error_response(call.error());
   const auto pending = std::make_shared<PendingResponse>();
   if (idempotency_key && operation.effect != Effect::kRead)
-    if (auto reserved = reserve_member_key(member, call->json, *idempotency_key, cache, *pending);
+    if (auto reserved = reserve_member_key(member, arguments.set("op", operation.name),
+                                           *idempotency_key, cache, *pending);
         !reserved)
       return std::move(reserved.error());
   const Member::CallId id = member.call(
-      *std::move(call),
-      [pending, subject = WriteSubject(*request)](Json result, const ObservedPtr& observed) {
-        pending->set(reply_response(member_reply(std::move(result), subject)), observed);
+      *std::move(call), [pending, subject = WriteSubject(*request)](const Reply& answer) {
+        pending->set(reply_response(member_reply(answer, subject)), answer.observed);
       });
   Response response = await_response(caller, member, *request, id, *pending);
   const std::optional<Error> ending = member.state().ending;

@@ -113,6 +113,7 @@ WriteReply: The result of a write
   ...Outcome
   incarnation@agent string: With `seq`, identifies the write across restarts
   seq@agent integer: Sequence number of the write
+  merged?@agent boolean: True if the key now includes a change that the writer has not received
   returned_key?@agent string: The key of a binary or sealed `returned`, if a dependency changed
 
 PutReply: The result of a write that may be ephemeral, and then makes no commit

@@ -44,6 +44,19 @@ StatusReply: The state of an agent
   outbox integer: Number of its unsettled writes
   counters {integer}: Its counters since startup
 
+RefusedOperation: An operation of a refused write
+  op string: What it does, such as `put`, `patch` or `incr`
+  key string: Key name
+
+RefusedWrite: A refused write that is kept in the agent's data directory
+  number integer: Identifies it for `refused_dismiss`
+  operations RefusedOperation[]: One for each of its keys
+  ...WriteReply?
+
+RefusedReply: Kept refusals
+  @reply refused refused_list refused_dismiss refused_keep
+  writes RefusedWrite[]: All of them, oldest first, or the one that was named
+
 WatchReply: Confirms that change events are on or off
   @reply watching watch unwatch
   on boolean: Whether they are on
@@ -55,7 +68,7 @@ StopWaitingReply: The waits that were told to end; each answers `timeout`, unles
 LeaveReply: The agent has left
   @reply left leave
   outbox@agent integer: Number of writes that remain unsettled
-  kept@agent boolean: False if those writes are lost
+  kept@agent boolean: False if any of those writes is, or may be, lost
   ok? boolean: True, over HTTP
 
 Answer: A line that belongs to an operation
@@ -222,6 +235,7 @@ UnsettledEvent: A write or an offer was still unanswered when the agent left
   @event agent unsettled
   ...Answer
   kept boolean: True if it is saved in the data directory
+  maybe_kept? boolean: True if the directory failed while saving it, so that it may be there after all
   offer? string: The key of the offer
 
 LeftEvent: The last line

@@ -89,7 +89,8 @@ Op some_op(ValueType type, Prng& random) {
   switch (type) {
     case ValueType::kRegister:
     case ValueType::kMultiRegister:
-      return PutOp{ContentType::kText, std::to_string(random.below(1000)), type};
+      // Not a number, which an increment would add to instead of starting a counter.
+      return PutOp{ContentType::kText, "v" + std::to_string(random.below(1000)), type};
     case ValueType::kMax:
     case ValueType::kMin:
       return RaiseOp{some_scalar(random), type};

@@ -488,7 +488,7 @@ BOOST_AUTO_TEST_CASE(a_removed_counter_keeps_only_the_increments_that_were_not_s
 
 BOOST_AUTO_TEST_CASE(one_name_with_two_types_is_two_fields) {
   Place place;
-  place.write({"a"}, field_op({"f"}, put("1")));
+  place.write({"a"}, field_op({"f"}, put("one")));
   BOOST_TEST(applied(place.write({"b"}, field_op({"f"}, incr(2, ValueType::kCounter)))));
   BOOST_TEST(applied(place.write({"c"}, field_op({"f", "g"}, put("3")))));
   BOOST_TEST(place.as<Map>().fields.size() == 3U);

@@ -199,10 +199,10 @@ class Anonymous(MemberCase):
         ada("get", keys=["a"])
         for page in range(17):
             ada("get", keys=[f"z/{page}/{n}" for n in range(250)])
-        ada("put", 400, key="a", value=1, if_unchanged=True)
-        for key in "a", "b":
-            ada("get", 404, key=key, at=None)
         ada("put", key="a", value=1, if_unchanged=True)
+        ada("put", 400, key="b", value=1, if_unchanged=True)
+        ada("get", 404, key="b", at=None)
+        ada("put", key="b", value=1, if_unchanged=True)
         ada("put", key="c", value=1, field=None)
         ada("put", key="c", value=2, if_unchanged=True)
 

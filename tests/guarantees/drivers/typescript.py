@@ -11,7 +11,6 @@ PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
 
 
 class TypeScriptDriver(MemberDriver):
-    has_view = False  # it ends with each membership, so applications use if_version
     ttl = MEMBER_TTL
 
     def __init__(self, *arguments, **options):

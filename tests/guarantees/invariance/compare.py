@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+from dataclasses import replace
 from fnmatch import fnmatchcase
 
 import program
@@ -15,14 +16,24 @@ from .variations import Variation
 # What an application acts on. Revisions, tokens, times and prose may differ.
 COMPARED = ("code", "handed_back", "value", "values", "changed", "outcome", "outcomes", "keys",
             "reverted", "skipped", "holders")
-# The reason with which an agent refuses a call that needs more than its replica holds.
-NOT_HELD = "subscribe to it first"
+# The reasons with which an agent refuses a call that needs more than its replica holds.
+NOT_HELD = ("subscribe to it first", "needs a recent read")
+# Without a replica, an agent cannot tell where its refused append would have begun.
+IN_DOUBT = "the positions of this edit may count on it"
 
 
-def answer_to(call, reply):
+def answer_to(call, reply, across_front_ends=False):
     found = summary(call, reply)
     if call["op"] == "sync":
         found["keys"] = {one["key"]: one.get("value") for one in reply.get("keys", ())}
+    if "outcome" in found or "skipped" in found:  # some front ends repeat these as a code
+        del found["code"]
+    # A write that an agent can refuse at once is never queued, and its caller still has the value.
+    if across_front_ends and found.get("code") in ("conflict", "denied", "rejected"):
+        found = {name: value for name, value in found.items()
+                 if name not in ("changed", "handed_back")}
+        if call["op"] in ("insert", "erase"):  # it may also have found another reason first
+            found["code"] = "refused"
     return {name: found[name] for name in COMPARED if name in found}
 
 
@@ -32,6 +43,9 @@ class VariedSwarm(LiveSwarm):
     def __init__(self, case, setup, variation):
         super().__init__(case, setup, variation.service, variation.replica)
         self._faults = dict(variation.faults)
+        self._agent_restarts = variation.agent_restarts
+        self._compares_front_ends = bool(variation.plain_front_end)
+        self._reasons = (*NOT_HELD, IN_DOUBT) if self._compares_front_ends else NOT_HELD
         self.refused = []  # the steps that the replica does not allow
 
     def take(self, step):
@@ -40,13 +54,17 @@ class VariedSwarm(LiveSwarm):
         if fault := self._faults.get(step.number):
             getattr(self._coordinator, fault)()
         answer = None
+        if step.number in self._agent_restarts:
+            self.start_step(replace(step, calls=({"op": "restart"},)))
         if call["op"] == "shift":
             answer = answer_to({"op": "sync"}, self._work_shift(call))
         else:
             self.start_step(step)
             if call["op"] not in EVENTS and (reply := self._reply_unless_queued(step)):
-                answer = answer_to(call, reply)
-                if NOT_HELD in reply.get("text", ""):
+                answer = answer_to(call, reply, self._compares_front_ends)
+                # A replica lacks the keys that its agent may not read, and the coordinator says so.
+                hidden = call["op"] == "get" and answer["code"] == "denied"
+                if hidden or any(reason in reply.get("text", "") for reason in self._reasons):
                     self.refused.append(step)
         return {"answer": answer, "state": values_in(self.finish_step(step.number).values())}
 
@@ -98,6 +116,12 @@ def plain_script(setup, steps, replica, varied, refused):
         yield step
 
 
+def with_front_end(setup, front_end):
+    return replace(setup, actors=tuple(
+        replace(actor, front_end=front_end) if front_end and actor.name != CLIENT else actor
+        for actor in setup.actors))
+
+
 class Comparison:
     def __init__(self):
         self._plain = {}  # by script
@@ -106,9 +130,11 @@ class Comparison:
         try:
             varied, refused = run(setup, steps, variation)
             plain_steps = list(plain_script(setup, steps, variation.replica, varied, refused))
-            script = repr((setup, plain_steps))
+            plain_setup = with_front_end(setup, variation.plain_front_end)
+            script = repr((plain_setup, plain_steps))
             if script not in self._plain:
-                self._plain[script] = run(setup, plain_steps, Variation())[0]
+                unvaried = Variation(plain_front_end=variation.plain_front_end)
+                self._plain[script] = run(plain_setup, plain_steps, unvaried)[0]
         except AssertionError as error:
             return Run(setup, steps, error)
         for number, plain in self._plain[script].items():

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from model.keys import FIELD_MAX
 from model.plan import Planner
-from model.steps import Step
+from model.steps import CLIENT, Step
 
 FRONT_ENDS = ("json_lines", "python", "commands")
 # Under lww, a round waits for every member. Otherwise timing would decide whose offer is late.
@@ -41,6 +41,36 @@ class ScriptPlanner(Planner):
         return call | {"timeout": "20s"}
 
 
+class RestartPlanner(ScriptPlanner):
+    """Has agents work while their links are paused. A restart may later take the place of `resume`.
+
+    An agent that restarts loses its claims and offers, and has to read the keys again.
+    """
+
+    LEFT_OUT = (*ScriptPlanner.LEFT_OUT, "claim", "offer", "restart", "leave", "go_offline")
+
+    def _draw_setup(self, front_ends, network_seed):
+        setup = super()._draw_setup(front_ends, network_seed)
+        return replace(setup, actors=tuple(replace(actor, proxied=actor.name in ("eve", "bob"))
+                                           for actor in setup.actors))
+
+
+class FrontEndPlanner(ScriptPlanner):
+    """Draws only what every front end can do."""
+
+    def _draw_setup(self, front_ends, network_seed):
+        setup = super()._draw_setup(front_ends, network_seed)
+        return replace(setup, actors=tuple(replace(actor, handler=False) for actor in setup.actors))
+
+
+def with_reads(steps, keys_to_read):
+    """Adds a `get` of these keys before each step."""
+    for step in steps:
+        for at, key in enumerate(keys_to_read(step) if step.actor != CLIENT else ()):
+            yield Step(step.number - 0.4 + at / 100, step.actor, ({"op": "get", "key": key},))
+        yield step
+
+
 def shifts(seed):
     """An HTTP worker joins, offers its running total and leaves, under varying assigned names."""
     draw, total = random.Random(seed), 0
@@ -50,8 +80,8 @@ def shifts(seed):
                                         "instance": draw.randint(1, 2)}
 
 
-def draw_script(seed):
-    planner = ScriptPlanner(seed, FRONT_ENDS, faulty_network=False)
+def draw_script(seed, planner_type=ScriptPlanner, front_ends=FRONT_ENDS):
+    planner = planner_type(seed, front_ends, faulty_network=False)
     steps = []
     for step, shift in zip(planner.steps(), shifts(seed)):
         [call] = step.calls

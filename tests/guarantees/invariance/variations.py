@@ -4,8 +4,13 @@ import random
 from dataclasses import dataclass
 
 from model.keys import SUBSCRIPTION
+from model.steps import CLIENT, Step
 from replicas import REPLICAS, Replica
 from services import Cluster, Coordinator
+
+from .script import FrontEndPlanner, RestartPlanner, draw_script, with_reads
+
+OTHER_FRONT_ENDS = ("python", "mcp", "mcp_http", "typescript", "commands")
 
 
 @dataclass(frozen=True)
@@ -13,6 +18,8 @@ class Variation:
     replica: Replica = REPLICAS["full"]
     service: type = Coordinator
     faults: tuple = ()  # pairs of a step's number and the method of the service to call before it
+    agent_restarts: tuple = ()  # the numbers of the steps that their agents restart before
+    plain_front_end: str = ""  # if set, all members of the plain run have this one
 
 
 def restarts(seed, steps):
@@ -33,10 +40,51 @@ def is_round(step):
     return step.calls[0]["op"] in ("sync", "shift")
 
 
+def agent_restarts(seed):
+    """Agents restart with queued writes instead of resuming, and at random while online."""
+    draw, (setup, drawn) = random.Random(seed), draw_script(seed, RestartPlanner)
+    steps, restarts, paused = [], [], set()
+    for step in drawn:
+        op = step.calls[0]["op"]
+        if op == "pause":
+            paused.add(step.actor)
+        if op == "resume":
+            paused.discard(step.actor)
+        if op == "shift" and paused:
+            continue  # its round would wait for them
+        steps.append(step)
+        if op == "resume" or (step.actor not in (CLIENT, "kim", *paused) and draw.random() < 0.06):
+            steps.append(Step(step.number + 0.25, step.actor, ({"op": "list", "glob": "*"},)))
+            restarts.append(step.number if op == "resume" else step.number + 0.25)
+    return setup, steps, Variation(agent_restarts=tuple(restarts))
+
+
+def front_ends(seed):
+    """A remote agent's offer of an unread key has no base, so all agents read first."""
+    setup, steps = draw_script(seed, FrontEndPlanner, OTHER_FRONT_ENDS)
+    steps = with_reads(steps, lambda step: [
+        call["key"] for call in step.calls if call["op"] == "offer"])
+    return setup, list(steps), Variation(plain_front_end="json_lines")
+
+
+def of_common_script(vary):
+    def draw(seed):
+        setup, steps = draw_script(seed)
+        return setup, steps, vary(seed, steps)
+    return draw
+
+
+def with_replica(**options):
+    return of_common_script(lambda seed, steps: Variation(Replica(**options)))
+
+
+# Each draws the setup, the steps and the variation of a seed.
 VARIATIONS = {
-    "restart": restarts,
-    "takeover": takeover,
-    "partial": lambda seed, steps: Variation(Replica(subscription=SUBSCRIPTION)),
-    "interval": lambda seed, steps: Variation(Replica(flush_after_ms=5, sync_every_ms=3_600_000)),
-    "no_replica": lambda seed, steps: Variation(Replica(subscription="unused/*")),
+    "restart": of_common_script(restarts),
+    "takeover": of_common_script(takeover),
+    "partial": with_replica(subscription=SUBSCRIPTION),
+    "interval": with_replica(flush_after_ms=5, sync_every_ms=3_600_000),
+    "no_replica": with_replica(subscription="unused/*"),
+    "agent_restart": agent_restarts,
+    "front_ends": front_ends,
 }

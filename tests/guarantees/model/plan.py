@@ -298,9 +298,7 @@ class Planner:
         other = self._pick(self.setup.keys)
         if other != key and self._chance(0.12):
             return {"depends_on": {other: VersionAfter(other, self._earlier())}}
-        if kind_of(key).type != "register":
-            return {}
-        if self._chance(0.08):
+        if kind_of(key).type == "register" and self._chance(0.08):
             return {"if_version": VersionAfter(key, self._earlier())}
         return {"if_unchanged": True} if member.remembers and self._chance(0.1) else {}
 

@@ -22,6 +22,8 @@ NEVER_DRAWN = {
     "The model has no tasks; the workloads task_pipeline and call_order check them":
         "task_add task_claim task_done task_fail task_wait task_list task_show task_retry "
         "task_cancel stop_waiting",
+    "The model does not follow refusals after a restart; tests/cli/refused_work_test.py does":
+        "refused_list refused_dismiss refused_keep",
     "The model has no messages or profiles; the workload mailbox checks messages":
         "message_send message_receive message_ack inbox agent_describe agent_forget",
     "The model has no proposals; the simulator checks them":

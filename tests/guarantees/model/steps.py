@@ -31,7 +31,7 @@ class Actor:
 
     @property
     def remembers(self):
-        return self.front_end not in ("commands", *HTTP_MEMBERS)
+        return self.front_end != "commands"
 
     @property
     def subscriptions(self):

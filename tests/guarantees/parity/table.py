@@ -279,6 +279,9 @@ def claims(name):
         call("claim", path=["src/a.ts", "src/b.ts"]),
         call("claim_release", path=["src/b.ts", "src/a.ts"]),
         call("stop_waiting", caller="nobody"),
+        call("refused_list"),
+        call("refused_dismiss", "NotFound", number=1),
+        call("refused_keep", "NotFound", incarnation="1", seq=1),
         boss("claim_list"),
     ]
 

@@ -125,6 +125,9 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   node_embed: { reads: false, durations: [] },
   delta: { reads: true, durations: [] },
   status: { reads: true, durations: [] },
+  refused_list: { reads: true, durations: [] },
+  refused_dismiss: { reads: true, durations: [] },
+  refused_keep: { reads: true, durations: [] },
   stop_waiting: { reads: true, durations: [] },
   coordinator_status: { reads: true, durations: [] },
   health: { reads: true, durations: [] },
@@ -1114,6 +1117,30 @@ export abstract class Operations {
     options?: Options<"status">,
   ): Promise<Replies["status"]> {
     return this.call("status", { ...options });
+  }
+
+  /** List the refused writes that no caller has received. */
+  refusedList(
+    options?: Options<"refused_list">,
+  ): Promise<Replies["refused_list"]> {
+    return this.call("refused_list", { ...options });
+  }
+
+  /** Remove a refused write from that list. */
+  refusedDismiss(
+    number: Arguments["refused_dismiss"]["number"],
+    options?: Options<"refused_dismiss", "number">,
+  ): Promise<Replies["refused_dismiss"]> {
+    return this.call("refused_dismiss", { ...options, number });
+  }
+
+  /** Add a write that was just refused to that list, because its caller is gone. */
+  refusedKeep(
+    incarnation: Arguments["refused_keep"]["incarnation"],
+    seq: Arguments["refused_keep"]["seq"],
+    options?: Options<"refused_keep", "incarnation" | "seq">,
+  ): Promise<Replies["refused_keep"]> {
+    return this.call("refused_keep", { ...options, incarnation, seq });
   }
 
   /** End this agent's waits for a claim, task or message. */

@@ -1638,6 +1638,17 @@ export type Arguments = {
   };
   delta: object;
   status: object;
+  refused_list: object;
+  refused_dismiss: {
+    /** Its number in the list */
+    number: number | bigint;
+  };
+  refused_keep: {
+    /** From its result */
+    incarnation: string;
+    /** From its result */
+    seq: number | bigint;
+  };
   stop_waiting: {
     /** The id of the waiting call, in JSON lines */
     call?: Input;
@@ -1788,6 +1799,9 @@ export type Replies = {
   node_embed: WriteReply;
   delta: DeltaReply;
   status: StatusReply;
+  refused_list: RefusedReply;
+  refused_dismiss: RefusedReply;
+  refused_keep: RefusedReply;
   stop_waiting: StopWaitingReply;
   coordinator_status: CoordinatorStatusReply;
   health: HealthReply;
@@ -2517,6 +2531,8 @@ export type PutReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** True for an ephemeral write, which has no `level`, `revision` or `changed` */
@@ -2553,6 +2569,8 @@ export type WriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
 };
@@ -2805,6 +2823,8 @@ export type TaskWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** Task id */
@@ -2953,6 +2973,8 @@ export type SendReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** Message id */
@@ -3009,6 +3031,8 @@ export type ProposalWriteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** Proposal id */
@@ -3047,6 +3071,8 @@ export type VoteReply = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** Proposal id, over HTTP */
@@ -3639,6 +3665,12 @@ export type StatusReply = {
   counters: { [name: string]: number };
 };
 
+/** Kept refusals */
+export type RefusedReply = {
+  /** All of them, oldest first, or the one that was named */
+  writes: RefusedWrite[];
+};
+
 /** The waits that were told to end; each answers `timeout`, unless it had a result */
 export type StopWaitingReply = {
   /** Their number */
@@ -3889,6 +3921,8 @@ export type SettledEvent = {
   incarnation?: string;
   /** Sequence number of the write (agent only) */
   seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
   /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
   returned_key?: string;
   /** True for an ephemeral write, which has no `level`, `revision` or `changed` */
@@ -4073,6 +4107,8 @@ export type UnsettledEvent = {
   id?: Json;
   /** True if it is saved in the data directory */
   kept: boolean;
+  /** True if the directory failed while saving it, so that it may be there after all */
+  maybe_kept?: boolean;
   /** The key of the offer */
   offer?: string;
 };
@@ -5221,6 +5257,46 @@ export type TreeSummary = {
 /** An agent's connection; it retries while `lost` */
 export type LinkState = "joining" | "attached" | "lost" | "behind" | "ended";
 
+/** A refused write that is kept in the agent's data directory */
+export type RefusedWrite = {
+  /** Identifies it for `refused_dismiss` */
+  number: number;
+  /** One for each of its keys */
+  operations: RefusedOperation[];
+  /** Whether the write succeeded */
+  ok?: boolean;
+  /** Result code */
+  code?: Code;
+  /** How safely the commit is stored */
+  level?: Level;
+  /** Revision of the commit; if nothing changed, the latest revision */
+  revision?: number;
+  /** Whether the state changed */
+  changed?: boolean;
+  /** Detail of the result code */
+  reason?: string;
+  /** Explanation for people */
+  text?: string;
+  /** The key that was written, or that caused the refusal */
+  key?: string;
+  /** Kind of conflict; with `ok`, the write was merged with losses */
+  conflict?: string;
+  /** The current record of the conflicting key */
+  committed?: KeyRecord;
+  /** Id of the parked conflict, such as C12 */
+  parked?: string;
+  /** The value of a refused write, if its writer may have no other copy */
+  returned?: RegisterValue;
+  /** With `seq`, identifies the write across restarts (agent only) */
+  incarnation?: string;
+  /** Sequence number of the write (agent only) */
+  seq?: number;
+  /** True if the key now includes a change that the writer has not received (agent only) */
+  merged?: boolean;
+  /** The key of a binary or sealed `returned`, if a dependency changed (agent only) */
+  returned_key?: string;
+};
+
 /** A swarm of the coordinator */
 export type SwarmStatus = {
   /** Swarm name */
@@ -5392,6 +5468,14 @@ export type AnswerGroup = {
   excerpt?: string;
   /** Time of the latest offer, in Unix milliseconds */
   offered_ms?: number;
+};
+
+/** An operation of a refused write */
+export type RefusedOperation = {
+  /** What it does, such as `put`, `patch` or `incr` */
+  op: string;
+  /** Key name */
+  key: string;
 };
 
 /** How an agent describes itself */

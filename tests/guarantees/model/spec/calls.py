@@ -7,7 +7,7 @@ from ..keys import SUBSCRIPTION, may_read, may_write
 from ..steps import WRITES, is_local, keys_of
 from . import direct_writes, rounds
 from .swarm import DONE, Member
-from .values import Refused, Seen, shown
+from .values import OVERWRITES, Refused, Seen, shown
 from .writes import flush, write
 
 
@@ -40,7 +40,8 @@ def start_call(swarm, member, call, later=()):
     if member.link == "online":
         # Reads do not wait for each other, so later ones can pass a read of an earlier revision.
         passed = call["op"] == "get" and later and all(one["op"] == "get" for one in later)
-        waits = not ((is_local(call) or passed) and member.remembers)
+        fetches = member.remote and call["op"] in ("get", "list", "patch")
+        waits = fetches or not ((is_local(call) or passed) and member.remembers)
         flush(swarm, member, ends[-1] if waits else swarm.choose(ends))
     if call["op"] in WRITES:
         return write(swarm, member, call)
@@ -54,18 +55,18 @@ def start_call(swarm, member, call, later=()):
 
 def do_get(swarm, member, call):
     key = call["key"]
-    if not may_read(member.name, key) and ("at" in call or not member.remembers):
+    if not may_read(member.name, key) and ("at" in call or member.remote or not member.remembers):
         raise Refused("denied")
     if "at" in call:
         return {**DONE, "value": shown(key, swarm.at(key, call["at"].step).value)}
-    if member.remembers and not member.holds(key):
+    if not member.can_read(key):
         raise Refused("rejected")
     return {**DONE, "value": swarm.read(member, key)}
 
 
 def do_list(swarm, member, call):
     values = {key: swarm.read(member, key) for key in keys_of(call, swarm.history)
-              if member.holds(key) or not member.remembers}
+              if member.can_read(key)}
     return {**DONE, "values": {key: one for key, one in values.items() if one is not None}}
 
 
@@ -135,16 +136,19 @@ def do_restart(swarm, member, call):
         member.name, member.remembers, partial and {SUBSCRIPTION}, member.confirms_reads,
         durable=member.durable, report=member.report,
         reported=member.reported if member.durable else {})
+    overwrites = [entry for write in member.outbox for entry in write.entries
+                  if entry.call["op"] in OVERWRITES and member.holds(entry.call["key"])]
+    bases = [entry.seen for entry in overwrites]
     answer, swarm.answer = swarm.answer, lambda id, fields: None
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
     successor.bases, successor.weighed = dict(member.weighed), member.weighed
-    successor.stored, successor.doubts = member.stored, dict.fromkeys(member.doubts)
-    # A write stays on disk until the stored replica includes it, and counts as received again.
-    for key, seen in member.stored.items():
-        if successor.remembers and successor.holds(key) and swarm.choose([False, True]):
-            successor.received[key] = seen
-            successor.wrote_last.add(key)
+    successor.doubts = dict.fromkeys(member.doubts)
+    # A put or delete that it finds in the outbox counts as received once it takes effect.
+    for entry, seen in zip(overwrites, bases, strict=True):
+        if entry.state != "refused":
+            successor.received[entry.call["key"]] = seen.then(entry).simplified()
+            successor.wrote_last.add(entry.call["key"])
 
 
 def do_leave(swarm, member, call):

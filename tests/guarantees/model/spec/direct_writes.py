@@ -5,7 +5,7 @@ from dataclasses import replace
 from ..keys import kind_of, may_read
 from ..steps import keys_of
 from .swarm import DONE
-from .values import Record, Refused, rewritten, shown
+from .values import Record, Refused, Seen, rewritten, shown
 
 
 def replace_value(swarm, member, key, record, may_keep_version=False):
@@ -17,9 +17,12 @@ def replace_value(swarm, member, key, record, may_keep_version=False):
         value is None or (may_keep_version and swarm.choose([False, True])))
     if not kept:
         swarm.commit(key, replace(record, value=value, stamp=swarm.now), member.name, anew=True)
-    if member.holds(key) or not member.remembers:
+    if member.can_read(key):
         swarm.read(member, key)
         member.confirm_read(key)
+        member.wrote_last.add(key)
+    elif not kept:
+        member.bases[key] = Seen(swarm.current(key))
         member.wrote_last.add(key)
 
 

@@ -22,7 +22,7 @@ class WaitingRound:
 
 
 def base_of(swarm, member, key, view):
-    known = member.holds(key) or (member.remembers and key not in member.wrote_last)
+    known = member.holds(key) or not (member.remote or key in member.wrote_last)
     unread = view if known else Seen(Record())
     base = member.received.get(key, unread)
     overwrites = [one for one in member.queued(key) if one.call["op"] in OVERWRITES]
@@ -171,7 +171,10 @@ def decide(swarm, call, key, offers, late):
             continue
         member.offers.pop(key, None)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
-        if offer in weighed and not stays:
+        # Of equal offers under vector, only one is the winner.
+        tied = kind_of(key).strategies[0] == "vector" and sum(
+            one.value == offer.value for one in weighed) > 1
+        if offer in weighed and not stays and not (tied and swarm.choose([False, True])):
             note_weighed(swarm, member, key, offer)
     return outcomes
 

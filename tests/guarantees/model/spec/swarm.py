@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 
 from ..keys import kind_of, may_read, may_write
-from ..steps import LIBRARIES, is_conditional, keys_of
+from ..steps import LIBRARIES, keys_of
 from .strategies import voter
 from .values import OVERWRITES, Record, Refused, Seen, canonical, shown
 
@@ -14,7 +14,7 @@ DONE = {"code": "committed"}
 @dataclass
 class Member:
     name: str
-    remembers: bool  # whether its front end has a view, and tracks what the application received
+    remembers: bool  # whether its front end tracks what the application received
     subscriptions: set  # None for a full replica
     confirms_reads: bool = False  # a read counts as received only for calls made after its answer
     durable: bool = False  # whether it has a data directory
@@ -30,7 +30,6 @@ class Member:
     bases: dict = field(default_factory=dict)  # for offers, where they differ from `received`
     weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
-    stored: dict = field(default_factory=dict)  # its last put or delete, which may still be on disk
     # Until the next read, where a refused edit began. None if other writes have blurred that.
     doubts: dict = field(default_factory=dict)
 
@@ -38,10 +37,19 @@ class Member:
         return self.subscriptions is None or any(
             fnmatchcase(key, pattern) for pattern in self.subscriptions)
 
+    @property
+    def remote(self):
+        """It has no replica, but reads every key from the coordinator."""
+        return self.subscriptions == set()
+
+    def can_read(self, key):
+        return self.remote or self.holds(key)
+
     def confirm_read(self, key):
-        """Without a view, writes act on the current value, so only offers use what was read."""
         if key in self.unconfirmed:
-            self.bases[key] = self.unconfirmed.pop(key)
+            self.received[key] = self.unconfirmed.pop(key)
+            self.bases.pop(key, None)
+            self.doubts.pop(key, None)
             self.wrote_last.discard(key)
 
     def knows_own_write(self, key, seen):
@@ -94,9 +102,9 @@ class Swarm:
         self.history[key].append(record)
         return record
 
-    def ancestor(self, key, seen):
+    def ancestor(self, key, seen, of_put=False):
         """A deletion ends the ancestry."""
-        version, value = seen.base()
+        version, value = seen.base(of_put)
         deleted = any(one.value is None for one in self.history[key] if one.version > version)
         return None if deleted else value
 
@@ -123,14 +131,9 @@ class Swarm:
     def read(self, member, key):
         view = self.view(member, key)
         # Behind an own queued write that is checked against it, the received version stays.
-        hidden = any((one.call["op"] in OVERWRITES or "if_unchanged" in one.call)
-                     and not is_conditional(one.call) for one in view.own)
+        hidden = any(not one.hidden and (one.call["op"] in OVERWRITES or (
+            one.call["op"] == "patch" and "if_unchanged" in one.call)) for one in view.own)
         if member.remembers and not (hidden and key in member.received):
-            member.received[key] = view
-            member.bases.pop(key, None)
-            member.doubts.pop(key, None)
-            member.wrote_last.discard(key)
-        elif not member.remembers:
             member.unconfirmed[key] = view
             if not member.confirms_reads:
                 member.confirm_read(key)

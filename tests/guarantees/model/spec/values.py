@@ -5,7 +5,6 @@ import json
 from dataclasses import dataclass, field
 
 from ..keys import kind_of
-from ..steps import is_conditional
 
 EDITS = ("insert", "erase", "append")
 OVERWRITES = ("put", "delete")
@@ -54,12 +53,15 @@ class Entry:
     erased: tuple = ()  # those that it erases,
     right: tuple = ()  # and those after it
     state: str = "queued"  # or refused, unchanged, committed or merged
-    parent: int = 0  # the version that it replaced
-    unreceived: bool = False  # of a patch: its result counts as a change by someone else
+    hidden: bool = False  # it has or builds on a condition, so the view lacks it until it commits
+    behind: tuple = ()  # of an edit: the entries that were queued before it
+    lost_history: bool = False  # of an edit: its value was replaced
+    had_document: bool = False  # of a patch: the key existed in its writer's view
+    replaced: Record = None  # the version that it met
     record: Record = None  # the version that it made
 
     def follows(self, version):
-        return self.parent == version and not self.unreceived
+        return self.replaced.version == version
 
     def __deepcopy__(self, memo):
         if self.state != "queued":
@@ -86,14 +88,15 @@ class Seen:
 
     def simplified(self):
         """The same knowledge, without the answered writes that it need not list."""
+        for at, one in reversed(list(enumerate(self.own))):
+            if one.call["op"] in OVERWRITES and one.state in ("committed", "unchanged"):
+                return Seen(one.record or one.replaced, self.own[at + 1:]).simplified()
         if not self.own or (first := self.own[0]).state in ("queued", "merged"):
             return self
-        overwrote = first.call["op"] in OVERWRITES
-        if first.state == "committed" and (overwrote or first.follows(self.record.version)):
-            read = None if overwrote else self.read or self.record
-            return Seen(first.record, self.own[1:], read).simplified()
+        if first.state == "committed" and first.follows(self.record.version):
+            return Seen(first.record, self.own[1:], self.read or self.record).simplified()
         if first.state == "refused" or (
-                first.state == "unchanged" and first.parent == self.record.version):
+                first.state == "unchanged" and first.follows(self.record.version)):
             return Seen(self.record, self.own[1:], self.read).simplified()
         return self
 
@@ -101,8 +104,11 @@ class Seen:
         return version <= self.record.version or any(
             one.state == "committed" and one.record.version == version for one in self.own)
 
-    def base(self):
-        """The version of a register that a write replaces, and the ancestor for a merge."""
+    def base(self, of_put=False):
+        """The version of a register that a write replaces, and the ancestor for a merge.
+
+        A put also knows its agent's patches of later versions. An offer may be older than those.
+        """
         version, value = self.record.version, self.record.value
         for one in self.own:
             overwrote = one.call["op"] in OVERWRITES
@@ -110,6 +116,9 @@ class Seen:
                 version, value = one.record.version, one.record.value
             elif one.state in ("merged", "unchanged") and overwrote:
                 value = one.call.get("value")
+            elif of_put and one.state == "committed" and one.call["op"] == "patch" and (
+                    value is not None):
+                value = merge(one.replaced.value or {}, value, one.record.value)[1]
         return version, value
 
     def value(self, positions=False):
@@ -119,7 +128,7 @@ class Seen:
         """
         value = self.record.value
         for one in self.own:
-            hidden = one.state == "queued" and is_conditional(one.call) and not positions
+            hidden = one.state == "queued" and one.hidden and not positions
             if one.state != "refused" and not hidden:
                 has_seen = one.seen.includes if one.seen else lambda version: True
                 with contextlib.suppress(Refused):

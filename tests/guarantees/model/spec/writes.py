@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from ..keys import kind_of, may_read
 from ..steps import is_conditional, keys_of
 from .swarm import DONE, Swarm
-from .values import EDITS, OVERWRITES, Entry, Refused, Seen, apply, resolve, shown
+from .values import EDITS, OVERWRITES, Entry, Refused, apply, resolve, shown
 
 
 @dataclass
@@ -18,7 +18,9 @@ class Write:
 
 
 def write(swarm, member, call):
-    write = Write(swarm.now, call, [], swarm.claim_on(member, *keys_of(call, swarm.history)))
+    written = keys_of({**call, "depends_on": {}}, swarm.history)
+    write = Write(swarm.now, call, [], swarm.claim_on(member, *written)
+                  or swarm.claim_on(member, *keys_of(call, swarm.history)))
     try:
         keys = [one["key"] for one in call.get("entries", ())]
         if len({swarm.claim_on(member, key) for key in keys} - {None}) > 1:
@@ -31,27 +33,33 @@ def write(swarm, member, call):
         key = entry.call["key"]
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
-        if key in member.received:
-            member.received[key] = member.received[key].then(entry)
+        for known in (member.received, member.unconfirmed):
+            if key in known:
+                known[key] = known[key].then(entry)
 
 
 def make_entry(swarm, member, call):
     key, op = call["key"], call["op"]
-    if member.remembers and not member.holds(key) and (
-            op in (*EDITS, "patch") or "if_unchanged" in call):
+    if not member.can_read(key) and (op in (*EDITS, "patch") or "if_unchanged" in call):
         raise Refused("rejected")
+    if member.remote and "if_unchanged" in call and key not in member.received and not any(
+            one.call["op"] in OVERWRITES for one in member.queued(key)):
+        raise Refused({"rejected", "denied"} if op == "patch" else "rejected")
     view = swarm.view(member, key)
     on_view = op in ("append", "patch") and "if_unchanged" not in call
     seen = view if on_view else member.received.get(key, view)
     entry = Entry(call, swarm.now, seen)
-    if op == "patch" and key in member.received and any(
-            one.call["op"] == "put" and is_conditional(one.call) for one in view.own):
-        # The view lacks that put, so the patch was made on the value before it.
-        entry.unreceived = seen.base()[0] != member.received[key].base()[0]
-    if op in ("remove", "off", "rmfield"):
+    entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
+    entry.hidden |= op in ("insert", "erase") and not seen.includes(view.record.origin)
+    entry.behind = tuple(member.queued(key)) if op in EDITS else ()
+    entry.had_document = op == "patch" and view.value(positions=True) is not None
+    if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
         # Removing what the received version lacks applies to the view.
         known = (seen.read or seen.record).value
-        if not known or apply(entry, known, 0, lambda version: True, None) == known:
+        # A remote agent does not know the elements that its own restore or import has written.
+        unknown = member.remote and key in member.wrote_last and known
+        if (not known or apply(entry, known, 0, lambda version: True, None) == known) and not (
+                unknown and swarm.choose([False, True])):
             entry.seen = view
     if op in EDITS:
         elements = seen.value(positions=True) or ()
@@ -87,7 +95,7 @@ def flush(swarm, member, count):
         swarm.answer(write.id, settle(swarm, member, write))
         for entry in write.entries:
             note_outcome(member, entry)
-            entry.seen = None
+            entry.seen, entry.behind = None, ()
         if write.refusals and write.call["op"] in EDITS and member.remembers:
             member.doubts[write.call["key"]] = None
         member.outbox.pop(0)
@@ -97,21 +105,20 @@ def note_outcome(member, entry):
     key, op = entry.call["key"], entry.call["op"]
     if entry.state == "refused":
         if kind_of(key).type in ("text", "list") and member.remembers:
-            simple = op in EDITS and key not in member.doubts and not member.queued(key)
+            simple = op in EDITS and key not in member.doubts and not (
+                member.queued(key) or (member.remote and op == "append"))
             member.doubts[key] = len(entry.left) if simple else None
         return
-    if op in (*OVERWRITES, "patch"):
-        committed = entry.state == "committed"
-        member.stored[key] = Seen(entry.record) if committed else entry.seen.then(entry)
     if op in OVERWRITES:
         member.bases.pop(key, None)
         member.unconfirmed.pop(key, None)
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
-        if not member.holds(key):
-            member.bases[key] = entry.seen.then(entry)
+        if not member.can_read(key):
+            member.bases[key] = entry.seen.then(entry).simplified()
         elif member.remembers:
-            member.received.setdefault(key, entry.seen.then(entry, *member.queued(key)))
+            known = member.received.get(key) or entry.seen.then(entry, *member.queued(key))
+            member.received[key] = known.simplified()
 
 
 def settle(swarm, member, write):
@@ -138,7 +145,8 @@ def settle(swarm, member, write):
             swarm.parked.add(write.entries[0].call["key"])
         answer = swarm.choose(refusals)
         returns = member.remembers and not write.refusals and answer["code"] in (
-            "rejected", "denied") and write.call["op"] in ("put", "insert", "append")
+            "rejected", "denied") and write.call["op"] in ("put", "insert", "append") or (
+            member.remembers and answer["code"] == "conflict" and write.call["op"] == "patch")
         return {**answer, "handed_back": True} if returns else answer
     for entry, value in zip(write.entries, values):
         key = entry.call["key"]
@@ -146,10 +154,10 @@ def settle(swarm, member, write):
         # The manual leaves open whether a write that changes nothing makes a new version.
         if shown(key, value) == shown(key, current.value) and (
                 value is None or swarm.choose([False, True])):
-            entry.state, entry.parent = "unchanged", current.version
+            entry.state, entry.replaced = "unchanged", current
             continue
         merged = entry.call["op"] == "put" and value != entry.call["value"]
-        entry.state, entry.parent = "merged" if merged else "committed", current.version
+        entry.state, entry.replaced = "merged" if merged else "committed", current
         stamp = max(entry.stamp, current.stamp) if merged else entry.stamp
         if entry.call["op"] == "patch" and entry.stamp[0] < swarm.now[0] and (
                 entry.seen.base()[0] != current.version):
@@ -172,22 +180,26 @@ def judge(swarm, member, entry, alone):
     call, seen = entry.call, entry.seen
     key, op = call["key"], call["op"]
     kind, current = kind_of(key), swarm.current(key)
-    version, ancestor = seen.base()[0], swarm.ancestor(key, seen)
+    version, ancestor = seen.base()[0], swarm.ancestor(key, seen, of_put=True)
     unseen = [one for one in swarm.history[key] if not seen.includes(one.version)]
     concurrent = version != current.version if kind.type == "register" else current in unseen
+    changed = concurrent if kind.type == "register" else bool(unseen)
     checked = "if_version" in call or "if_unchanged" in call
+    entry.lost_history = op in EDITS and not seen.includes(current.origin)
     invalid = op == "put" and not kind.allows(call["value"])
     try:
         if "if_version" in call:
             if swarm.at(key, call["if_version"].step).live_version != current.live_version:
                 raise Refused("conflict", conflict="version_mismatch")
-        elif "if_unchanged" in call and (concurrent or may_fail_behind(swarm, entry)):
+        elif "if_unchanged" in call and (changed or may_fail_behind(swarm, entry)):
             raise Refused("conflict", conflict="version_mismatch")
         elif op == "patch" and concurrent and not can_patch_again(swarm, member, entry):
             raise Refused("conflict", conflict="version_mismatch")
+        elif op == "patch" and concurrent and entry.had_document and current.value is None:
+            raise Refused("conflict", conflict="delete_update")
         value = apply(entry, current.value, current.version + 1, seen.includes, swarm.choose)
         if op in EDITS:
-            check_edit(swarm, entry, current)
+            check_edit(swarm, member, entry, current)
         if op not in OVERWRITES or checked or value == current.value:
             pass
         elif kind.type != "register":
@@ -207,23 +219,29 @@ def judge(swarm, member, entry, alone):
     return value
 
 
-def check_edit(swarm, entry, current):
-    """An edit may fail if what it refers to is gone, but never changes other elements."""
+def check_edit(swarm, member, entry, current):
+    """An edit fails if the value that it refers to is gone, and never changes other elements."""
     seen, versions = entry.seen, swarm.history[entry.call["key"]]
+    if entry.call["op"] == "append":
+        return
+    counts_received = seen.record.value and all(
+        one.call["op"] != "delete" or one.state == "refused" for one in seen.own)
+    if counts_received and any(not seen.includes(one.origin) for one in versions):
+        raise Refused({"rejected", "conflict"})
     if entry.erased and not any(set(entry.erased) & set(one.value or ()) for one in versions):
         raise Refused("rejected", reason="base_lost")
-    # Its own append may have created the key again.
-    deleted = entry.call["op"] != "append" and seen.record.value and misses_deletion(seen, versions)
-    if (deleted or not seen.includes(current.origin)) and swarm.choose([False, True]):
+    # An edit behind a refused write cannot be rebuilt without a replica and that write's history.
+    behind_refusal = any(one.state == "refused" and (member.remote or one.lost_history)
+                         for one in entry.behind)
+    if (behind_refusal or entry.lost_history) and swarm.choose([False, True]):
         raise Refused({"rejected", "conflict"})
 
 
 def can_patch_again(swarm, member, entry):
-    """A patch may give up after a restart, or if its agent has written the key in another way."""
-    restarted = swarm.members[member.name] is not member
-    others = any(one.call.keys() != {"op", "key", "patch"}
+    """A patch is handed back if its agent has since written the key in another way."""
+    others = any(one.call["op"] != "patch" or one.call.keys() & {"if_unchanged", "if_version"}
                  for one in member.queued(entry.call["key"]))
-    return not (restarted or others) or swarm.choose([True, False])
+    return not others or swarm.choose([True, False])
 
 
 def may_fail_behind(swarm, entry):

@@ -1,8 +1,8 @@
 #pragma once
 
-// A JSON Patch can name array elements by position. Such a patch keeps its meaning on another value
-// only if those arrays are the same there.
+// Compares the parts of two documents that a patch acts on.
 
+#include <cstdint>
 #include <string_view>
 
 #include "crdt/value.h"
@@ -10,8 +10,10 @@
 namespace waggle::agent_core {
 
 // True if the patch counts positions in an array of `written_for` that `actual` has differently.
-// Either value may be null.
+// It would then change its meaning. Either value may be null.
 [[nodiscard]] bool positions_differ(std::string_view patch, const Value* written_for,
                                     const Value* actual);
+// A hash of the parts of the document, which may be null, that the patch replaces. Never 0.
+[[nodiscard]] std::uint64_t hash_of_targets(std::string_view patch, const Value* document);
 
 }  // namespace waggle::agent_core

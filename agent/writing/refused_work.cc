@@ -1,0 +1,201 @@
+#include "agent/writing/refused_work.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "base/parse_number.h"
+#include "protocol/tree_keys.h"
+#include "resolver/returned_value.h"
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr std::size_t kRefusalsMax = 10'000;
+constexpr std::size_t kKeptRefusalBytes = std::size_t{64} << 20;
+constexpr std::size_t kRecentRefusalBytes = std::size_t{4} << 20;
+
+// A conditional edit is not parked, and the coordinator hands back at most one of its fields.
+bool loses_node_fields(const std::vector<Entry>& entries, const Outcome& outcome) {
+  const auto is_metadata = [](const Entry& one) {
+    return tree::is_field(one.key, tree::Field::kMeta);
+  };
+  return outcome.code == Code::kConflict && entries.size() > 1 &&
+         tree::is_tree_key(entries.front().key) && has_dependencies(entries) &&
+         (!outcome.returned || std::ranges::any_of(entries, is_metadata));
+}
+
+std::size_t refusal_bytes(const KeptRefusal& write) {
+  const Outcome& outcome = write.settled.outcome;
+  std::size_t bytes = sizeof write + outcome.text.size();
+  for (const auto& [key, verb] : write.operations) bytes += key.value().size() + 64;
+  return bytes + (outcome.returned ? outcome.returned->bytes.size() : 0);
+}
+
+}  // namespace
+
+std::string encode_refusal(const KeptRefusal& write) {
+  const Outcome& outcome = write.settled.outcome;
+  ByteWriter out;
+  out.number(write.number);
+  out.fixed64(write.settled.incarnation.value());
+  out.number(write.settled.seq.value());
+  out.number(outcome.revision.value());
+  out.u8(std::to_underlying(outcome.code));
+  out.u8(std::to_underlying(outcome.reason));
+  out.u8(std::to_underlying(outcome.conflict));
+  out.string(outcome.key.value());
+  out.string(outcome.text);
+  out.string(write.settled.returned_key.value());
+  out.number(write.operations.size());
+  for (const auto& [key, verb] : write.operations) {
+    out.string(key.value());
+    out.string(verb);
+  }
+  if (outcome.returned) {
+    out.u8(std::to_underlying(outcome.returned->content));
+    out.raw(outcome.returned->bytes);
+  }
+  return out.take();
+}
+
+Result<KeptRefusal> decode_refusal(std::string_view bytes) {
+  ByteReader in("refused write", bytes);
+  const auto text = [&] { return std::string(in.string(in.remaining())); };
+  KeptRefusal write;
+  Outcome& outcome = write.settled.outcome;
+  write.number = in.number(limits::kNumberMax);
+  write.settled.incarnation = Incarnation(in.fixed64());
+  write.settled.seq = Seq(in.number(limits::kNumberMax));
+  outcome.revision = Revision(in.number(limits::kNumberMax));
+  outcome.code = static_cast<Code>(in.u8());
+  outcome.reason = static_cast<Reason>(in.u8());
+  outcome.conflict = static_cast<ConflictKind>(in.u8());
+  outcome.key = Key(text());
+  outcome.text = text();
+  write.settled.returned_key = Key(text());
+  write.operations.resize(in.number(limits::kGroupEntries));
+  for (auto& [key, verb] : write.operations) {
+    key = Key(text());
+    verb = text();
+  }
+  if (!in.failed() && !in.at_end())
+    outcome.returned = {static_cast<ContentType>(in.u8()), std::string(in.take(in.remaining()))};
+  return in.finish(std::move(write));
+}
+
+void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
+  Outcome& outcome = settled.outcome;
+  // The outcome names only the dependency, or one field of the node.
+  if (outcome.conflict == ConflictKind::kDependencyChanged || loses_node_fields(entries, outcome)) {
+    ReturnedWrite returned = returned_by_key(entries);
+    outcome.returned = std::move(returned.value);
+    settled.returned_key = std::move(returned.key);
+    return;
+  }
+  if (outcome.returned &&
+      (outcome.code != Code::kConflict || entries.size() == 1 || settled.request))
+    return;
+  const Key& first = entries.front().key;
+  const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
+  outcome.returned = returned_value(entries, names_entry ? outcome.key : first);
+  if (!names_entry && outcome.returned && outcome.returned->content == ContentType::kSealed)
+    settled.returned_key = first;
+}
+
+void RefusedWork::Refusals::add(KeptRefusal write) {
+  bytes += refusal_bytes(writes.emplace_back(std::move(write)));
+}
+
+KeptRefusal RefusedWork::Refusals::take(const std::deque<KeptRefusal>::iterator& write) {
+  bytes -= refusal_bytes(*write);
+  KeptRefusal taken = std::move(*write);
+  writes.erase(write);
+  return taken;
+}
+
+RefusedWork::RefusedWork(Step& step, const Outbox& outbox, const std::vector<AuxRow>& stored)
+    : step_(step), outbox_(outbox) {
+  if (!step.options().stored) return;
+  step.add_filter(*this);
+  for (const AuxRow& row : stored) {
+    if (row.table != AuxTable::kRefusedWork) continue;
+    if (row.key == "0")
+      last_number_ = parse_number<std::uint64_t>(row.value).value_or(0);
+    else if (Result<KeptRefusal> write = decode_refusal(row.value))
+      kept_.add(*std::move(write));
+  }
+  std::ranges::sort(kept_.writes, {}, &KeptRefusal::number);
+}
+
+bool RefusedWork::filter(Delivery& delivery) {
+  const auto* settled = get_if<WriteSettled>(&delivery);
+  if (settled == nullptr) return true;
+  const Code code = settled->outcome.code;
+  if (code == Code::kCommitted || code == Code::kDuplicate || code == Code::kParked) return true;
+  const Pending* const pending = outbox_.find(settled->incarnation, settled->seq);
+  if (pending == nullptr) return true;
+  KeptRefusal write{.settled = *settled};
+  write.settled.request = {};
+  write.settled.outcome.committed = nullptr;
+  hand_back(pending->mutation.entries, write.settled);
+  for (const Entry& entry : pending->mutation.entries)
+    write.operations.emplace_back(entry.key,
+                                  pending->intent.patch.empty() ? verb_of(entry.op) : "patch");
+  if (!settled->request) {
+    keep(std::move(write));
+    return true;
+  }
+  recent_.add(std::move(write));
+  while (recent_.bytes > kRecentRefusalBytes) (void)recent_.take(recent_.writes.begin());
+  return true;
+}
+
+void RefusedWork::keep(KeptRefusal write) {
+  write.number = ++last_number_;
+  store(0, std::to_string(last_number_));
+  store(write.number, encode_refusal(write));
+  kept_.add(std::move(write));
+  while (kept_.writes.size() > kRefusalsMax || kept_.bytes > kKeptRefusalBytes) {
+    store(kept_.take(kept_.writes.begin()).number, {});
+    if (!step_.counters().contains("refused_writes_dropped"))
+      step_.deliver(Alarm{"too many refused writes are kept, so the oldest are dropped"});
+    step_.count("refused_writes_dropped");
+  }
+}
+
+void RefusedWork::store(std::uint64_t number, std::string value) {
+  step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kRefusedWork,
+                                   std::to_string(number), std::move(value)});
+  step_.require_sync();
+}
+
+bool RefusedWork::on_command(const Command& command) {
+  const auto* call = get_if<RefusedCommand>(&command);
+  if (call == nullptr) return false;
+  RefusedListed listed{call->request};
+  if (call->keep.seq) {
+    const auto write = std::ranges::find(recent_.writes, call->keep, [](const KeptRefusal& one) {
+      return OwnThrough{one.settled.incarnation, one.settled.seq};
+    });
+    if (write != recent_.writes.end()) {
+      keep(recent_.take(write));
+      listed.writes = {kept_.writes.back()};
+    }
+  } else if (call->dismiss != 0) {
+    const auto write = std::ranges::find(kept_.writes, call->dismiss, &KeptRefusal::number);
+    if (write != kept_.writes.end())
+      store(listed.writes.emplace_back(kept_.take(write)).number, {});
+  } else {
+    listed.writes = {kept_.writes.begin(), kept_.writes.end()};
+  }
+  if (listed.writes.empty() && (call->keep.seq || call->dismiss != 0))
+    step_.fail(call->request, {Code::kNotFound, "there is no such refused write"});
+  else
+    step_.deliver(std::move(listed));
+  return true;
+}
+
+}  // namespace waggle::agent_core
