@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "agent/reading/kept_values.h"
 #include "agent/reading/view.h"
+#include "resolver/overwrite.h"
 
 namespace waggle::cli {
 namespace {
@@ -11,6 +13,17 @@ namespace {
 bool replaces_value(const Op& op) {
   if (const auto* settle = std::get_if<SettleOp>(&op)) return settle->how != Settle::kDismiss;
   return agent_core::overwrites(op) || std::holds_alternative<ReplaceOp>(op);
+}
+
+RecordPtr record_of(const Observed::Write& write) {
+  if (!write.replacement) return nullptr;
+  Result<Value> value = replacement_value(*write.replacement, {write.revision, 0, {}}, {});
+  if (!value) return nullptr;
+  auto record = std::make_shared<Record>();
+  record->version = write.revision;
+  record->content = content_hash(*value);
+  record->value = *std::move(value);
+  return record;
 }
 
 // The part of the listing around the first key shown, up to the nearest keys that were left out.
@@ -52,16 +65,20 @@ void Observed::add_written(std::vector<Write> writes, const Outcome& outcome) {
   if (outcome.code != Code::kCommitted || !outcome.changed) return;
   const bool merged = outcome.conflict != ConflictKind::kNone || !outcome.key.empty();
   for (Write& write : writes)
-    written.push_back(
-        {std::move(write.key), write.whole && !merged, write.deleted && !merged, outcome.revision});
+    written.push_back({std::move(write.key), write.whole && !merged, write.deleted && !merged,
+                       std::move(write.replacement), outcome.revision});
 }
 
 std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
   std::vector<Observed::Write> writes;
-  for (const Entry& entry : entries)
-    if (!entry.key.empty())
-      writes.push_back(
-          {entry.key, replaces_value(entry.op), std::holds_alternative<DeleteOp>(entry.op)});
+  for (const Entry& entry : entries) {
+    if (entry.key.empty()) continue;
+    writes.push_back(
+        {entry.key, replaces_value(entry.op), std::holds_alternative<DeleteOp>(entry.op)});
+    const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
+    if (replacement != nullptr && agent_core::is_collection(replacement->type))
+      writes.back().replacement = *replacement;
+  }
   return writes;
 }
 
@@ -90,7 +107,7 @@ ReceivedCommand received_writes(const Observed& observed) {
   ReceivedCommand command;
   for (const Observed::Write& write : observed.written)
     if (write.whole || write.key.empty())
-      command.items.push_back({write.key, {{}, write.revision}, write.deleted});
+      command.items.push_back({write.key, {{}, write.revision}, write.deleted, record_of(write)});
   if (!observed.written.empty())
     command.committed = {observed.written_in, observed.written.back().revision};
   return command;

@@ -19,6 +19,7 @@ struct Observed {
     Key key;             // empty: the commit wrote keys of a tree
     bool whole = false;  // the caller chose the whole value that resulted
     bool deleted = false;
+    std::optional<ReplaceOp> replacement{};  // if later removals need its elements
     Revision revision{};
   };
 

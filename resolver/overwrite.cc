@@ -11,7 +11,6 @@
 #include "protocol/shape.h"
 
 namespace waggle {
-namespace {
 
 Result<Value> replacement_value(const ReplaceOp& op, const Dot& dot, Hlc hlc) {
   Result<Value> value = decode_value(op.type, op.bytes);
@@ -21,8 +20,6 @@ Result<Value> replacement_value(const ReplaceOp& op, const Dot& dot, Hlc hlc) {
   // The value came from a peer; commit only what the store can read back.
   return decode_value(op.type, encode_value(*value));
 }
-
-}  // namespace
 
 bool is_purge(const Op& op) {
   const auto* deletion = std::get_if<DeleteOp>(&op);

@@ -15,6 +15,11 @@
 
 namespace waggle::agent_core {
 
+// True if the effect of a removal depends on a value of this type.
+[[nodiscard]] inline bool is_collection(ValueType type) {
+  return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
+}
+
 class KeptValues {
  public:
   using Covers = std::function<bool(const Key&)>;

@@ -29,12 +29,6 @@ bool is_removal(const Op& op) {
          (&inner != &op && std::holds_alternative<DeleteOp>(inner));
 }
 
-bool is_collection(const RecordPtr& record) {
-  if (!record || !record->live()) return false;
-  const ValueType type = type_of(*record->value);
-  return type != ValueType::kRegister && type != ValueType::kText && type != ValueType::kList;
-}
-
 const Sequence* nonempty_sequence(const Value* value) {
   const Sequence* const sequence = sequence_in(value);
   return sequence != nullptr && sequence->size() > 0 ? sequence : nullptr;
@@ -89,7 +83,8 @@ bool ReceivedVersions::tracks(const Key& key) const {
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
                                                        bool absent, const RecordPtr& record,
                                                        Revision read_as) {
-  const RecordPtr collection = is_collection(record) ? record : nullptr;
+  const RecordPtr collection =
+      record && record->live() && is_collection(type_of(*record->value)) ? record : nullptr;
   Received now{.seen = seen,
                .version = record ? record->version : Revision(),
                .read_at = seen.revision,
@@ -317,8 +312,8 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision);
   if (tree::is_tree_key(key) && !item.read_at)
     tree_changes_received_ = std::max(tree_changes_received_, item.at.revision);
-  // A restore or an import names only its revision, but later removals need the elements.
-  const RecordPtr held = item.record || item.absent ? nullptr : view_.replica().find(key);
+  // The replica's copy of the version costs no memory.
+  const RecordPtr held = item.absent ? nullptr : view_.replica().find(key);
   const RecordPtr record = held && held->version == item.at.revision ? held : item.record;
   Received& received = remember(key, seen, item.absent, record, item.at.revision);
   if (!record && !item.absent && (is_own_write || item.read_at))

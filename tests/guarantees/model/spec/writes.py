@@ -56,10 +56,7 @@ def make_entry(swarm, member, call):
     if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
         # Removing what the received version lacks applies to the view.
         known = (seen.read or seen.record).value
-        # A remote agent does not know the elements that its own restore or import has written.
-        unknown = member.remote and key in member.wrote_last and known
-        if (not known or apply(entry, known, 0, lambda version: True, None) == known) and not (
-                unknown and swarm.choose([False, True])):
+        if not known or apply(entry, known, 0, lambda version: True, None) == known:
             entry.seen = view
     if op in EDITS:
         elements = seen.value(positions=True) or ()
