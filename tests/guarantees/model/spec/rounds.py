@@ -167,7 +167,7 @@ def decide(swarm, call, key, offers, late):
     stays = "no_quorum" in outcomes or (claimed and changed)
     for offer in offers:
         member = roster.get(offer.member)
-        if not member or offer.member in late or (stays and offer in usable):
+        if not member or offer.member in late or (stays and (claimed or offer in usable)):
             continue
         member.offers.pop(key, None)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged
