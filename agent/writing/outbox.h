@@ -63,6 +63,9 @@ struct Pending {
     return intent.superseded || (answered ? !committed : withdrawn());
   }
   [[nodiscard]] bool withdrawn() const { return mutation.kind == MutationKind::kWithdrawn; }
+  // A write that the coordinator is too old for stays as it is in the outbox, because a newer one
+  // may have committed it.
+  [[nodiscard]] bool sent_as_withdrawn() const { return withdrawn() || withdrawn_for; }
   [[nodiscard]] bool in_view() const {
     return !intent.superseded && (committed || (!conditional && !stale_token && !withdrawn()));
   }

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
+#include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"
 #include "resolver/returned_value.h"
 
@@ -17,14 +18,50 @@ constexpr std::size_t kRefusalsMax = 10'000;
 constexpr std::size_t kKeptRefusalBytes = std::size_t{64} << 20;
 constexpr std::size_t kRecentRefusalBytes = std::size_t{4} << 20;
 
+bool is_node_edit(const std::vector<Entry>& entries) {
+  return entries.size() > 1 && tree::is_tree_key(entries.front().key) && has_dependencies(entries);
+}
+
 // A conditional edit is not parked, and the coordinator hands back at most one of its fields.
 bool loses_node_fields(const std::vector<Entry>& entries, const Outcome& outcome) {
   const auto is_metadata = [](const Entry& one) {
     return tree::is_field(one.key, tree::Field::kMeta);
   };
-  return outcome.code == Code::kConflict && entries.size() > 1 &&
-         tree::is_tree_key(entries.front().key) && has_dependencies(entries) &&
+  return outcome.code == Code::kConflict && is_node_edit(entries) &&
          (!outcome.returned || std::ranges::any_of(entries, is_metadata));
+}
+
+// True if the writer may have no other copy of what it wrote. The process that made a queued write
+// may be gone, and the application never had the result of a patch.
+bool must_hand_back(const Pending& write, const Outcome& outcome) {
+  const std::vector<Entry>& entries = write.mutation.entries;
+  const Key& first = entries.front().key;
+  if (outcome.code == Code::kConflict)
+    return !write.request || write.is_patch() ||
+           outcome.conflict == ConflictKind::kDependencyChanged || is_node_edit(entries) ||
+           std::ranges::any_of(entries, is_edit, &Entry::op);
+  if (outcome.code == Code::kUnknown) return !write.request;
+  return (outcome.code == Code::kDenied || outcome.code == Code::kRejected) &&
+         !(write.request && has_trait(first.value(), &Keyspace::holds_documents));
+}
+
+void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
+  Outcome& outcome = settled.outcome;
+  // The outcome names only the dependency, or one field of the node.
+  if (outcome.conflict == ConflictKind::kDependencyChanged || loses_node_fields(entries, outcome)) {
+    ReturnedWrite returned = returned_by_key(entries);
+    outcome.returned = std::move(returned.value);
+    settled.returned_key = std::move(returned.key);
+    return;
+  }
+  if (outcome.returned &&
+      (outcome.code != Code::kConflict || entries.size() == 1 || settled.request))
+    return;
+  const Key& first = entries.front().key;
+  const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
+  outcome.returned = returned_value(entries, names_entry ? outcome.key : first);
+  if (!names_entry && outcome.returned && outcome.returned->content == ContentType::kSealed)
+    settled.returned_key = first;
 }
 
 std::size_t refusal_bytes(const KeptRefusal& write) {
@@ -86,23 +123,8 @@ Result<KeptRefusal> decode_refusal(std::string_view bytes) {
   return in.finish(std::move(write));
 }
 
-void hand_back(const std::vector<Entry>& entries, WriteSettled& settled) {
-  Outcome& outcome = settled.outcome;
-  // The outcome names only the dependency, or one field of the node.
-  if (outcome.conflict == ConflictKind::kDependencyChanged || loses_node_fields(entries, outcome)) {
-    ReturnedWrite returned = returned_by_key(entries);
-    outcome.returned = std::move(returned.value);
-    settled.returned_key = std::move(returned.key);
-    return;
-  }
-  if (outcome.returned &&
-      (outcome.code != Code::kConflict || entries.size() == 1 || settled.request))
-    return;
-  const Key& first = entries.front().key;
-  const bool names_entry = std::ranges::count(entries, outcome.key, &Entry::key) > 0;
-  outcome.returned = returned_value(entries, names_entry ? outcome.key : first);
-  if (!names_entry && outcome.returned && outcome.returned->content == ContentType::kSealed)
-    settled.returned_key = first;
+void hand_back_if_needed(const Pending& write, WriteSettled& settled) {
+  if (must_hand_back(write, settled.outcome)) hand_back(write.mutation.entries, settled);
 }
 
 void RefusedWork::Refusals::add(KeptRefusal write) {
@@ -140,7 +162,7 @@ bool RefusedWork::filter(Delivery& delivery) {
   KeptRefusal write{.settled = *settled};
   write.settled.request = {};
   write.settled.outcome.committed = nullptr;
-  hand_back(pending->mutation.entries, write.settled);
+  hand_back(pending->mutation.entries, write.settled);  // as for a caller that is gone
   for (const Entry& entry : pending->mutation.entries)
     write.operations.emplace_back(entry.key,
                                   pending->intent.patch.empty() ? verb_of(entry.op) : "patch");

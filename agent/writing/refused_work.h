@@ -19,8 +19,8 @@ namespace waggle::agent_core {
 [[nodiscard]] std::string encode_refusal(const KeptRefusal& write);
 [[nodiscard]] Result<KeptRefusal> decode_refusal(std::string_view bytes);
 
-// Adds what was written to the outcome of a refused write.
-void hand_back(const std::vector<Entry>& entries, WriteSettled& settled);
+// Adds what was written to the outcome of a refused write, unless its writer still has that.
+void hand_back_if_needed(const Pending& write, WriteSettled& settled);
 
 class RefusedWork final : public Service, private DeliveryFilter {
  public:

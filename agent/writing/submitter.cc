@@ -12,7 +12,6 @@
 #include "consensus/proposal_terms.h"
 #include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
-#include "protocol/keyspace.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
@@ -42,21 +41,6 @@ void sign(const AgentOptions& options, const Replica& replica, Mutation& mutatio
   for (Entry& entry : mutation.entries)
     if (entry.key.value().starts_with(kVoteKeys)) add_proposal_terms(replica, entry);
   sign_puts(options.sign, options.swarm, options.agent, mutation);
-}
-
-// True if the writer may have no other copy of what it wrote. The process that made a queued write
-// may be gone, and the application never had the result of a patch.
-bool must_hand_back(const Pending& write, const Outcome& outcome) {
-  const std::vector<Entry>& entries = write.mutation.entries;
-  const Key& first = entries.front().key;
-  if (outcome.code == Code::kConflict)
-    return !write.request || write.is_patch() ||
-           outcome.conflict == ConflictKind::kDependencyChanged ||
-           (tree::is_tree_key(first) && entries.size() > 1 && has_dependencies(entries)) ||
-           std::ranges::any_of(entries, is_edit, &Entry::op);
-  if (outcome.code == Code::kUnknown) return !write.request;
-  return (outcome.code == Code::kDenied || outcome.code == Code::kRejected) &&
-         !(write.request && has_trait(first.value(), &Keyspace::holds_documents));
 }
 
 }  // namespace
@@ -188,10 +172,11 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
 
 Mutation Submitter::outgoing(const Pending& pending) {
   Mutation mutation = pending.mutation;
-  if (pending.intent.superseded || pending.withdrawn_for) mutation.kind = MutationKind::kWithdrawn;
-  if (mutation.kind == MutationKind::kWithdrawn) make_unsatisfiable(mutation);
-  if (mutation.kind == MutationKind::kWithdrawn && exceeds_group(mutation.entries))
-    mutation.entries.resize(1);
+  if (pending.intent.superseded || pending.sent_as_withdrawn()) {
+    mutation.kind = MutationKind::kWithdrawn;
+    make_unsatisfiable(mutation);
+    if (exceeds_group(mutation.entries)) mutation.entries.resize(1);
+  }
   for (Entry& entry : mutation.entries) {
     if (pending.made_in != link_.session()) entry.base.online = false;
     if (!link_.supports(kFeatureBases)) entry.base = {};
@@ -247,8 +232,7 @@ void Submitter::handle(const SubmitResult& result) {
       continue;
     }
     if (outcome.final() || outcome.code == Code::kDuplicate) {
-      if ((pending->withdrawn() || pending->withdrawn_for) && outcome.final() &&
-          outcome.code != Code::kCommitted)
+      if (pending->sent_as_withdrawn() && outcome.final() && outcome.code != Code::kCommitted)
         settle(*pending, withdrawn_outcome(*pending, outcome));
       else
         settle(*pending, outcome);
@@ -296,7 +280,7 @@ void Submitter::settle(Pending& pending, const Outcome& outcome) {
   WriteSettled settled{pending.request, pending.mutation.incarnation, pending.mutation.seq,
                        outcome};
   rebuilder_.repeat_if_overtaken(pending, outcome);
-  if (must_hand_back(pending, outcome)) hand_back(pending.mutation.entries, settled);
+  hand_back_if_needed(pending, settled);
   if (outcome.code == Code::kCommitted && outcome.changed) {
     // An outcome can be repeated after a restore, so the commit may belong to an earlier epoch.
     const Lineage& lineage = link_.welcome().lineage;
