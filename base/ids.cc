@@ -4,10 +4,16 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
+
 namespace waggle {
 
 std::string to_hex(std::uint64_t value) {
   return fmt::format("{:016x}", value);
+}
+
+std::optional<std::uint64_t> parse_hex_id(std::string_view text) {
+  return text.size() == 16 ? parse_number<std::uint64_t>(text, 16) : std::nullopt;
 }
 
 std::string hex_of(std::string_view bytes) {

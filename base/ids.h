@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -82,6 +83,8 @@ inline constexpr std::string_view kClientPrefix = "~client";
 
 // 16 lower-case hexadecimal digits.
 [[nodiscard]] std::string to_hex(std::uint64_t value);
+// The inverse: exactly 16 hexadecimal digits.
+[[nodiscard]] std::optional<std::uint64_t> parse_hex_id(std::string_view text);
 // Two for each byte.
 [[nodiscard]] std::string hex_of(std::string_view bytes);
 // False: it is not exactly those.

@@ -127,7 +127,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
     cursor.epoch = found.front();
   } else if (epoch.size() == 16) {
     // Of another coordinator or a lost history: the answer to it will be a reset.
-    cursor.epoch = Epoch(parse_number<std::uint64_t>(epoch, 16).value_or(0));
+    cursor.epoch = Epoch(parse_hex_id(epoch).value_or(0));
   } else {
     return refuse("no epoch of this coordinator has that prefix");
   }

@@ -28,8 +28,8 @@ namespace {
 
 std::optional<Cursor> parse_full_cursor(std::string_view text) {
   const std::size_t at = text.find('@');
-  if (at != 16) return std::nullopt;
-  const auto epoch = parse_number<std::uint64_t>(text.substr(0, at), 16);
+  if (at == std::string_view::npos) return std::nullopt;
+  const auto epoch = parse_hex_id(text.substr(0, at));
   const auto revision = parse_number<std::uint64_t>(text.substr(at + 1));
   if (!epoch || *epoch == 0 || !revision || *revision > limits::kNumberMax) return std::nullopt;
   return Cursor{Epoch(*epoch), Revision(*revision)};

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "base/parse_number.h"
 #include "base/text.h"
 #include "ops/call_queue.h"
 #include "ops/reports.h"
@@ -87,11 +86,10 @@ ReceivedCommand versions_in(const Json::Array& changes) {
       continue;
     const Json* const epoch = change.find("epoch");
     const std::string_view digits = epoch && epoch->text() ? std::string_view(*epoch->text()) : "";
-    command.items.push_back(
-        {.key = Key(*key->text()),
-         .at = {Epoch(parse_number<std::uint64_t>(digits, 16).value_or(0)), Revision(version)},
-         .absent = change.find("deleted") != nullptr,
-         .edited = change.find("edited") != nullptr});
+    command.items.push_back({.key = Key(*key->text()),
+                             .at = {Epoch(parse_hex_id(digits).value_or(0)), Revision(version)},
+                             .absent = change.find("deleted") != nullptr,
+                             .edited = change.find("edited") != nullptr});
   }
   return command;
 }

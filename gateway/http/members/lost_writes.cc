@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
-#include "base/parse_number.h"
 #include "protocol/messages/session.h"
 #include "runtime/request_client.h"
 
@@ -20,8 +19,7 @@ Status read_hex_id(const DocumentFields& fields, const char* name, Id& out) {
   const Json* const given = fields.find(name);
   if (given == nullptr) return {};
   const std::string* const text = given->text();
-  const auto id =
-      text && text->size() == 16 ? parse_number<std::uint64_t>(*text, 16) : std::nullopt;
+  const auto id = text ? parse_hex_id(*text) : std::nullopt;
   if (!id) return fields.wrong(name, "16 hexadecimal digits", *given);
   out = Id(*id);
   return {};
