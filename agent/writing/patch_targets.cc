@@ -16,10 +16,6 @@ Json document_in(const Value* value) {
   return held != nullptr ? parse_json_document(held->bytes).value_or(Json()) : Json();
 }
 
-const Json* member_of(const Json* parent, const std::string& name) {
-  return parent != nullptr ? parent->find(name) : nullptr;
-}
-
 bool enters_different_array(const Json* pointer, const Json* written_for, const Json* actual) {
   if (pointer == nullptr || pointer->text() == nullptr) return false;
   for (const std::string& name :

@@ -110,6 +110,11 @@ class Json {
   std::size_t position_ = 0;  // among the members of the enclosing object; assignment keeps it
 };
 
+// Null unless `parent` is an object with such a member.
+[[nodiscard]] inline const Json* member_of(const Json* parent, std::string_view name) {
+  return parent != nullptr ? parent->find(name) : nullptr;
+}
+
 // One JSON text, whose size the caller bounds. Errors: kRejected with what came and at which byte.
 [[nodiscard]] Result<Json> parse_json(std::string_view text);
 // The same for a text of at most limits::kValueBytes.

@@ -93,7 +93,7 @@ bool edit_member(Json& value, std::span<const std::string> path, const Op& op, b
 }  // namespace
 
 std::optional<Verdict> merge_into_document(const Op& op, const Register& held, bool appends) {
-  // The command line stores `0` or `[]` as text unless it is told otherwise.
+  // The command line stores `0` or `[]` as text unless --type is given.
   if (held.content != ContentType::kJson && held.content != ContentType::kText) return std::nullopt;
   Result<Json> document = parse_json_document(held.bytes);
   if (!document || document->is_null() ||
@@ -112,8 +112,7 @@ std::optional<Verdict> merge_into_document(const Op& op, const Register& held, b
 Json member_at(const Register& held, const std::vector<std::string>& path) {
   const Json document = parse_json_document(held.bytes).value_or(Json());
   const Json* member = &document;
-  for (const std::string& name : path)
-    if (member != nullptr) member = member->find(name);
+  for (const std::string& name : path) member = member_of(member, name);
   return member != nullptr ? *member : Json();
 }
 

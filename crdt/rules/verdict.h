@@ -27,7 +27,7 @@ struct Verdict {
   // by nobody yet; `conflict` and `text` then say what of the write was not taken.
   bool merged = false;
   MergeStatePtr merge_state;  // with kApply, from the crdt strategy
-  // With kApply: a concurrent write that loses a part of the value. Its writer is told.
+  // With kApply: a concurrent write that loses a part of the value. Its writer is notified.
   std::optional<Dot> overruled;
 
   [[nodiscard]] static Verdict applies(std::optional<Value> value, std::string rule = {}) {
