@@ -43,12 +43,14 @@ bool AncestorLoader::lacks_ancestor(const Entry& entry, const Author& author) co
     return current && may_hide_other_writer(*current, author);
   }
   const auto* put = std::get_if<PutOp>(&entry.op);
-  const Policy& policy = step_.policy(entry.key.value());
+  const auto needs_base = [](const Policy& policy) {
+    return policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual);
+  };
   const bool merges = put != nullptr && put->type == ValueType::kRegister &&
                       (!entry.saw_absent || entry.base.online) &&
                       std::holds_alternative<std::monostate>(entry.expect) &&
                       ledger_.history_depth(entry.key) > 0 &&
-                      (policy.uses(Strategy::kMerge) || policy.uses(Strategy::kManual));
+                      needs_base(step_.policy(entry.key.value()));
   const bool replaces_member =
       !field_path(entry.op).empty() && is_one_of<PutOp, DeleteOp>(op_at_path(entry.op));
   if (!merges && !replaces_member) return false;
