@@ -281,6 +281,8 @@ class FullDiskOfAnAgent(program.Case):
         keys = self.out("state", "ls", "--timeout", "30s").split()
         for name in settled:
             self.assertIn("k" if name == "first" else f"k{name}", keys)
+        unsettled = {f"k{e['id']}": e for e in agent.events if e["event"] == "unsettled"}
+        self.assertTrue(any(e.get("maybe_kept") for e in unsettled.values()), unsettled)
         self.disk.free()
         agent = self.attached_agent("a", "--data", self.disk.path / "agent")
         agent.send({"op": "put", "key": "again", "value": "v", "id": "again"})
@@ -288,6 +290,10 @@ class FullDiskOfAnAgent(program.Case):
         # What was queued on disk before is sent now.
         agent.send({"op": "status", "id": "s"})
         self.assertEqual(agent.wait_for("status", id="s")["outbox"], 0)
+        keys = self.out("state", "ls", "--timeout", "30s").split()
+        for key, event in unsettled.items():
+            if not event.get("maybe_kept"):
+                self.assertEqual(key in keys, event["kept"], event)
 
 
 if __name__ == "__main__":
