@@ -151,6 +151,9 @@ void Agent::Parts::handle(const Event& event) {
     link.handle(*malformed);
   } else if (const auto* connection = std::get_if<ConnectionChanged>(&event)) {
     link.handle(*connection);
+  } else if (const auto* transfer = std::get_if<SlowTransfer>(&event)) {
+    link.handle(*transfer);
+    follower->note_progress(*transfer);
   } else if (std::holds_alternative<Tick>(event)) {
     step.notify(&Component::tick);
   }
@@ -235,10 +238,8 @@ void Agent::Parts::receive_in_session(const Message& message) {
     on_attached(*attached);
   } else if (const auto* ack = get_if<HeartbeatAck>(&message)) {
     on_ack(*ack);
-  } else if (holds_alternative<NoSession>(message)) {
-    link.rejoin(
-        Code::kUnavailable,
-        "the coordinator ended this session: it was restarted, or the agent's permissions changed");
+  } else if (const auto* gone = get_if<NoSession>(&message)) {
+    link.handle(*gone);
   } else if (const auto* fenced = get_if<Fenced>(&message)) {
     link.handle(*fenced);
   } else if (const auto* error = get_if<ErrorReply>(&message)) {

@@ -18,6 +18,7 @@ constexpr std::int64_t kAttachMillisMax = 60'000;
 constexpr std::int64_t kForeignProtocolMillis = 5'000;
 constexpr std::int64_t kUnusableCoordinatorMillis = 3'000;
 constexpr std::int64_t kRelayAfterMillis = 1'000;
+constexpr Millis kTooSlowForBroadcasts{2'000};  // for one message
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
 
@@ -61,10 +62,10 @@ Status SessionLink::check_can_write() const {
   return {};
 }
 
-void SessionLink::send(MessagePtr message) {
+void SessionLink::send(MessagePtr message, bool repeat) {
   const auto& interval = step_.options().interval;
   const bool compress = interval && welcomed();
-  step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone});
+  step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone, repeat});
 }
 
 void SessionLink::report(Link state, Code code, std::string text, bool current) {
@@ -182,12 +183,12 @@ void SessionLink::handle(const Welcome& welcome) {
   next_beat_ = step_.in(heartbeat_millis_);
   last_error_.clear();
   step_.notify(&Component::on_welcome, welcome);
-  const bool has_channel = !polls() && !welcome.channel.empty();
-  if (has_channel) step_.send(JoinChannel{welcome.channel, welcome.nonce});
+  on_channel_ = !polls() && !welcome.channel.empty();
+  if (on_channel_) step_.send(JoinChannel{welcome.channel, welcome.nonce});
   attach_by_ = step_.in(kRelayAfterMillis);
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
-  if (!has_channel || relayed_before) request_relay();
+  if (!on_channel_ || relayed_before) request_relay();
 }
 
 // An empty store at the usual address is more often a mistake than a decision. The stored replica
@@ -224,9 +225,8 @@ void SessionLink::stay_offline(const Welcome& welcome, const Error& why) {
 
 // Attaches over the request socket. A full replica keeps trying the broadcast socket.
 void SessionLink::request_relay() {
-  const Instant welcomed_at = attach_by_ + Millis{-kRelayAfterMillis};
   // If a whole swarm reconnects at once, giving up early only delays the others.
-  attach_by_ = welcomed_at + Millis{attach_millis_ + step_.random().between(0, attach_millis_ / 2)};
+  attach_by_ = step_.in(attach_millis_ + step_.random().between(0, attach_millis_ / 2));
   attach_millis_ = std::min(attach_millis_ * 2, kAttachMillisMax);
   relay_requested_ = true;
   if (!polls()) step_.count("relay_requests");
@@ -316,6 +316,26 @@ void SessionLink::handle(const ConnectionChanged& connection) {
     send(make_message(Withdraw{session_, {}}));
 }
 
+// The broadcast socket has no flow control, so on a slow link one update would hold up all else.
+// Over the request socket, the coordinator sends only the updates that the link can take.
+void SessionLink::handle(const SlowTransfer& transfer) {
+  heard_ = step_.now();
+  if (!attached_ && relay_requested_) attach_by_ = std::max(attach_by_, step_.in(kAttachMillis));
+  if (!attached_ || !on_channel_ || transfer.receiving_for < kTooSlowForBroadcasts) return;
+  step_.count("slow_links");
+  step_.send(LeaveChannel{});
+  on_channel_ = channel_works_ = false;
+  relay_requested_ = true;
+  send(make_message(RelayRequest{session_, RelayMode::kAll}));
+}
+
+void SessionLink::handle(const NoSession& /*gone*/) {
+  rejoin(Code::kUnavailable,
+         disconnected_ ? "the connection to the coordinator was lost"
+                       : "the coordinator no longer has this session: the connection was "
+                         "replaced, the session expired, or the agent's permissions changed");
+}
+
 bool SessionLink::accept_relayed(const Message& message) {
   if (!relay_requested_ || !is_broadcast(message)) return false;
   if (channel_works_ && welcomed() && holds_alternative<Heartbeat>(message))
@@ -357,7 +377,8 @@ bool SessionLink::handle(const HeartbeatAck& ack) {
   // What had been broadcast at the previous acknowledgement should have arrived by now.
   acks_behind_ = attached_ && broadcast_ < broadcast_at_ack_ ? acks_behind_ + 1 : 0;
   broadcast_at_ack_ = ack.broadcast;
-  if (acks_behind_ < 2) return true;
+  // During a slow transfer, broadcasts are late rather than lost.
+  if (acks_behind_ < 2 || step_.after_transfers({}) > step_.now()) return true;
   step_.count("broadcast_legs_lost");
   rejoin(Code::kUnavailable, "broadcasts stopped arriving");
   return false;

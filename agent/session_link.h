@@ -47,7 +47,8 @@ class SessionLink final : public Component {
   void note_head(Revision head) { head_ = std::max(head_, head); }
   void reset_head(Revision head) { head_ = head; }
 
-  void send(MessagePtr message);
+  // For `repeat`, see SendUp.
+  void send(MessagePtr message, bool repeat = false);
   // Notifies the application of the link's state.
   void report(Link state, Code code, std::string text, bool current = false);
   void rejoin(Code code, std::string why);
@@ -65,7 +66,7 @@ class SessionLink final : public Component {
   // True if the message is a broadcast that was relayed over the request socket.
   [[nodiscard]] bool accept_relayed(const Message& message);
   void note_request_socket_alive() { heard_ = step_.now(); }
-  void note_broadcast_socket_alive() { channel_works_ = true; }
+  void note_broadcast_socket_alive() { channel_works_ = on_channel_; }
   // False if there is no session, or the broadcast shows that the coordinator has restarted.
   [[nodiscard]] bool accept_broadcast(StartId start, BroadcastNo number);
 
@@ -77,6 +78,8 @@ class SessionLink final : public Component {
   // Returns false if the session was given up.
   bool handle(const HeartbeatAck& ack);
   void handle(const ConnectionChanged& connection);
+  void handle(const SlowTransfer& transfer);
+  void handle(const NoSession& gone);
   void handle(const Fenced& fenced);
   void handle(const Malformed& malformed);
   // Returns false if a rate limit only postponed the request.
@@ -115,6 +118,7 @@ class SessionLink final : public Component {
   Revision head_;
   bool attached_ = false;
   bool relay_requested_ = false;  // in the latest session
+  bool on_channel_ = false;       // it has a broadcast socket
   bool channel_works_ = false;    // the broadcast socket delivered in that session
   BroadcastNo broadcast_;
   BroadcastNo broadcast_at_ack_;

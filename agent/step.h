@@ -41,6 +41,12 @@ class Step {
   }
   // Between half and one and a half times `millis` from now.
   [[nodiscard]] Instant in_about(std::int64_t millis);
+  // A transfer that takes long has made progress.
+  void note_transfer() { transfers_until_ = now() + kTransferSilence; }
+  // An answer that is due at `deadline` may be behind such a transfer, or be that transfer.
+  [[nodiscard]] Instant after_transfers(Instant deadline) const {
+    return std::max(deadline, transfers_until_);
+  }
   [[nodiscard]] Prng& random() { return random_; }
 
   // The wall clock, corrected if the coordinator found it too far ahead.
@@ -72,6 +78,8 @@ class Step {
   }
 
  private:
+  static constexpr Millis kTransferSilence{5'000};
+
   const AgentOptions options_;
   Prng random_;
   const Incarnation process_;
@@ -82,6 +90,7 @@ class Step {
   std::vector<Component*> components_;
   std::vector<DeliveryFilter*> filters_;
   Now now_;
+  Instant transfers_until_;
   Actions* actions_ = nullptr;
 };
 

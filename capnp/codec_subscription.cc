@@ -77,6 +77,8 @@ void write(wire::SubscriptionPoll::Builder to, const SubscriptionPoll& from) {
   if (from.options != DeliveryOptions{}) write_delivery(to.initOptions(), from.options);
   to.setTotalBytesPerSecond(from.total_bytes_per_second);
   to.setUpdateBytesMax(from.update_bytes_max);
+  if (!from.after.empty()) to.setAfter(text_of(from.after));
+  to.setBase(from.base.value());
 }
 
 SubscriptionPoll read(wire::SubscriptionPoll::Reader from) {
@@ -94,7 +96,9 @@ SubscriptionPoll read(wire::SubscriptionPoll::Reader from) {
                                 [](capnp::Text::Reader text) { return read_key(text).value(); }),
           .options = read_delivery(from.getOptions()),
           .total_bytes_per_second = from.getTotalBytesPerSecond(),
-          .update_bytes_max = from.getUpdateBytesMax()};
+          .update_bytes_max = from.getUpdateBytesMax(),
+          .after = from.hasAfter() ? read_key(from.getAfter()) : Key(),
+          .base = read_revision(from.getBase())};
 }
 
 void write(wire::SubscriptionUpdate::Builder to, const SubscriptionUpdate& from) {
@@ -112,6 +116,7 @@ void write(wire::SubscriptionUpdate::Builder to, const SubscriptionUpdate& from)
   write_list(from.applied, [&](unsigned size) { return to.initApplied(size); }, write);
   write_list(
       from.unchanged, [&](unsigned size) { return to.initUnchanged(size); }, write_unchanged);
+  to.setRemaining(from.remaining);
 }
 
 SubscriptionUpdate read(wire::SubscriptionUpdate::Reader from) {
@@ -127,7 +132,8 @@ SubscriptionUpdate read(wire::SubscriptionUpdate::Reader from) {
       .snapshot = from.getSnapshot(),
       .digest = from.getWithDigest() ? std::optional(read_hash(from.getDigest())) : std::nullopt,
       .applied = read_own(from.getApplied(), "applied", 2 * limits::kSessionIncarnations),
-      .unchanged = read_list(from.getUnchanged(), kStreamsMax, "streams", read_unchanged)};
+      .unchanged = read_list(from.getUnchanged(), kStreamsMax, "streams", read_unchanged),
+      .remaining = read_number(from.getRemaining(), "remaining bytes")};
 }
 
 }  // namespace waggle::codec

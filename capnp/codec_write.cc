@@ -6,6 +6,7 @@
 #include "capnp/parts.h"
 #include "protocol/compact_changes.h"
 #include "protocol/packed_mutations.h"
+#include "protocol/tree_keys.h"
 
 namespace waggle::codec {
 namespace {
@@ -145,6 +146,7 @@ void write(wire::DeltaRequest::Builder to, const DeltaRequest& from) {
   if (!from.prefix.empty()) to.setPrefix(text_of(from.prefix));
   to.setHolds(from.holds);
   to.setCompact(from.compact);
+  to.setMeasure(from.measure);
 }
 
 DeltaRequest read(wire::DeltaRequest::Reader from) {
@@ -155,8 +157,24 @@ DeltaRequest read(wire::DeltaRequest::Reader from) {
           .prefix = read_text(from.getPrefix(), "prefix", limits::kKeyBytes),
           .bytes_max = from.getBytesMax(),
           .holds = from.getHolds(),
-          .compact = from.getCompact()};
+          .compact = from.getCompact(),
+          .measure = from.getMeasure()};
 }
+
+namespace {
+
+bool prefers_compact(const DeltaChunk& chunk) {
+  constexpr std::size_t kSmallValueBytes = 256;
+  return chunk.compact && std::ranges::all_of(chunk.changes, [&](const Change& change) {
+           // An embedding gains nothing from the deltas and compression of the long form.
+           return !change.record || !change.record->value ||
+                  size_of(*change.record->value) < kSmallValueBytes ||
+                  tree::is_field(change.key, tree::Field::kVector) ||
+                  (chunk.compact_large && travels_whole(change));
+         });
+}
+
+}  // namespace
 
 void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setSession(from.session.value());
@@ -169,12 +187,14 @@ void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setComplete(from.complete);
   to.setReset(from.reset);
   write_text(to, from.text);
-  if (const auto compact = from.compact ? encode_compact(from.changes) : std::nullopt)
+  if (const auto compact = prefers_compact(from) ? encode_compact(from.changes) : std::nullopt)
     to.setCompactChanges(data_of(*compact));
   else
     write_list(from.changes, [&](unsigned size) { return to.initChanges(size); }, write);
   write_list(from.applied, [&](unsigned size) { return to.initApplied(size); }, write);
   to.setCompact(from.compact);
+  to.setCompactLarge(from.compact_large);
+  to.setRemaining(from.remaining);
 }
 
 DeltaChunk read(wire::DeltaChunk::Reader from) {
@@ -193,7 +213,9 @@ DeltaChunk read(wire::DeltaChunk::Reader from) {
                          : read_changes(from.getChanges()),
           // All that the coordinator remembers of the agent.
           .applied = read_own(from.getApplied(), "applied", 2 * limits::kSessionIncarnations),
-          .compact = from.getCompact()};
+          .compact = from.getCompact(),
+          .compact_large = from.getCompactLarge(),
+          .remaining = read_number(from.getRemaining(), "remaining bytes")};
 }
 
 }  // namespace waggle::codec

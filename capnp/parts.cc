@@ -479,6 +479,10 @@ Change read_delta(Key key, wire::Change::Delta::Reader from) {
 
 }  // namespace
 
+bool travels_whole(const Change& change) {
+  return !small_body(change);
+}
+
 void write(wire::Change::Builder to, const Change& change) {
   to.setKey(text_of(change.key));
   if (!change.record) {

@@ -270,6 +270,8 @@ void write(wire::Record::Builder to, const Record& record);
 // One that a commit made: no ephemeral one.
 [[nodiscard]] Record read_durable(wire::Record::Reader from);
 void write(wire::Change::Builder to, const Change& change);
+// True if neither a delta nor compression makes its value smaller. REQUIRES: it has a record.
+[[nodiscard]] bool travels_whole(const Change& change);
 // With `absent` a change without a record is accepted.
 enum class Absent : std::uint8_t { kRefused, kAccepted };
 [[nodiscard]] Change read(wire::Change::Reader from, Absent absent);

@@ -426,6 +426,7 @@ struct DeltaRequest {
   prefix @6 :Text;
   holds @7 :Bool;
   compact @8 :Bool;
+  measure @9 :Bool;
 }
 
 struct DeltaChunk {
@@ -443,6 +444,8 @@ struct DeltaChunk {
   applied @11 :List(OwnThrough);
   compact @12 :Bool;
   compactChanges @13 :Data;  # instead of `changes`; see protocol/compact_changes.h
+  compactLarge @14 :Bool;
+  remaining @15 :UInt64;
 }
 
 # ---- ephemeral keys ------------------------------------------------------------------------------
@@ -1032,6 +1035,8 @@ struct SubscriptionPoll {
   options @10 :DeliveryOptions;
   totalBytesPerSecond @11 :UInt64;
   updateBytesMax @12 :UInt32;
+  after @13 :Text;
+  base @14 :UInt64;
 }
 
 struct UnchangedStream {
@@ -1056,6 +1061,7 @@ struct SubscriptionUpdate {
   }
   applied @12 :List(OwnThrough);
   unchanged @13 :List(UnchangedStream);
+  remaining @14 :UInt64;
 }
 
 struct PresenceRequest {

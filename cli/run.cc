@@ -19,8 +19,10 @@
 namespace waggle::cli {
 
 ClientOptions client_options(const Config& config) {
-  return {config.coordinator, config.swarm,           config.timeout_millis,
-          config.key,         config.coordinator_key, config.group_keys};
+  ClientOptions options{config.coordinator, config.swarm,           config.timeout_millis,
+                        config.key,         config.coordinator_key, config.group_keys};
+  options.transfers = {!config.timeout_given, show_progress};
+  return options;
 }
 
 Result<std::unique_ptr<RequestClient>> dial(const Config& config) {

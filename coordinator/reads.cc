@@ -92,6 +92,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   chunk.session = session.id;
   chunk.request = request.request;
   chunk.compact = request.compact;
+  chunk.compact_large = (session.features & kFeatureSlowLinks) != 0;
   chunk.epoch = step_.epoch(session.swarm);
   if (swarm == nullptr) {
     step_.send_error(
@@ -115,8 +116,9 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   const std::size_t bytes_max = request.bytes_max == 0
                                     ? limits::kChunkBytes
                                     : std::min<std::size_t>(request.bytes_max, limits::kChunkBytes);
-  SwarmState::Scan scan = state.changed_since(since, request.prefix, bytes_max, request.holds,
-                                              swarm->filter.visible_to(*session.rights));
+  const SwarmState::Shown visible = swarm->filter.visible_to(*session.rights);
+  SwarmState::Scan scan =
+      state.changed_since(since, request.prefix, bytes_max, request.holds, visible);
   if (session.role == Role::kClient)
     if (Violation text = check_older_reader(session, scan.changes, false)) {
       limiter_.charge_reply(session, {}, scan.looked_at * kBytesPerItemScanned);
@@ -125,6 +127,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
     }
   chunk.to = scan.to;
   chunk.complete = scan.complete;
+  if (request.measure && !scan.complete) chunk.remaining = state.bytes_since(scan.to, visible);
   chunk.changes = std::move(scan.changes);
   step_.choose_packing(chunk.changes);
   if (chunk.complete) {

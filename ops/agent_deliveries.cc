@@ -170,6 +170,13 @@ void AgentExecutor::on(const StateChanged& changed) {
   emit(backlogged ? lagged_json(changed.from, changed.to) : changed_json(changed));
 }
 
+void AgentExecutor::on(const Progress& progress) {
+  last_transfer_ = Clock::now();
+  if (progress.expected == 0) return;
+  Json out = event_json("progress", {});
+  emit(out.set("bytes_done", progress.done).set("bytes_expected", progress.expected));
+}
+
 void AgentExecutor::on(const CaughtUp& caught_up) {
   mark_caught_up();
   if (auto call = call_results_.extract(caught_up.request))

@@ -351,6 +351,7 @@ Status AgentExecutor::start_call(RequestId id, Request request) {
     ClientOptions client{options_.coordinator, options_.swarm.value(),   timeout_millis_,
                          options_.key,         options_.coordinator_key, options_.group_keys};
     client.acts_for = options_.agent;
+    client.transfers = {measures_silence_, [this](auto, auto) { last_transfer_ = Clock::now(); }};
     worker_ = std::make_unique<ClientWorker>(std::move(client), [this] { wake(); });
   }
   FenceSource fences;

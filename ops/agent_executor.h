@@ -35,6 +35,7 @@ struct ClaimGained;
 struct ClaimLost;
 struct ClaimWaits;
 struct OfferSettled;
+struct Progress;
 struct RefusedListed;
 struct SyncDone;
 struct WriteSettled;
@@ -128,6 +129,10 @@ class AgentExecutor {
   [[nodiscard]] bool idle() const { return open_.empty() && scheduler_.recovered_writes() == 0; }
   // True while an open read, round, claim, query or task report has time left.
   [[nodiscard]] bool has_timed_request() const;
+  // Makes the timeout of direct calls start again whenever bytes have moved. Call it before any.
+  void measure_silence() { measures_silence_ = true; }
+  // The time since a long transfer last made progress. Thread-safe.
+  [[nodiscard]] Clock::duration silence() const { return Clock::now() - last_transfer_.load(); }
   // A "leave" operation arrived. The owner should wait for idle() and then call close().
   [[nodiscard]] bool leave_requested() const { return leave_.has_value(); }
   // Set if the agent stopped permanently: its store failed or the coordinator refused it.
@@ -200,6 +205,7 @@ class AgentExecutor {
   void on(const ReadDone& done);
   void on(const StateChanged& changed);
   void on(const CaughtUp& caught_up);
+  void on(const Progress& progress);
   void on(const LinkChanged& link);
   void on(const OfferSettled& settled);
   void on(const SyncDone& done);
@@ -233,6 +239,8 @@ class AgentExecutor {
   const AgentCallbacks callbacks_;
   const bool hosted_;
   const bool client_orders_calls_;
+  bool measures_silence_ = false;
+  std::atomic<Clock::time_point> last_transfer_{Clock::now() - std::chrono::days(1)};
   DeliveryQueue queue_;  // outlives the two threads that use it
   std::unique_ptr<AgentRuntime> runtime_;
   std::unique_ptr<CallRunner> worker_;

@@ -56,8 +56,9 @@ Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& optio
   if (!keys) return std::unexpected(keys.error());
   const Result<GroupKeysPtr> group_keys = read_group_keys(options.group_keys);
   if (!group_keys) return std::unexpected(group_keys.error());
-  auto client = RequestClient::dial(options.coordinator, SwarmId(options.swarm),
-                                    options.timeout_millis, *keys, options.acts_for);
+  auto client =
+      RequestClient::dial(options.coordinator, SwarmId(options.swarm), options.timeout_millis,
+                          *keys, options.acts_for, options.transfers);
   if (client) (*client)->seal_with(*group_keys);
   return client;
 }

@@ -35,6 +35,7 @@ struct ClientOptions {
   // If set, connect_client() uses this instead of `coordinator` and the keys.
   std::function<Result<std::unique_ptr<LocalPort>>(const SwarmId&)> open_port{};
   AgentId acts_for{};  // the agent whose direct calls these are
+  TransferOptions transfers{};
 };
 
 [[nodiscard]] Result<std::unique_ptr<RequestClient>> connect_client(const ClientOptions& options);

@@ -34,6 +34,6 @@ struct Alternatives<Delivery>
                       DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged,
                       WriteOverruled, ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested,
                       SubscriptionsListed, SubscriptionExpired, PresenceDelivery, RealtimeDelivery,
-                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed> {};
+                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed, Progress> {};
 
 }  // namespace waggle

@@ -12,12 +12,10 @@
 #include "crdt/extensions.h"
 #include "crdt/value_bytes.h"
 #include "protocol/shape.h"
-#include "protocol/tree_keys.h"
 
 namespace waggle {
 namespace {
 
-constexpr std::size_t kCompactValueBytes = 256;
 constexpr std::size_t kMaxCompactChanges = 4096;
 
 // Encodes each number as its difference from the one before, modulo 2^64.
@@ -43,11 +41,6 @@ struct CompactColumns {
   DifferenceCoder seq;
 };
 
-// An embedding gains nothing from the deltas and compression of the long form.
-std::size_t compact_value_limit(const Key& key) {
-  return tree::is_field(key, tree::Field::kVector) ? limits::kValueBytes : kCompactValueBytes;
-}
-
 bool fits_compact(const Change& change) {
   if (!change.record || change.delta) return false;
   const Record& record = *change.record;
@@ -56,8 +49,7 @@ bool fits_compact(const Change& change) {
   if (!record.value) return record.content == Hash128{};
   // Only the long form carries the fallback for older readers.
   if (decimal_total(*record.value)) return false;
-  return size_of(*record.value) < compact_value_limit(change.key) &&
-         record.content == content_hash(*record.value);
+  return record.content == content_hash(*record.value);
 }
 
 Writer read_compact_writer(ByteReader& in, std::vector<Writer>& known) {
@@ -70,14 +62,14 @@ Writer read_compact_writer(ByteReader& in, std::vector<Writer>& known) {
   return known[index];
 }
 
-void read_compact_value(ByteReader& in, const Key& key, Record& record) {
+void read_compact_value(ByteReader& in, Record& record) {
   const std::uint8_t number = in.u8();
   if (number == 0) return;
   const std::optional<ValueType> type = value_type_of(number);
   if (!type) return in.fail("unknown value type");
-  Result<Value> value = decode_value(*type, in.string(limits::kValueBytes));
+  Result<Value> value = decode_value(*type, in.string(limits::kFrameBytes));
   if (!value) return in.fail(value.error().text);
-  if (size_of(*value) >= compact_value_limit(key)) return in.fail("a value is too large");
+  if (const Status valid = check_value(*value); !valid) return in.fail(valid.error().text);
   record.content = content_hash(*value);
   record.value = *std::move(value);
 }
@@ -135,7 +127,7 @@ Result<std::vector<Change>> decode_compact(std::string_view bytes) {
     record->hlc = {columns.hlc.read(in, UINT64_MAX)};
     record->writer = read_compact_writer(in, writers);
     record->writer.seq = Seq(columns.seq.read(in));
-    read_compact_value(in, key, *record);
+    read_compact_value(in, *record);
     changes.push_back({std::move(key), std::move(record)});
   }
   return in.finish(std::move(changes));

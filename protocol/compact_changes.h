@@ -1,7 +1,7 @@
 #pragma once
 
-// A short encoding for a list of small changes, whose Cap'n Proto headers would outweigh their
-// values. In the encodings of base/bytes.h:
+// A short encoding for a list of changes, whose Cap'n Proto headers take over 200 bytes each.
+// In the encodings of base/bytes.h:
 //
 //   changes := count { key version time hlc writer seq type [value] }
 //   writer  := index, followed by agent and incarnation(8) at its first use
@@ -21,7 +21,7 @@ namespace waggle {
 // True if the record has nothing besides its value, content hash, version, times and writer.
 [[nodiscard]] bool is_bare(const Record& record);
 
-// Returns nothing unless every change has a small, bare record.
+// Returns nothing unless every change has a bare record.
 [[nodiscard]] std::optional<std::string> encode_compact(const std::vector<Change>& changes);
 // Fails with kRejected.
 [[nodiscard]] Result<std::vector<Change>> decode_compact(std::string_view bytes);

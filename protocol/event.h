@@ -102,10 +102,19 @@ struct JobDone {
 struct ConnectionChanged {
   bool up = false;
 };
+// At an agent: bytes have moved on a link that takes its time for them. The fields describe a
+// message of which only a part has arrived, and are zero if the bytes were the agent's own.
+struct SlowTransfer {
+  Millis receiving_for;
+  std::size_t received = 0;
+  std::size_t total = 0;
+  bool bulk = false;  // it is a chunk, a subscription's update or the result of a query
+};
 struct Tick {};  // time went on
-using Event = std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened,
-                           ChannelFailed, PeerLost, IdentityEnded, AccessChanged, SpaceChanged,
-                           Measured, Command, Tick, AncestorLoaded, JobDone, ConnectionChanged>;
+using Event =
+    std::variant<Received, BroadcastReceived, Malformed, Subscribed, ChannelOpened, ChannelFailed,
+                 PeerLost, IdentityEnded, AccessChanged, SpaceChanged, Measured, Command, Tick,
+                 AncestorLoaded, JobDone, ConnectionChanged, SlowTransfer>;
 
 // ---- actions -----------------------------------------------------------------------------------
 
@@ -151,6 +160,7 @@ struct SendUp {  // agent -> its coordinator
   static constexpr SendKind kKind{4};
   MessagePtr message;
   Packing compression = Packing::kNone;
+  bool repeat = false;  // in case it was lost; not sent while earlier messages are on their way
 };
 struct JoinChannel {  // agent: connect a new SUB, subscribe everything, then the nonce
   static constexpr SendKind kKind{5};

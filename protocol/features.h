@@ -46,6 +46,8 @@ inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 5
 inline constexpr std::uint64_t kFeatureBases = std::uint64_t{1} << 54;  // Entry::base
 // Only in a Hello, and not part of kFeatures: the agent's outbox is in a data directory.
 inline constexpr std::uint64_t kFeatureStoredOutbox = std::uint64_t{1} << 55;
+// Flow control (runtime/io/flow/), compact chunks with values of any size, and resumed batches.
+inline constexpr std::uint64_t kFeatureSlowLinks = std::uint64_t{1} << 56;
 // Set operations without elements, and edits that change nothing.
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;
 // StateResponse::handler_failed.
@@ -68,7 +70,7 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
 inline constexpr std::uint64_t kFeatures =
-    kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases;
+    kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases | kFeatureSlowLinks;
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
   return (features & kRequiredFeatures) == kRequiredFeatures;

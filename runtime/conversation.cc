@@ -30,6 +30,22 @@ Conversation::~Conversation() {
   if (session_) static_cast<void>(port_->send(Bye{session_}));
 }
 
+void Conversation::follow_transfers(TransferOptions options, Millis timeout) {
+  silence_max_ = options.timeout_measures_silence ? timeout : Millis{};
+  on_progress_ = std::move(options.on_progress);
+}
+
+bool Conversation::note_transfer(Instant& deadline) {
+  const std::optional<SlowTransfer> transfer = port_->take_transfer();
+  if (!transfer) return false;
+  if (measures_silence()) deadline = std::max(deadline, in(silence_max_.count));
+  if (on_progress_) {
+    on_progress_(transfer->received, transfer->total);
+    progress_reported_ = true;
+  }
+  return true;
+}
+
 Instant Conversation::in(std::int64_t millis) {
   return monotonic_now() + Millis{std::max<std::int64_t>(millis, 0)};
 }
@@ -75,6 +91,7 @@ bool Conversation::shut_out(const Error& error, Instant deadline) {
 Status Conversation::join(Instant deadline) {
   std::int64_t delay = kResendMillis;
   std::optional<Error> refused;
+  const Instant latest = deadline + silence_max_;
   while (true) {
     const Status sent = port_->send(hello_);
     if (!sent && sent.error().code == Code::kRejected) return sent;
@@ -84,7 +101,11 @@ Status Conversation::join(Instant deadline) {
       if (port_->closed())
         return failed(Code::kUnavailable, fmt::format("{} is shut down", port_->name()));
       if (stop_ && stop_()) return failed(Code::kUnavailable, "interrupted");
-      Result<MessagePtr> message = next(again);
+      Result<MessagePtr> message =
+          next(measures_silence() ? std::min(again, in(kStopMillis)) : again);
+      // The handshake takes several round trips.
+      if (measures_silence() && !refused && port_->busy())
+        deadline = std::clamp(in(silence_max_.count), deadline, latest);
       if (!message) {
         if (message.error().code == Code::kUnsupported || shut_out(message.error(), deadline))
           return std::unexpected(std::move(message.error()));
@@ -144,6 +165,12 @@ Conversation::Heard Conversation::heard_later(const Message& message, Asking& as
 }
 
 Status Conversation::ask(Asking& asking, Instant deadline) {
+  Status answered = repeat_until_answered(asking, deadline);
+  if (std::exchange(progress_reported_, false)) on_progress_(0, 0);
+  return answered;
+}
+
+Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
   if (ended_) return std::unexpected(*ended_);
   // One that was lost is asked again while there is time for its answer.
   const auto half_of_the_rest = [&] { return (deadline - monotonic_now()).count / 2; };
@@ -151,11 +178,14 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
   if (!asking.for_others)
     delay = std::max(delay, std::min(patience_after(answer_took_, {}).count, half_of_the_rest()));
   Instant waits_since = Instant::never();
-  SessionId asked_in;  // the session of the newest sending
+  bool was_transferring = false;  // so a new session may resume
+  SessionId asked_in;             // the session of the newest sending
   SessionId replaced;  // a session that had one sending without an answer when a later one came
   while (true) {
     if (!session_) {
       if (Status joined = join(deadline); !joined) return joined;
+      if (std::exchange(was_transferring, false))
+        deadline = std::max(deadline, in(silence_max_.count));
       waits_since = Instant::never();
     }
     // Sent without time for its answer, a write that is refused now would be unknown.
@@ -189,6 +219,12 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
         return std::unexpected(*ended_);
       if (!message) continue;
       if (*message == nullptr) {
+        if (note_transfer(deadline)) {
+          was_transferring = true;
+          delay = kResendMillis;
+          // A request that waits for others is repeated to keep its place.
+          if (!asking.for_others) again = std::min(deadline, in(kResendMillisMax));
+        }
         // Nothing is lost yet, and a first question has no earlier answer to go by.
         if (sent && port_->busy())
           again = std::max(again, std::min(spared_until, in(kResendMillis)));
@@ -203,6 +239,7 @@ Status Conversation::ask(Asking& asking, Instant deadline) {
           if (asking.unheard > 0) --asking.unheard;
         }
         if (gone->session != session_) continue;
+        if (was_transferring) deadline = std::max(deadline, in(silence_max_.count));
         session_ = {};
         if (asking.sendings == asking.answers + 1) --asking.sendings;
       } else if (const auto* refusal = get_if<Refused>(message->get())) {

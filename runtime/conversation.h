@@ -25,6 +25,7 @@
 #include "base/time.h"
 #include "protocol/messages/session.h"
 #include "runtime/message_port.h"
+#include "runtime/transfer_options.h"
 
 namespace waggle {
 
@@ -35,6 +36,10 @@ class Conversation {
   ~Conversation();  // says goodbye
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
+
+  // If the options say so, a deadline moves to `timeout` after the last progress.
+  void follow_transfers(TransferOptions options, Millis timeout);
+  [[nodiscard]] bool measures_silence() const { return silence_max_.count > 0; }
 
   // That long from now.
   [[nodiscard]] static Instant in(std::int64_t millis);
@@ -83,6 +88,9 @@ class Conversation {
   [[nodiscard]] std::string name() const { return port_->name(); }
 
  private:
+  [[nodiscard]] Status repeat_until_answered(Asking& asking, Instant deadline);
+  // True if bytes have moved slowly. It then extends the deadline, and reports the progress.
+  [[nodiscard]] bool note_transfer(Instant& deadline);
   [[nodiscard]] Result<MessagePtr> next(Instant until);
   // Of what the port says: the coordinator there does not let this client in, which is its end.
   [[nodiscard]] bool shut_out(const Error& error, Instant deadline);
@@ -90,6 +98,9 @@ class Conversation {
   std::unique_ptr<MessagePort> port_;
   const Hello hello_;
   std::function<bool()> stop_;
+  Millis silence_max_;  // 0: deadlines are fixed
+  std::function<void(std::size_t, std::size_t)> on_progress_;
+  bool progress_reported_ = false;
 
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said

@@ -36,9 +36,9 @@ class SocketPort final : public MessagePort {
   }
 
   [[nodiscard]] Status send(const Message& message) override {
-    const std::uint64_t before = transport_->counters().frames_out;
+    const std::uint64_t before = transport_->counters().dropped;
     transport_->send(SendUp{make_message(message)});
-    if (transport_->counters().frames_out > before) return {};
+    if (transport_->counters().dropped == before) return {};
     return failed(Code::kUnavailable, "not connected");
   }
 
@@ -57,9 +57,13 @@ class SocketPort final : public MessagePort {
     if (auto* received = std::get_if<Received>(&event)) return std::move(received->message);
     if (auto* malformed = std::get_if<Malformed>(&event))
       return std::unexpected(std::move(malformed->error));
+    if (const auto* transfer = std::get_if<SlowTransfer>(&event)) transfer_ = *transfer;
     return nullptr;
   }
 
+  [[nodiscard]] std::optional<SlowTransfer> take_transfer() override {
+    return std::exchange(transfer_, std::nullopt);
+  }
   [[nodiscard]] bool busy() const override { return transport_->busy(); }
   [[nodiscard]] bool closed() const override { return false; }
   [[nodiscard]] std::string name() const override { return name_; }
@@ -70,6 +74,7 @@ class SocketPort final : public MessagePort {
   std::unique_ptr<ZmqAgentTransport> transport_;
   std::optional<PollSet> poll_set_;
   std::deque<Event> arrived_;
+  std::optional<SlowTransfer> transfer_;
 };
 
 class InnerPort final : public MessagePort {

@@ -5,9 +5,11 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/status.h"
+#include "protocol/event.h"
 #include "protocol/message.h"
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/local_peers.h"
@@ -25,6 +27,8 @@ class MessagePort {
   [[nodiscard]] virtual Result<MessagePtr> receive(std::chrono::milliseconds timeout) = 0;
   // Something is on its way, in either direction, as far as that can be told.
   [[nodiscard]] virtual bool busy() const { return false; }
+  // The newest one since the last call. receive() returns null when there is one.
+  [[nodiscard]] virtual std::optional<SlowTransfer> take_transfer() { return std::nullopt; }
   // Nothing will ever come again.
   [[nodiscard]] virtual bool closed() const = 0;
   // For texts: "tcp://127.0.0.1:4600".

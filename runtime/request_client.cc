@@ -28,14 +28,12 @@ Hello RequestClient::Parts::hello(const AgentId& acts_for) {
   return hello;
 }
 
-Result<std::unique_ptr<RequestClient>> RequestClient::dial(const std::string& coordinator,
-                                                           const SwarmId& swarm,
-                                                           std::int64_t timeout_millis,
-                                                           const LinkKeysPtr& keys,
-                                                           const AgentId& acts_for) {
+Result<std::unique_ptr<RequestClient>> RequestClient::dial(
+    const std::string& coordinator, const SwarmId& swarm, std::int64_t timeout_millis,
+    const LinkKeysPtr& keys, const AgentId& acts_for, TransferOptions transfers) {
   Result<std::unique_ptr<MessagePort>> port = dial_port(coordinator, keys);
   if (!port) return std::unexpected(std::move(port.error()));
-  return over(std::move(*port), swarm, timeout_millis, acts_for);
+  return over(std::move(*port), swarm, timeout_millis, acts_for, std::move(transfers));
 }
 
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<LocalPort> port,
@@ -47,10 +45,12 @@ Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<Local
 Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<MessagePort> port,
                                                            const SwarmId& swarm,
                                                            std::int64_t timeout_millis,
-                                                           const AgentId& acts_for) {
+                                                           const AgentId& acts_for,
+                                                           TransferOptions transfers) {
   if (Status shape = check_swarm_id(swarm.value()); !shape)
     return std::unexpected(std::move(shape.error()));
   auto parts = std::make_unique<Parts>(std::move(port), swarm, acts_for);
+  parts->talk.follow_transfers(std::move(transfers), Millis{timeout_millis});
   const Instant began = monotonic_now();
   if (Status joined = parts->talk.join(Conversation::in(timeout_millis)); !joined)
     return std::unexpected(std::move(joined.error()));
@@ -58,7 +58,7 @@ Result<std::unique_ptr<RequestClient>> RequestClient::over(std::unique_ptr<Messa
   // answers. A later welcome may know of this client's own write, so a repetition that took its
   // head would look like a new write.
   parts->known = {parts->talk.welcome().epoch, parts->talk.welcome().head};
-  parts->joining_millis = (monotonic_now() - began).count;
+  if (!parts->talk.measures_silence()) parts->joining_millis = (monotonic_now() - began).count;
   return std::unique_ptr<RequestClient>(new RequestClient(std::move(parts)));
 }
 

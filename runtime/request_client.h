@@ -9,7 +9,8 @@
 // outcome is `unknown` (kTimeout with that text), never "failed".
 //
 // Who dials and asks has one time for both: what connecting took is taken off the time of the first
-// question, all but a last moment and the time of a round.
+// question, all but a last moment and the time of a round. A timeout that measures silence starts
+// again instead.
 //
 // A coordinator that ends this client, since its key is no longer authorized, ends each question
 // with kDenied from then on.
@@ -29,6 +30,7 @@
 #include "runtime/io/keys/keys.h"
 #include "runtime/io/local_peers.h"
 #include "runtime/sealing.h"
+#include "runtime/transfer_options.h"
 
 namespace waggle {
 
@@ -52,11 +54,9 @@ class RequestClient {
   // nobody answers within the time (the text names the endpoint and what to try), kUnsupported for
   // another protocol version, kDenied when the coordinator does not let this key in, or any without
   // one. The client acts under the name `acts_for`, if its key allows that.
-  [[nodiscard]] static Result<std::unique_ptr<RequestClient>> dial(const std::string& coordinator,
-                                                                   const SwarmId& swarm,
-                                                                   std::int64_t timeout_millis,
-                                                                   const LinkKeysPtr& keys = {},
-                                                                   const AgentId& acts_for = {});
+  [[nodiscard]] static Result<std::unique_ptr<RequestClient>> dial(
+      const std::string& coordinator, const SwarmId& swarm, std::int64_t timeout_millis,
+      const LinkKeysPtr& keys = {}, const AgentId& acts_for = {}, TransferOptions transfers = {});
   // Within the coordinator's process.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(std::unique_ptr<LocalPort> port,
                                                                    const SwarmId& swarm,
@@ -64,7 +64,7 @@ class RequestClient {
   // Over any port; for tests that lose messages.
   [[nodiscard]] static Result<std::unique_ptr<RequestClient>> over(
       std::unique_ptr<MessagePort> port, const SwarmId& swarm, std::int64_t timeout_millis,
-      const AgentId& acts_for = {});
+      const AgentId& acts_for = {}, TransferOptions transfers = {});
   ~RequestClient();
   RequestClient(const RequestClient&) = delete;
   RequestClient& operator=(const RequestClient&) = delete;

@@ -30,7 +30,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   if (since.revision.value() > limits::kNumberMax)
     return failed(Code::kRejected, fmt::format("revision {} is too large", since.revision.value()));
   Parts& p = *parts_;
-  const Instant deadline = p.until(timeout_millis);
+  Instant deadline = p.until(timeout_millis);
   Delta delta;
   delta.from = since;
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
@@ -47,6 +47,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     request.compact = true;
     const auto answer = p.exchange<DeltaChunk>(std::move(request), deadline, "the delta request");
     if (!answer) return std::unexpected(answer.error());
+    if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
     const DeltaChunk& chunk = *answer;
     const bool moved_on = at.revision && chunk.epoch != at.epoch && !latest.empty();
     if (chunk.reset || moved_on) {

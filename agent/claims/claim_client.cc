@@ -389,7 +389,7 @@ void ClaimClient::refuse(const Call& call, Code code, Reason reason, std::string
 // While connected, a holder's request waits for its earlier writes however long they take.
 Instant ClaimClient::deadline(const Call& call) const {
   if (call.started || (!call.takes() && link_.attached())) return Instant::never();
-  return call.waits ? call.wait_until : call.wait_until + kClaimTurnTime;
+  return call.waits ? call.wait_until : step_.after_transfers(call.wait_until + kClaimTurnTime);
 }
 
 Instant ClaimClient::next_wake() const {

@@ -125,9 +125,10 @@ void EphemeralCopy::apply_held(std::vector<Change>& changed) {
 
 void EphemeralCopy::on_state(const EphemeralState& state, RequestId request,
                              std::vector<Change>& changed) {
-  if (!behind_ || state.request != request || (state.piece != 0 && state.piece != next_piece_))
-    return;
+  const bool continues = state.piece == next_piece_ && state.at == staged_at_;
+  if (!behind_ || state.request != request || (state.piece != 0 && !continues)) return;
   if (state.piece == 0) staged_.clear();
+  staged_at_ = state.at;
   next_piece_ = state.piece + 1;
   for (const Change& change : state.changes)
     if (change.record->live()) staged_.insert_or_assign(change.key, change.record);

@@ -120,6 +120,7 @@ class EphemeralCopy {
   std::size_t held_bytes_ = 0;
   std::map<Key, RecordPtr> staged_;
   std::uint32_t next_piece_ = 0;
+  Revision staged_at_;  // each answer to a repeated request has its own pieces
 
   std::map<Key, Own> own_;
   std::size_t own_bytes_ = 0;

@@ -41,7 +41,8 @@ void EphemeralService::finish() {
   if (!link_.attached()) return;
   if (copy_.behind() && fetch_timeout_ == Instant::never()) {
     step_.count("ephemeral_states");
-    fetch_request_ = step_.random().id<RequestId>();
+    // A repeated request keeps its id, so either reply will do.
+    if (!fetch_request_) fetch_request_ = step_.random().id<RequestId>();
     fetch_timeout_ = step_.in_about(kEphemeralResendMillis);
     link_.send(make_message(EphemeralRequest{link_.session(), fetch_request_}));
   }
@@ -75,9 +76,13 @@ void EphemeralService::handle(const EphemeralResult& result) {
 }
 
 void EphemeralService::handle(const EphemeralState& state) {
+  if (state.request != fetch_request_) return;
   std::vector<Change> changed;
   copy_.on_state(state, fetch_request_, changed);
-  if (!copy_.behind() || state.last) fetch_timeout_ = Instant::never();
+  if (!copy_.behind() || state.last) {
+    fetch_timeout_ = Instant::never();
+    fetch_request_ = {};
+  }
   report(std::move(changed));
 }
 
@@ -102,6 +107,7 @@ void EphemeralService::on_attached(const Attached& attached) {
 
 void EphemeralService::on_session_lost() {
   copy_.lose_link();
+  fetch_request_ = {};
   fetch_timeout_ = Instant::never();
   resend_at_ = Instant::never();
 }
@@ -122,6 +128,7 @@ Instant EphemeralService::next_wake() const {
 
 void EphemeralService::tick() {
   if (!link_.attached()) return;
+  fetch_timeout_ = step_.after_transfers(fetch_timeout_);
   // finish() repeats the request if keys are still missing.
   if (step_.now() >= fetch_timeout_) fetch_timeout_ = Instant::never();
   if (step_.now() < resend_at_) return;

@@ -1,5 +1,6 @@
 #include "agent/following/follower.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -8,6 +9,11 @@
 #include "protocol/actor.h"
 
 namespace waggle::agent_core {
+namespace {
+
+constexpr Millis kProgressInterval{1'000};
+
+}  // namespace
 
 Follower::Follower(const Parts& parts, std::uint64_t stored_view)
     : step_(parts.step),
@@ -38,6 +44,28 @@ void Follower::on_welcome(const Welcome& welcome) {
   // A welcome may arrive late. Only a restarted coordinator can have lost what it published.
   rolled_back_ =
       same_epoch() && replica_.cursor().revision > welcome.head && welcome.start != moved_in_;
+  const std::tuple source(welcome.start, welcome.epoch, welcome.view);
+  if (std::exchange(source_, source) != source) drop_unfinished();
+}
+
+void Follower::note_catch_up_begun() {
+  answerable_ = catch_ups_.size();
+  catch_up_began_ = step_.now();
+}
+
+void Follower::note_partial_catch_up() {
+  if (step_.now() - catch_up_began_ >= kProgressInterval)
+    note_progress({.receiving_for = {}, .bulk = true});
+}
+
+void Follower::note_progress(const SlowTransfer& transfer) {
+  step_.note_transfer();
+  if (step_.now() < next_progress_) return;
+  next_progress_ = step_.now() + kProgressInterval;
+  const std::optional<Progress> whole = progress();
+  if (!whole || !transfer.bulk) return step_.deliver(Progress{});
+  step_.deliver(Progress{whole->done + transfer.received,
+                         std::max(whole->expected, whole->done + transfer.total)});
 }
 
 void Follower::on_ended(const Error& error) {

@@ -8,12 +8,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <tuple>
 #include <vector>
 
 #include "agent/ephemeral/ephemeral_copy.h"
 #include "agent/following/replica.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
+#include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
 #include "protocol/calls/writes.h"
@@ -96,6 +98,8 @@ class Follower : public Component {
   virtual void handle_update(const MessagePtr& /*update*/) {}
   virtual void handle(const DeltaChunk& /*chunk*/) { step_.count("ignored_old_chunk"); }
   virtual void handle(const SubscriptionUpdate& /*update*/) {}
+  // Bytes have moved. Reports the progress if a catch-up is running.
+  void note_progress(const SlowTransfer& transfer);
   // Compares the replica with the digest of a heartbeat.
   virtual void verify(Revision /*head*/, const Hash128& /*digest*/) {}
   // Runs at the end of a group of steps, before the other components finish.
@@ -112,11 +116,17 @@ class Follower : public Component {
   virtual void on_catch_up_requested() {}
   // Keys that the replica already held are about to be replaced by a snapshot.
   virtual void on_reload() {}
+  // The coordinator's state may not continue what a catch-up has fetched in an earlier session.
+  virtual void drop_unfinished() = 0;
+  // Of what has arrived in whole messages. Empty unless a catch-up is running.
+  [[nodiscard]] virtual std::optional<Progress> progress() const = 0;
+  // A message has arrived that is not the last of its catch-up.
+  void note_partial_catch_up();
   // True if the replica fetches changes only when a sync or a waiting caller needs them.
   [[nodiscard]] bool in_interval_mode() const { return step_.options().interval.has_value(); }
   [[nodiscard]] std::size_t catch_up_requests() const { return catch_ups_.size(); }
   // The catch-up that begins now answers the requests made so far.
-  void note_catch_up_begun() { answerable_ = catch_ups_.size(); }
+  void note_catch_up_begun();
   void report_caught_up(CaughtUp caught_up);
 
   [[nodiscard]] bool rolled_back() const { return rolled_back_; }
@@ -146,6 +156,9 @@ class Follower : public Component {
   StartId moved_in_;          // the coordinator process that last moved the cursor
   std::vector<RequestId> catch_ups_;
   std::size_t answerable_ = 0;
+  std::tuple<StartId, Epoch, std::uint64_t> source_;  // of the last welcome, with its view
+  Instant catch_up_began_;
+  Instant next_progress_;
 };
 
 }  // namespace waggle::agent_core

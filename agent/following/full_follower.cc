@@ -232,6 +232,7 @@ void FullFollower::apply_buffered() {
 // ---- pulls -------------------------------------------------------------------------------------
 
 void FullFollower::begin_session(bool current) {
+  if (current) interrupted_.reset();
   if (current && catch_up_requests() == 0) return reach(awaited_, 0);
   if (pull_) return;
   if (rolled_back()) step_.count("coordinator_rolled_back");
@@ -239,6 +240,7 @@ void FullFollower::begin_session(bool current) {
 }
 
 void FullFollower::on_session_lost() {
+  if (pull_ && pull_->chunks > 0) interrupted_ = std::move(pull_);
   pull_.reset();
   awaited_ = {};
   pull_at_ = Instant::never();
@@ -265,19 +267,23 @@ void FullFollower::begin_pull(bool snapshot) {
   pull_at_ = Instant::never();
   note_catch_up_begun();
   Pull pull;
-  pull.request = step_.random().id<RequestId>();
   pull.snapshot = std::exchange(needs_snapshot_, false) || snapshot || !replica_.holds_state() ||
                   !same_view() || incomplete();
   pull.accepts_deltas = !std::exchange(needs_whole_records_, false);
   pull.from = replica_.cursor();
-  pull.awaited = awaited_;
-  pull.asked = step_.now();
   if (pull.snapshot) {
     pull.base = link_.head();
   } else {
     pull.since = replica_.cursor().revision;
   }
-  step_.count(pull.snapshot ? "snapshots" : "deltas");
+  std::optional<Pull> earlier = std::exchange(interrupted_, std::nullopt);
+  const bool resumes = earlier && earlier->from == pull.from && pull.accepts_deltas &&
+                       (earlier->snapshot || !pull.snapshot);
+  step_.count(resumes ? "pulls_resumed" : pull.snapshot ? "snapshots" : "deltas");
+  if (resumes) pull = *std::move(earlier);
+  pull.request = step_.random().id<RequestId>();
+  pull.awaited = awaited_;
+  pull.asked = step_.now();
   pull_ = std::move(pull);
   request_chunk();
 }
@@ -295,6 +301,8 @@ void FullFollower::request_chunk() {
   request.bytes_max = step_.options().chunk_bytes;
   request.holds = pull_->accepts_deltas;
   request.compact = true;
+  // The estimate costs a scan, so it is renewed only once half of it has arrived.
+  request.measure = pull_->bytes >= pull_->measure_at;
   link_.send(make_message(request));
 }
 
@@ -316,6 +324,7 @@ void FullFollower::handle(const DeltaChunk& chunk) {
     return step_.count("ignored_odd_chunk");
   if (!stage(chunk)) return begin_pull(pull_->snapshot);
   if (chunk.complete) return complete_pull(chunk);
+  note_partial_catch_up();
   if (pull_->chunks > kBehindChunks && pull_->since >= pull_->base && !pull_->reported_behind) {
     pull_->reported_behind = true;
     link_.report(Link::kBehind, Code::kOverloaded,
@@ -350,7 +359,16 @@ bool FullFollower::stage(const DeltaChunk& chunk) {
     }
   }
   pull_->since = chunk.to;
+  if (chunk.remaining > 0) {
+    pull_->bytes_expected = pull_->bytes + chunk.remaining;
+    pull_->measure_at = pull_->bytes + chunk.remaining / 2;
+  }
   return true;
+}
+
+std::optional<Progress> FullFollower::progress() const {
+  if (!pull_) return std::nullopt;
+  return Progress{pull_->bytes, pull_->bytes_expected};
 }
 
 RecordPtr FullFollower::staged_or_held(const Key& key) const {

@@ -50,6 +50,8 @@ class FullFollower : public Follower {
     return !incomplete() && replica_.cursor().revision >= revision;
   }
   void on_catch_up_requested() override;
+  void drop_unfinished() override { interrupted_.reset(); }
+  [[nodiscard]] std::optional<Progress> progress() const override;
   [[nodiscard]] bool pulling() const { return pull_.has_value(); }
   [[nodiscard]] std::uint64_t chunks_pulled() const { return pull_ ? pull_->chunks : 0; }
   // Fetches a delta, or a snapshot if one is requested or needed.
@@ -67,6 +69,8 @@ class FullFollower : public Follower {
     std::map<Key, RecordPtr> staged;
     std::uint64_t changes = 0;
     std::uint64_t bytes = 0;
+    std::uint64_t bytes_expected = 0;
+    std::uint64_t measure_at = 0;  // in `bytes`
     std::uint64_t chunks = 0;
     Instant asked;  // when the current chunk was first requested
     Instant resend_at;
@@ -94,6 +98,7 @@ class FullFollower : public Follower {
 
   std::uint64_t held_scope_;  // see ReplicaCursorRow::scope
   std::optional<Pull> pull_;
+  std::optional<Pull> interrupted_;  // by the loss of its session
   Instant pull_at_ = Instant::never();
   Revision awaited_;                  // see reach()
   bool needs_whole_records_ = false;  // in the next pull

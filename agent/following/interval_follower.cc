@@ -53,9 +53,9 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
   // Returns false if there was nothing to do.
   bool advance_schedule() {
     using Action = IntervalSchedule::Action;
-    const Action action =
-        schedule_.advance({step_.now(), link_.attached(), Kind::pulling(), outbox_.unanswered(),
-                           Kind::catch_up_requests(), Kind::chunks_pulled()});
+    const Action action = schedule_.advance({step_.now(), link_.attached(), Kind::pulling(),
+                                             outbox_.unanswered(), Kind::catch_up_requests(),
+                                             Kind::chunks_pulled(), step_.after_transfers({})});
     if (action == Action::kPush) {
       step_.count("interval_syncs");
       push_begun_ = true;

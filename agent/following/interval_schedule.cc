@@ -34,6 +34,7 @@ IntervalSchedule::Action IntervalSchedule::advance(const Situation& agent) {
       agent.catch_ups > 0)
     request();
   if (reconnected || agent.chunks > before.chunks) extend_deadline(agent.now);
+  deadline_ = std::max(deadline_, agent.transfers_until);
   if (agent.unanswered == 0) {
     flush_at_ = Instant::never();
     to_push_ = 0;

@@ -24,9 +24,10 @@ class IntervalSchedule {
     Instant now;
     bool attached = false;
     bool pulling = false;
-    std::size_t unanswered = 0;  // writes
-    std::size_t catch_ups = 0;   // that the application waits for
-    std::uint64_t chunks = 0;    // received by the current pull
+    std::size_t unanswered = 0;    // writes
+    std::size_t catch_ups = 0;     // that the application waits for
+    std::uint64_t chunks = 0;      // received by the current pull
+    Instant transfers_until = {};  // see Step::after_transfers()
   };
   enum class Action : std::uint8_t { kNone, kPush, kPull, kReconcile };
 

@@ -118,7 +118,8 @@ void PartialFollower::tick() {
 // ---- polls and batches -------------------------------------------------------------------------
 
 void PartialFollower::begin_session(bool /*current*/) {
-  subscriptions_.begin_session(!same_epoch() || rolled_back() || !same_view());
+  const bool resume = std::exchange(may_resume_, true) && link_.supports(kFeatureSlowLinks);
+  subscriptions_.begin_session(!same_epoch() || rolled_back() || !same_view(), resume);
   begin_catch_up();
 }
 
@@ -126,6 +127,12 @@ void PartialFollower::handle(const SubscriptionUpdate& update) {
   if (!link_.attached()) return;
   ++updates_received_;
   subscriptions_.on_update(update, step_.now());
+  if (!update.last && progress()) note_partial_catch_up();
+}
+
+std::optional<Progress> PartialFollower::progress() const {
+  if (!catch_up_poll_ && subscriptions_.all_loaded()) return std::nullopt;
+  return subscriptions_.progress();
 }
 
 void PartialFollower::begin_pull(bool snapshot) {

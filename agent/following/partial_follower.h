@@ -58,6 +58,8 @@ class PartialFollower : public Follower {
   }
 
  protected:
+  void drop_unfinished() override { may_resume_ = false; }
+  [[nodiscard]] std::optional<Progress> progress() const override;
   [[nodiscard]] bool pulling() const { return link_.attached() && catch_up_poll_; }
   [[nodiscard]] std::uint64_t chunks_pulled() const { return updates_received_; }
   // Fetches the changes of every subscription, or loads them all again.
@@ -92,6 +94,7 @@ class PartialFollower : public Follower {
   RequestId catch_up_poll_;            // 0: no catch-up is running
   CaughtUp catch_up_;
   std::uint64_t updates_received_ = 0;
+  bool may_resume_ = false;  // the batches of the previous session
 };
 
 }  // namespace waggle::agent_core

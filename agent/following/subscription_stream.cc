@@ -1,6 +1,8 @@
 #include "agent/following/subscription_stream.h"
 
 #include <algorithm>
+#include <map>
+#include <tuple>
 
 #include "base/glob.h"
 #include "base/patience.h"
@@ -15,6 +17,18 @@ bool any_pattern_covers(const std::vector<std::string>& patterns, const std::str
   return !glob.empty() && std::ranges::any_of(patterns, [&](const std::string& pattern) {
     return glob_covers(pattern, glob);
   });
+}
+
+// Keeps the last change of each key.
+std::vector<Change> without_repeats(std::vector<Change> changes) {
+  std::map<std::pair<bool, Key>, Change> latest;
+  for (Change& change : changes) {
+    std::pair name(change.record->ephemeral, change.key);
+    latest.insert_or_assign(std::move(name), std::move(change));
+  }
+  changes.clear();
+  for (auto& [name, change] : latest) changes.push_back(std::move(change));
+  return changes;
 }
 
 }  // namespace
@@ -67,6 +81,25 @@ void SubscriptionStream::open(std::uint64_t id, bool snapshot) {
   if (!snapshot) exchange_.since = cursor_.value_or(Revision());
 }
 
+bool SubscriptionStream::resume(std::uint64_t id, bool snapshot) {
+  Exchange cut = std::exchange(exchange_, {});
+  std::vector<Change>& staged = cut.batch.changes;
+  // A new stream begins with all ephemeral keys.
+  std::erase_if(staged, [](const Change& change) { return change.record->ephemeral; });
+  const Revision base = cut.batch.snapshot ? cut.batch.at : cut.base;
+  if (staged.empty() || (snapshot && !base)) return false;
+  const Change& last = *std::ranges::max_element(staged, {}, [](const Change& change) {
+    return std::tie(change.record->version, change.key);
+  });
+  exchange_.id = id;
+  exchange_.since = Revision(last.record->version.value() - 1);
+  exchange_.after = last.key;
+  exchange_.base = base;
+  exchange_.progress = cut.progress;
+  exchange_.batch.changes = std::move(staged);
+  return true;
+}
+
 bool SubscriptionStream::await_revision(Revision revision) {
   if (cursor_ && *cursor_ >= revision) return true;
   eager_ = true;
@@ -112,6 +145,8 @@ std::optional<SubscriptionPoll> SubscriptionStream::next_poll(RequestId number,
   exchange_.last_was_retry = poll.retry;
   if (poll.received == 0) {
     poll.since = exchange_.since;
+    poll.after = exchange_.after;
+    poll.base = exchange_.base;
     poll.patterns = subscription_.patterns;
     poll.options = subscription_.options;
   }
@@ -142,10 +177,27 @@ void SubscriptionStream::on_update(const SubscriptionUpdate& update, Instant now
   }
   exchange_.retry_at = Instant::never();
   exchange_.last_was_refused = false;
+  stage(update);
+}
+
+void SubscriptionStream::stage(const SubscriptionUpdate& update) {
   std::vector<Change> changes = std::move(exchange_.batch.changes);
+  const bool resumed = !exchange_.after.empty();
+  // The coordinator no longer knows all that has changed since the batch was cut short.
+  if (resumed && update.snapshot) {
+    changes.clear();
+    exchange_.progress = {};
+  }
   changes.insert(changes.end(), update.changes.begin(), update.changes.end());
-  if (update.last) exchange_.batch = update;
-  exchange_.batch.changes = std::move(changes);
+  for (const Change& change : update.changes) exchange_.progress.done += wire_size(change);
+  exchange_.progress.expected = exchange_.progress.done + update.remaining;
+  exchange_.batch = update;
+  exchange_.batch.changes =
+      resumed && update.last ? without_repeats(std::move(changes)) : std::move(changes);
+  if (!update.last && !update.snapshot) return;
+  if (exchange_.base) exchange_.batch.snapshot = true;
+  exchange_.after = {};
+  exchange_.base = {};
 }
 
 void SubscriptionStream::finish_batch() {
@@ -153,6 +205,7 @@ void SubscriptionStream::finish_batch() {
   cursor_ = std::max(cursor_.value_or(Revision()), done.at);
   exchange_.ephemeral_cursor = done.ephemeral_at;
   exchange_.live = true;
+  exchange_.progress = {};
   inherited_.clear();
   eager_ = false;
   confirmed_poll_ = std::max(confirmed_poll_, done.poll);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "protocol/calls/link.h"
 #include "protocol/messages/subscriptions.h"
 #include "protocol/subscription.h"
 
@@ -38,6 +39,9 @@ class SubscriptionStream {
 
   // Starts over under a new id, from the cursor or from a snapshot.
   void open(std::uint64_t id, bool snapshot);
+  // Like open(), but asks only for the rest of an unfinished batch. False if there is none.
+  [[nodiscard]] bool resume(std::uint64_t id, bool snapshot);
+  [[nodiscard]] const Progress& progress() const { return exchange_.progress; }
   void forget_cursor();
 
   // Takes over the keys shared with a stream that has ended, so that they stay readable at that
@@ -82,6 +86,9 @@ class SubscriptionStream {
   struct Exchange {
     std::uint64_t id = 0;
     Revision since;
+    Key after;  // these two: see SubscriptionPoll
+    Revision base;
+    Progress progress;  // of the batch
     bool live = false;
     std::uint64_t received = 0;
     Revision ephemeral_cursor;
@@ -101,6 +108,7 @@ class SubscriptionStream {
     Revision revision;
   };
 
+  void stage(const SubscriptionUpdate& update);
   template <typename Matches>
   [[nodiscard]] std::optional<Revision> cursor_where(Matches matches) const;
 

@@ -242,9 +242,23 @@ void Subscriptions::reach(Revision revision) {
   for (auto& [name, stream] : streams_) stream.reach(revision);
 }
 
-void Subscriptions::begin_session(bool snapshot) {
+void Subscriptions::begin_session(bool snapshot, bool resume) {
   joining_ = true;
-  for (auto& [name, stream] : streams_) stream.open(++last_stream_, snapshot);
+  for (auto& [name, stream] : streams_) {
+    ++last_stream_;
+    // The coordinator tells a lost claim only to a stream on which it has sent the claim.
+    const bool resumed = resume && name != kClaimStream && stream.resume(last_stream_, snapshot);
+    if (!resumed) stream.open(last_stream_, snapshot);
+  }
+}
+
+Progress Subscriptions::progress() const {
+  Progress all;
+  for (const auto& [name, stream] : streams_) {
+    all.done += stream.progress().done;
+    all.expected += stream.progress().expected;
+  }
+  return all;
 }
 
 void Subscriptions::forget_cursors() {

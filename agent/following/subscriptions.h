@@ -67,7 +67,9 @@ class Subscriptions {
 
   // Reopens all streams. Their first batches are applied together, because they may belong to a
   // different history than the replica.
-  void begin_session(bool snapshot);
+  void begin_session(bool snapshot, bool resume = false);
+  // Of the batches that have not been applied.
+  [[nodiscard]] Progress progress() const;
   void forget_cursors();
   void reload(SubscriptionStream& stream) { stream.open(++last_stream_, true); }
   [[nodiscard]] std::vector<SubscriptionPoll> take_polls(const PollTiming& timing);

@@ -3,6 +3,7 @@
 // The presence part of an agent. Calls run in the order in which they were made. One request is in
 // flight at a time, and the calls of one kind that accumulate meanwhile go together in the next.
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <optional>
@@ -28,6 +29,8 @@ class Client {
   bool on_error(const ErrorReply& error, Instant now, Actions& actions);
   // Sends what is due. `session` is 0 while the agent is not connected.
   void flush(SessionId session, Instant now, Actions& actions);
+  // No call times out before then.
+  void time_out_after(Instant at) { timeout_at_ = std::max(timeout_at_, at); }
   // Fails every call that has no response yet.
   void fail_all(const Error& error, Instant now, Actions& actions);
   [[nodiscard]] Instant next_wake() const;

@@ -39,6 +39,7 @@ class PresenceService final : public Service {
       client_->fail_all({Code::kUnavailable, "the agent has left the swarm"}, step_.now(),
                         step_.actions());
     } else {
+      client_->time_out_after(step_.after_transfers({}));
       client_->flush(link_.session(), step_.now(), step_.actions());
     }
   }

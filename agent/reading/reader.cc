@@ -112,6 +112,8 @@ Instant Reader::next_wake() const {
 }
 
 void Reader::tick() {
+  for (WaitingRead& read : waiting_)
+    if (read.command.awaits_transfers) read.deadline = step_.after_transfers(read.deadline);
   std::erase_if(waiting_, [this](const WaitingRead& read) {
     if (step_.now() < read.deadline) return false;
     step_.fail(read.command.request, {Code::kTimeout, why_waiting(read.command)});

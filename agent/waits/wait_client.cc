@@ -94,7 +94,7 @@ bool WaitClient::awaits_write(Wait& wait) const {
 
 Instant WaitClient::deadline(const Wait& wait) const {
   if (link_.state() == Link::kLost) return wait.progress.until();
-  return wait.progress.until() + kAwaitAnswerTime;
+  return step_.after_transfers(wait.progress.until() + kAwaitAnswerTime);
 }
 
 Instant WaitClient::next_wake() const {

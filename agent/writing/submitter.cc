@@ -88,6 +88,7 @@ void Submitter::on_welcome(const Welcome& welcome) {
 
 void Submitter::tick() {
   rebuilder_.doubts().enforce_limits();
+  if (!window_closed_) resend_at_ = step_.after_transfers(resend_at_);
   if (step_.now() < resend_at_) return;
   resend_at_ = Instant::never();
   window_closed_ = false;
@@ -126,7 +127,7 @@ void Submitter::submit() {
   // was lost, the coordinator reports a gap.
   if (std::exchange(timed_out_, false) && sent_ > before) {
     const std::vector<Pending*> batch = outbox_.to_send(before, in_flight(), limits::kSubmitBytes);
-    send_batch(batch);
+    send_batch(batch, /*repeat=*/true);
     if (!batch.empty()) probe_after_ = outbox_.place_of(*batch.back());
   } else if (probe_after_ && before >= *probe_after_) {
     probe_after_.reset();
@@ -149,10 +150,10 @@ void Submitter::submit() {
 // each lost batch at the end would wait for its own timeout, and each timeout is longer.
 void Submitter::probe_for_gap() {
   Pending* const last = outbox_.find(outbox_.first_unanswered()->mutation.incarnation, sent_.seq);
-  if (last != nullptr && !last->answered) send_batch({last});
+  if (last != nullptr && !last->answered) send_batch({last}, /*repeat=*/true);
 }
 
-void Submitter::send_batch(const std::vector<Pending*>& batch) {
+void Submitter::send_batch(const std::vector<Pending*>& batch, bool repeat) {
   Submit submit;
   submit.session = link_.session();
   submit.epoch = link_.epoch();
@@ -167,7 +168,7 @@ void Submitter::send_batch(const std::vector<Pending*>& batch) {
     submit.mutations.push_back(outgoing(*pending));
   }
   step_.count("submits");
-  link_.send(make_message(std::move(submit)));
+  link_.send(make_message(std::move(submit)), repeat);
 }
 
 Mutation Submitter::outgoing(const Pending& pending) {

@@ -67,7 +67,7 @@ class Submitter final : public Component {
   };
 
   void probe_for_gap();
-  void send_batch(const std::vector<Pending*>& batch);
+  void send_batch(const std::vector<Pending*>& batch, bool repeat = false);
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
   [[nodiscard]] static bool counts_as_committed(const Pending& pending, const Outcome& outcome);

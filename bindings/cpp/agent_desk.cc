@@ -319,6 +319,9 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_offer) events_.on_offer(to_settlement(*offer));
   } else if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
     if (events_.on_caught_up) events_.on_caught_up(to_report(*caught_up));
+  } else if (const auto* progress = get_if<Progress>(&delivery)) {
+    if (events_.on_progress && progress->expected > 0)
+      events_.on_progress({progress->done, progress->expected});
   } else if (const auto* claim_lost = get_if<ClaimLost>(&delivery)) {
     running_tasks_.note_loss(claim_lost->token.value(), claim_lost->text);
     if (events_.on_claim_lost)

@@ -222,7 +222,8 @@ class Parser {
     app_.add_option("--swarm", line_.swarm, "Swarm name [WAGGLE_SWARM, default]")
         ->type_name("NAME")
         ->group(group);
-    duration(app_, "--timeout", line_.timeout_millis, "Request timeout [WAGGLE_TIMEOUT, 5s]")
+    duration(app_, "--timeout", line_.timeout_millis,
+             "Request timeout [WAGGLE_TIMEOUT, 5s without progress]")
         ->group(group);
     app_.add_option("--key", line_.key,
                     "Secret key from `waggle keys new` [WAGGLE_KEY; for serve, WAGGLE_SERVE_KEY]")
@@ -378,7 +379,7 @@ class Parser {
     app.add_flag("--initial", agent.initial, "On the first start, report existing keys as changes");
     app.add_flag("--no-stdin", agent.no_stdin, "Read no operations; run until TERM or INT");
     duration(app, "--drain", agent.drain_millis,
-             "How long to wait for pending writes after input ends [5s]");
+             "How long to wait for pending writes after input ends [5s without progress]");
     app.add_flag("--strict", agent.strict,
                  "Exit with a non-zero code if any operation fails, or a refused write is kept");
     add_parameters(commands_.back(), interval_parameters());

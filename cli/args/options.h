@@ -69,7 +69,7 @@ struct CommandLine {
     bool no_stdin = false;
     bool strict = false;
     bool accept_new_store = false;
-    std::int64_t drain_millis = 5'000;
+    std::optional<std::int64_t> drain_millis;
   } agent;
 
   struct Audit {

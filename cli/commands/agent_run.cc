@@ -90,6 +90,7 @@ class AgentProgram {
          .handler_calls = HandlerCalls::kNone});
     if (!executor) return fail(executor.error(), json_);
     executor_ = std::move(*executor);
+    if (!config_.timeout_given) executor_->measure_silence();
     executor_->watch(args_.changes);
     say_hello(options);
     while (!over_ && !executor_->failure()) turn();
@@ -141,7 +142,7 @@ class AgentProgram {
     if (!drained())
       say(fmt::format(
           "{} received: waiting up to {} for pending operations; send it again to exit immediately",
-          signal_name(signal), duration_text(args_.drain_millis)));
+          signal_name(signal), duration_text(drain_time().count())));
   }
 
   void on_reader_gone() {
@@ -152,16 +153,22 @@ class AgentProgram {
     over_ = drained();
   }
 
+  [[nodiscard]] std::chrono::milliseconds drain_time() const {
+    return std::chrono::milliseconds(args_.drain_millis.value_or(5'000));
+  }
+
   void begin_drain() {
     reading_ = false;
     if (!drain_until_) executor_->flush();
-    if (!drain_until_) drain_until_ = Clock::now() + std::chrono::milliseconds(args_.drain_millis);
+    if (!drain_until_) drain_until_ = Clock::now() + drain_time();
   }
 
-  // Longer than --drain only for what was asked with a time of its own, when the input ended.
+  // Longer than --drain only when the input ended: for what was asked with a time of its own, and
+  // by default for a transfer that makes progress.
   [[nodiscard]] bool drain_is_over() const {
     if (Clock::now() < *drain_until_) return false;
-    return !executor_->has_timed_request() || signal_ != 0 || reader_gone_;
+    const bool transfers = !args_.drain_millis && executor_->silence() < drain_time();
+    return !(transfers || executor_->has_timed_request()) || signal_ != 0 || reader_gone_;
   }
 
   [[nodiscard]] bool drained() {
@@ -228,6 +235,7 @@ class AgentProgram {
   }
 
   void on_delivery(const Delivery& delivery) {
+    show_catch_up(delivery);
     const auto* changed = get_if<StateChanged>(&delivery);
     if (changed == nullptr) return;
     if (on_change_) tell_command(*changed);

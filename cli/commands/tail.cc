@@ -39,7 +39,10 @@ class Tail {
       : line_(line), config_(config), queue_(kQueueBytes) {}
 
   int run() {
+    const auto began = std::chrono::steady_clock::now();
     auto client = dial(config_);
+    // The observer takes as long to connect, and then has to attach.
+    connecting_ = 2 * (std::chrono::steady_clock::now() - began);
     if (!client) return fail(client.error(), line_.json);
     std::optional<Cursor> since;
     if (!line_.follow.cursor.empty()) {
@@ -71,7 +74,9 @@ class Tail {
  private:
   // Exit code; done when the observer holds the swarm's state. Deliveries after it stay queued.
   int wait_for_first_state(std::int64_t millis) {
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(millis);
+    const std::chrono::milliseconds timeout(millis);
+    auto deadline = std::chrono::steady_clock::now() + timeout;
+    if (!config_.timeout_given) deadline += connecting_;
     std::string why = "the swarm's broadcast did not arrive";
     while (true) {
       const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -88,7 +93,11 @@ class Tail {
       queue_.clear();
       auto taken = queue_.take();
       for (Delivery& delivery : taken.deliveries) {
-        if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
+        show_catch_up(delivery);
+        if (holds_alternative<Progress>(delivery)) {
+          if (!config_.timeout_given)
+            deadline = std::chrono::steady_clock::now() + timeout + connecting_;
+        } else if (const auto* caught_up = get_if<CaughtUp>(&delivery)) {
           if (told_.epoch) continue;
           told_ = caught_up->to;
         } else if (const auto* link = get_if<LinkChanged>(&delivery)) {
@@ -251,6 +260,7 @@ class Tail {
   LineBuffer buffer_;
   std::unique_ptr<AgentRuntime> runtime_;
   std::vector<Delivery> early_;
+  std::chrono::steady_clock::duration connecting_{};
   Cursor told_;  // everything up to here is in the buffer or written
   std::uint64_t lines_ = 0;
   bool lost_ = false;

@@ -266,7 +266,7 @@ const Setting kSettings[] = {
        return store(as_whole(raw, 1, limits::kEntities), config.limits.entities);
      }},
     {"limits", "peer_queue", "WAGGLE_PEER_QUEUE", "\"16MiB\"",
-     "Send queue size per peer. A peer that overflows it is disconnected and catches up by\n"
+     "Send queue size per peer. A peer that overflows it misses messages and catches up by\n"
      "delta sync. Less than 16MiB may be too small for a swarm with large ephemeral values.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, kPeerQueueMin, kPeerQueueMax, "a size from 5MiB to 256MiB"),
@@ -413,7 +413,8 @@ const Setting kSettings[] = {
        return set_text(config.swarm, raw, "a name such as \"default\"", check_swarm_id);
      }},
     {"client", "timeout", "WAGGLE_TIMEOUT", "\"5s\"",
-     "Request timeout, including the time to connect. `waggle sync` has its own default.",
+     "Request timeout, including the time to connect. Unless it is set, it starts again whenever "
+     "a transfer makes progress. `waggle sync` has its own default.",
      [](Config& config, const RawValue& raw) {
        config.timeout_given = true;
        return store(as_duration(raw, 1, 24 * kConfigHour), config.timeout_millis);

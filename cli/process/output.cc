@@ -1,6 +1,7 @@
 #include "cli/process/output.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <condition_variable>
@@ -13,6 +14,9 @@
 #include <unistd.h>
 
 #include "cli/process/log.h"
+#include "protocol/calls/link.h"
+#include "protocol/calls/reads.h"
+#include "protocol/calls/subscriptions.h"
 #include "protocol/shape.h"
 
 namespace waggle::cli {
@@ -92,6 +96,23 @@ void write_message(std::string line) {
   if (message_thread != nullptr)
     return message_thread->add(std::move(line), MessageThread::To::kError);
   (void)write_all(STDERR_FILENO, line, false);
+}
+
+// The cursor stays at the start of the line, so that any other output replaces it.
+void show_progress(std::uint64_t done, std::uint64_t expected) {
+  static std::atomic<bool> shown = false;
+  if ((!shown && expected == 0) || !errors_to_terminal() || log_settings().json) return;
+  shown = expected > 0;
+  write_message(expected == 0 ? "\x1b[K"
+                              : fmt::format("receiving: {} of {} kB ({}%)\x1b[K\r", done / 1000,
+                                            expected / 1000, 100 * done / expected));
+}
+
+void show_catch_up(const Delivery& delivery) {
+  if (const auto* progress = get_if<Progress>(&delivery); progress && progress->expected > 0)
+    show_progress(progress->done, progress->expected);
+  if (is_one_of<StateChanged, CaughtUp, LinkChanged, SubscriptionsListed>(delivery))
+    show_progress(0, 0);
 }
 
 struct MessageThread::Waiting {

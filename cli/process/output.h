@@ -18,6 +18,7 @@
 #include "base/status.h"
 #include "base/text.h"
 #include "cli/process/log.h"
+#include "protocol/call.h"
 
 namespace waggle::cli {
 
@@ -40,6 +41,11 @@ int print_report(const Result<Report>& report, bool json);
 
 // Writes a complete line to standard error.
 void write_message(std::string line);
+
+// Shows on a terminal how much of a download has arrived. An `expected` of 0 removes the line.
+void show_progress(std::uint64_t done, std::uint64_t expected);
+// The same for an agent's catch-up, given each of its deliveries.
+void show_catch_up(const Delivery& delivery);
 
 // While one lives, threads of its own write what is said, so that nobody who says something waits
 // for a reader: a daemon has to take signals, and answer, whoever reads its log. Standard error and

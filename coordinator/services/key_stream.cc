@@ -1,6 +1,7 @@
 #include "coordinator/services/key_stream.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/glob.h"
@@ -27,7 +28,9 @@ KeyStream::KeyStream(const KeySource& source, const Session& session,
       agent_(session.agent),
       patterns_(opening.patterns),
       through_(opening.since),
-      snapshot_(!through_) {}
+      after_(opening.after),
+      base_(opening.base),
+      snapshot_(!through_ && after_.empty()) {}
 
 std::set<std::string> KeyStream::prefixes() const {
   std::set<std::string> all;
@@ -101,11 +104,12 @@ void KeyStream::scan(Visit visit) {
 }
 
 void KeyStream::load() {
-  snapshot_ = snapshot_ || through_ < source_.state.floor() || through_ > source_.state.head();
+  snapshot_ = snapshot_ || std::max(through_, base_) < source_.state.floor() ||
+              through_ > source_.state.head();
   scan([&](const Change& change) {
-    if (snapshot_ ? change.record->live() : change.record->version > through_) {
-      batch_.push_back(change);
-    }
+    const Revision version = change.record->version;
+    const bool missing = version > through_ && (version > through_.next() || change.key > after_);
+    if (snapshot_ ? change.record->live() : missing) batch_.push_back(change);
   });
   for (const std::string& prefix : prefixes()) {
     for (Change& change : source_.ephemeral.list({prefix + '*'}, std::nullopt, SIZE_MAX)) {
@@ -129,12 +133,17 @@ SubscriptionUpdate KeyStream::cut_batch(Instant now) {
     for (auto& [key, record] : std::exchange(*queue, {}))
       batch_.push_back({key, std::move(record)});
   }
-  if (deltas_ && !snapshot_ && !patterns_.empty()) {
+  // A reader that resumes does not hold the state at `through_`.
+  const bool resumes = !std::exchange(after_, {}).empty();
+  base_ = {};
+  if (deltas_ && !snapshot_ && !resumes && !patterns_.empty()) {
     for (Change& change : batch_) {
       if (change.record->ephemeral) continue;
       change.base = source_.state.held_at(change.key, through_, *change.record);
     }
   }
+  for (const Change& change : batch_) batch_bytes_ += wire_size(change.key, *change.record);
+  batch_sorted_ = false;
   update.snapshot = std::exchange(snapshot_, false);
   update.at = through_ = source_.state.head();
   update.ephemeral_at = source_.ephemeral.at();
@@ -142,6 +151,11 @@ SubscriptionUpdate KeyStream::cut_batch(Instant now) {
 }
 
 std::size_t KeyStream::take(std::size_t max_bytes, std::vector<Change>& out) {
+  // In this order, the last change that a reader has received tells it where to resume.
+  if (batch_bytes_ > max_bytes && !std::exchange(batch_sorted_, true))
+    std::ranges::sort(batch_, {}, [](const Change& change) {
+      return std::tie(change.record->ephemeral, change.record->version, change.key);
+    });
   std::size_t bytes = 0;
   while (!batch_.empty()) {
     const std::size_t size = wire_size(batch_.front().key, *batch_.front().record);
@@ -150,6 +164,7 @@ std::size_t KeyStream::take(std::size_t max_bytes, std::vector<Change>& out) {
     out.push_back(std::move(batch_.front()));
     batch_.pop_front();
   }
+  batch_bytes_ -= bytes;
   return bytes;
 }
 

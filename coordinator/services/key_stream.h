@@ -48,6 +48,8 @@ class KeyStream {
   // Moves the queued changes into a batch at the head. Returns its description, without changes.
   [[nodiscard]] SubscriptionUpdate cut_batch(Instant now);
   [[nodiscard]] bool batch_open() const { return !batch_.empty(); }
+  // The size of what take() has left of the batch.
+  [[nodiscard]] std::size_t batch_bytes() const { return batch_bytes_; }
   // Moves about `max_bytes` of the batch, and at least one change, to `out`. Returns their size.
   std::size_t take(std::size_t max_bytes, std::vector<Change>& out);
   // The number of keys examined since the last call.
@@ -65,12 +67,16 @@ class KeyStream {
   std::vector<std::string> patterns_;
   std::set<Key> own_claims_;  // used by the stream without patterns
   Revision through_;
+  Key after_;  // these two: see SubscriptionPoll
+  Revision base_;
   bool first_ = true;
   bool snapshot_;
   bool deltas_ = true;
   std::map<Key, RecordPtr> durable_;
   std::map<Key, RecordPtr> ephemeral_;
   std::deque<Change> batch_;
+  std::size_t batch_bytes_ = 0;
+  bool batch_sorted_ = false;
   std::size_t scanned_ = 0;
   Instant next_digest_;
 };

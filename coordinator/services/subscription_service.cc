@@ -187,6 +187,9 @@ std::size_t SubscriptionService::send_update(Reader& reader, StreamId id) {
   if (stream.keys.batch_open()) {
     // Frequency and batch window apply between batches, not within one.
     pacing.min_interval = pacing.batch_window = {};
+    update.at = stream.batch->at;
+    update.snapshot = stream.batch->snapshot;
+    update.remaining = stream.keys.batch_bytes();
   } else {
     update = std::exchange(stream.batch, std::nullopt).value();
   }

@@ -221,6 +221,26 @@ SwarmState::Scan SwarmState::changed_since(Revision since, std::string_view pref
   return scan;
 }
 
+// Beyond a sample, the later revisions are taken to be like the earlier ones.
+std::uint64_t SwarmState::bytes_since(Revision since, const Shown& shown) const {
+  constexpr std::size_t kSampleKeys = 8'192;
+  std::uint64_t bytes = 0;
+  std::size_t keys = 0;
+  Revision reached = row_.head;
+  records_.for_each_since(since, [&](const RecordTable::Item& item) {
+    const auto& [key, slot] = item;
+    const RecordPtr record = records_.record(slot);
+    if (!shown || shown(key)) bytes += wire_size(key, *record);
+    if (++keys == kSampleKeys) reached = record->version;
+    return keys < kSampleKeys;
+  });
+  if (reached == row_.head) return bytes;
+  const double factor = static_cast<double>(row_.head.value() - since.value()) /
+                        static_cast<double>(reached.value() - since.value());
+  return std::min<std::uint64_t>(std::max(bytes, this->bytes()),
+                                 static_cast<std::uint64_t>(static_cast<double>(bytes) * factor));
+}
+
 SwarmState::Listing SwarmState::list(const KeyScan& scan, std::size_t limit, std::size_t bytes_max,
                                      const Shown& shown, bool keys_only) const {
   Listing listing;

@@ -122,6 +122,8 @@ class SwarmState {
   };
   [[nodiscard]] Scan changed_since(Revision since, std::string_view prefix, std::size_t bytes_max,
                                    bool holds = false, const Shown& shown = {}) const;
+  // About the wire_size of all changes after that revision.
+  [[nodiscard]] std::uint64_t bytes_since(Revision since, const Shown& shown) const;
 
   // Live keys above `after` that match the glob, at most `limit` and about `bytes_max`.
   struct Listing {

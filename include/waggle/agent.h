@@ -159,6 +159,11 @@ struct CatchUpReport {
   std::uint64_t bytes = 0;
   std::uint64_t state_bytes = 0;
 };
+// Of a catch-up that takes long. The expected size is an estimate, and may grow.
+struct CatchUpProgress {
+  std::uint64_t bytes_done = 0;
+  std::uint64_t bytes_expected = 0;
+};
 // The coordinator's store was restored to before these acknowledged writes.
 struct LostWrites {
   std::uint64_t count = 0;
@@ -266,6 +271,8 @@ struct AgentEvents {
   std::function<void(const realtime::Change&)> on_realtime = {};
   // What an agent in interval mode does about a failed sync.
   std::function<void(const RecoveryEvent&)> on_recovery = {};
+  // At most once a second.
+  std::function<void(const CatchUpProgress&)> on_progress = {};
 };
 
 struct AgentStatus {

@@ -29,6 +29,7 @@ Status build_read(Request& request) {
   read.at_least = Revision(arguments.natural("at_least"));
   read.limit = arguments.natural("limit");
   if (arguments.has("timeout")) read.timeout_millis = arguments.millis("timeout");
+  read.awaits_transfers = !arguments.has("timeout");
   request.command = std::move(read);
   return {};
 }

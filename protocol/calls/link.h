@@ -38,6 +38,12 @@ struct CaughtUp {
   std::uint64_t bytes = 0;        // wire_size of the changes
   std::uint64_t state_bytes = 0;  // wire_size of the whole state now held
 };
+// At most once a second, while a catch-up or another transfer takes long.
+struct Progress {
+  static constexpr DeliveryKind kKind{30};
+  std::uint64_t done = 0;      // bytes of the catch-up
+  std::uint64_t expected = 0;  // an estimate; 0: no catch-up is running
+};
 enum class Link : std::uint8_t {
   kJoining,   // says hello
   kAttached,  // live on both legs

@@ -21,9 +21,10 @@ struct ReadCommand {
   std::string glob;
   Revision at_least;  // waits until the agent holds this revision
   std::int64_t timeout_millis = 10'000;
-  Key after{};                 // with `glob`: only later keys
-  std::uint64_t limit = 0;     // with `glob`: at most this many keys; 0: all
-  bool internal = false;       // the application does not see the values
+  bool awaits_transfers = false;  // it does not time out while a slow transfer makes progress
+  Key after{};                    // with `glob`: only later keys
+  std::uint64_t limit = 0;        // with `glob`: at most this many keys; 0: all
+  bool internal = false;          // the application does not see the values
   bool reverse = false;        // with `glob`: in descending order, so `after` leaves smaller keys
   bool keys_only = false;      // with `glob`: every record is null, and no key counts as received
   std::string escaped_glob{};  // if set, it selects the keys, and `glob` is its bounding_glob()

@@ -47,6 +47,10 @@ struct SubscriptionPoll {
   DeliveryOptions options;
   std::uint64_t total_bytes_per_second = 0;
   std::uint32_t update_bytes_max = 0;  // 0: the coordinator's default
+  // These resume a batch that a lost session has cut short. Of the revision after `since`, the
+  // agent has the keys up to `after`. If that batch was a snapshot, `base` is its revision.
+  Key after = {};
+  Revision base = {};
 };
 
 // No key of `stream` changed between `since` and the batch that carries this notice.
@@ -71,6 +75,9 @@ struct SubscriptionUpdate {
   std::optional<Hash128> digest;    // of the stream's durable keys; sent occasionally
   std::vector<OwnThrough> applied;  // the agent's writes that `at` includes
   std::vector<UnchangedStream> unchanged;
+  // Before the last update: the wire_size of the rest of the batch, whose durable changes are in
+  // the order of version and key. With kFeatureSlowLinks, `at` and `snapshot` are set too.
+  std::uint64_t remaining = 0;
 };
 
 }  // namespace waggle

@@ -55,9 +55,9 @@ inline constexpr int kFields<Applied> = 3;
 template <>
 inline constexpr int kFields<StateUpdate> = 11;
 template <>
-inline constexpr int kFields<DeltaRequest> = 8;
+inline constexpr int kFields<DeltaRequest> = 9;
 template <>
-inline constexpr int kFields<DeltaChunk> = 13;
+inline constexpr int kFields<DeltaChunk> = 15;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
@@ -227,11 +227,11 @@ inline constexpr int kFields<DeliveryOptions> = 7;
 template <>
 inline constexpr int kFields<Millis> = 1;
 template <>
-inline constexpr int kFields<SubscriptionPoll> = 13;
+inline constexpr int kFields<SubscriptionPoll> = 15;
 template <>
 inline constexpr int kFields<UnchangedStream> = 2;
 template <>
-inline constexpr int kFields<SubscriptionUpdate> = 12;
+inline constexpr int kFields<SubscriptionUpdate> = 13;
 template <>
 inline constexpr int kFields<OfferHints> = 3;
 template <>

@@ -1,4 +1,4 @@
-"""A TCP proxy that delays, stalls, cuts and resets what passes it.
+"""A TCP proxy that delays, throttles, stalls, cuts and resets what passes it.
 
 It listens on another loopback address under the same ports as a coordinator, so that an agent that
 dials it finds the broadcast socket behind it too.
@@ -11,6 +11,7 @@ import threading
 import time
 
 CHUNK = 16 << 10
+PACKET = 1460
 NEAR = "127.0.0.2"  # where it listens
 
 
@@ -44,6 +45,7 @@ class Proxy:
 
     def __init__(self, host, target_host, ports):
         self.delay = 0.0             # seconds that each piece waits
+        self.rate = None             # bytes a second in each direction, for all connections
         self.stalled = set()         # of "up", "down": nothing passes, nothing is lost
         self.trickle = False         # a byte at a time
         self.refusing = False        # new connections are closed at once
@@ -53,6 +55,7 @@ class Proxy:
         self._selector = selectors.DefaultSelector()
         self._pipes = {}             # by source
         self._silent = set()         # of sources
+        self._free_at = {True: 0.0, False: 0.0}  # by direction
         self._orders = []
         self._lock = threading.Lock()
         self._over = False
@@ -89,6 +92,7 @@ class Proxy:
             with self._lock:
                 orders, self._orders = self._orders, []
             for reset in orders:
+                self._free_at = {True: 0.0, False: 0.0}
                 for pipe in list(self._pipes.values()):
                     self._drop(pipe, reset)
             for pipe in list(self._pipes.values()):
@@ -125,7 +129,7 @@ class Proxy:
             time.sleep(0.001)
             return
         try:
-            data = source.recv(1 if self.trickle else CHUNK)
+            data = source.recv(1 if self.trickle else PACKET if self.rate else CHUNK)
         except BlockingIOError:
             return
         except OSError:
@@ -134,7 +138,11 @@ class Proxy:
             self._drop(pipe, False)
             return
         if source not in self._silent:
-            pipe.held.append((time.monotonic() + self.delay, data))
+            sent_at = time.monotonic()
+            if self.rate:
+                sent_at = max(sent_at, self._free_at[pipe.upwards]) + len(data) / self.rate
+                self._free_at[pipe.upwards] = sent_at
+            pipe.held.append((sent_at + self.delay, data))
 
     def _pass_on(self, pipe):
         while pipe.source in self._pipes and pipe.held and pipe.held[0][0] <= time.monotonic():

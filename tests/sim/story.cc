@@ -281,6 +281,7 @@ std::string describe(const Delivery& delivery) {
           [](const EphemeralChanged& d) {
             return fmt::format("ephemeral at {}:{}", d.at.value(), text_of(d.changes));
           },
+          [](const Progress& d) { return fmt::format("progress {} of {}", d.done, d.expected); },
           [](const RefusedListed&) { return std::string("refused writes"); },
           [](const StatusDone&) { return std::string("status"); }},
       delivery);

@@ -89,6 +89,7 @@ class NativeAgent : public ProcessBound {
     } else {
       open(options, given.integer("timeout_ms"));
     }
+    if (given.flag("timeout_measures_silence")) executor_->measure_silence();
     state_requests_->on_request([executor = executor_.get()] { executor->wake(); });
   }
 
@@ -244,6 +245,11 @@ class NativeAgent : public ProcessBound {
     const CallGate::Pass pass(gate_);
     return !is_open() || executor_->ready();
   }
+  // The seconds since a long transfer last made progress.
+  [[nodiscard]] double silence() const {
+    return std::chrono::duration<double>(executor_->silence()).count();
+  }
+
   [[nodiscard]] bool writing() {
     const CallGate::Pass pass(gate_);
     return is_open() && calls_->writing();
@@ -415,6 +421,7 @@ void bind_agent(py::module_& module) {
       .def("id", &NativeAgent::id)
       .def("fileno", &NativeAgent::fd)
       .def("ready", &NativeAgent::ready)
+      .def("silence", &NativeAgent::silence)
       .def("writing", &NativeAgent::writing);
 }
 

@@ -47,6 +47,7 @@ class NativeClient : public ProcessBound {
 cli::ClientOptions client_options(const Arguments& given) {
   cli::ClientOptions options{given.text("coordinator"), given.text("swarm")};
   if (given.has("timeout_ms")) options.timeout_millis = given.integer("timeout_ms");
+  options.transfers.timeout_measures_silence = given.flag("timeout_measures_silence");
   options.key = given.text("key");
   options.coordinator_key = given.text("coordinator_key");
   options.group_keys = given.texts("group_keys");

@@ -26,6 +26,7 @@ R = TypeVar("R")
 Path: TypeAlias = str | os.PathLike[str]
 Vote: TypeAlias = bool | str | Sequence[str] | None
 LONG_WAIT = "24h"
+DEFAULT_TIMEOUT = 10
 
 
 def _designed_wait(call: Call) -> Any:
@@ -37,18 +38,19 @@ def _designed_wait(call: Call) -> Any:
 
 
 def connection_options(coordinator: str | SwarmCoordinator | None, swarm: str | None,
-                       timeout: Duration, key: Path, coordinator_key: Path,
+                       timeout: Duration | None, key: Path, coordinator_key: Path,
                        group_keys: Sequence[Path]) -> dict[str, Any]:
     """The options that native agents and clients share, with their defaults."""
     if isinstance(coordinator, SwarmCoordinator):
         coordinator = coordinator.endpoint
-    if not 0 < seconds(timeout) <= 86_400:
+    limit = seconds(DEFAULT_TIMEOUT if timeout is None else timeout)
+    if not 0 < limit <= 86_400:
         raise ValueError("timeout must be above 0 and at most one day")
     return {
         "coordinator": coordinator or os.getenv("WAGGLE_COORDINATOR") or "tcp://127.0.0.1:4600",
         "swarm": swarm or os.getenv("WAGGLE_SWARM") or "default",
-        "timeout_ms": round(seconds(timeout) * 1000), "key": os.path.expanduser(key),
-        "coordinator_key": os.path.expanduser(coordinator_key),
+        "timeout_ms": round(limit * 1000), "timeout_measures_silence": timeout is None,
+        "key": os.path.expanduser(key), "coordinator_key": os.path.expanduser(coordinator_key),
         "group_keys": [os.path.expanduser(path) for path in group_keys]}
 
 
@@ -61,9 +63,9 @@ class AgentBase(Operations[R]):
     def __init__(
         self, id: str, coordinator: str | SwarmCoordinator | None = None, *,
         swarm: str | None = None, data: Path = "", observer: bool = False,
-        subscribe: Sequence[str] | None = None, offline: bool = False, timeout: Duration = 10,
-        key: Path = "", coordinator_key: Path = "", store_key: Path = "",
-        group_keys: Sequence[Path] = (), accept_new_store: bool = False,
+        subscribe: Sequence[str] | None = None, offline: bool = False,
+        timeout: Duration | None = None, key: Path = "", coordinator_key: Path = "",
+        store_key: Path = "", group_keys: Sequence[Path] = (), accept_new_store: bool = False,
         interval: Interval | bool | None = None, any_instance: bool = False,
         on_state_request: Callable[[StateRequest], Offers | Awaitable[Offers]] | None = None,
         on_proposal: Callable[[Reply], Vote | Awaitable[Vote]] | None = None,
@@ -73,7 +75,7 @@ class AgentBase(Operations[R]):
                                               group_keys)
         self.endpoint: str = self._connection["coordinator"]
         self.swarm: str = self._connection["swarm"]
-        self.timeout = seconds(timeout)
+        self.timeout = seconds(DEFAULT_TIMEOUT if timeout is None else timeout)
         if any_instance and data:
             raise Rejected("any_instance excludes data, because a data directory belongs to one id")
         if any_instance and not id:
@@ -131,7 +133,8 @@ class AgentBase(Operations[R]):
         self._session.check_open()
         if self.connected or (self._offline and self._session.native.ready()):
             return False
-        if elapsed < self.timeout or self._offline or self._session.link["state"] == "attached":
+        if (elapsed < self.timeout or self._offline or self._session.link["state"] == "attached"
+                or self._more_patience() > 0):
             return True
         cause = self._session.link.get("text", "no coordinator answers")
         advice = "; start `waggle serve`, or pass offline=True"
@@ -143,6 +146,12 @@ class AgentBase(Operations[R]):
         """The agent's timeout, plus the time that the calls may take by design."""
         waits = {_designed_wait(call) for call in calls}
         return self.timeout + max(map(seconds, waits), default=0) + len(calls) / 1000
+
+    def _more_patience(self) -> float:
+        """The default timeout starts again whenever a transfer makes progress."""
+        if not self._connection["timeout_measures_silence"]:
+            return 0
+        return self.timeout - self._session.native.silence()
 
     def _no_answer(self) -> Timeout:
         return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "

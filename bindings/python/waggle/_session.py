@@ -167,7 +167,8 @@ class Session:
         readable.poll(millis)
 
     def draining(self, since: float) -> bool:
-        return self.connected and self.native.writing() and time.monotonic() < since + DRAIN_SECONDS
+        silence = min(time.monotonic() - since, self.native.silence())
+        return self.connected and self.native.writing() and silence < DRAIN_SECONDS
 
     def close(self) -> None:
         since = time.monotonic()

@@ -37,7 +37,10 @@ class Agent(AgentBase[Reply]):
     """A member of a swarm, with a local replica. Thread-safe."""
 
     def close(self) -> None:
-        """Waits up to 5 s for pending writes, releases all claims and leaves the swarm."""
+        """Waits for pending writes until 5 s pass without progress, and leaves the swarm.
+
+        This releases all claims.
+        """
         self._session.close()
 
     def __enter__(self) -> Self:
@@ -247,13 +250,17 @@ class Agent(AgentBase[Reply]):
         ticket = self._session.submit(calls, answers.put)
         try:
             self._session.expedite(ticket)
-            return answers.get(timeout=self._patience(calls))
-        except BaseException as error:
+            patience = self._patience(calls)
+            while patience > 0:
+                try:
+                    return answers.get(timeout=patience)
+                except queue.Empty:
+                    patience = self._more_patience()
+            raise self._no_answer()
+        except BaseException:
             self._session.abandon(ticket)
             if not answers.empty():
                 self._session.discard(answers.get())
-            if isinstance(error, queue.Empty):
-                raise self._no_answer() from None
             raise
 
     def _start(self) -> None:

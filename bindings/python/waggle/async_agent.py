@@ -327,8 +327,19 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         ticket = self._session.submit(calls, resolve)
         try:
             self._session.expedite(ticket)
-            async with asyncio.timeout(self._patience(calls)):
-                return await answer
+            async with asyncio.timeout(None) as limit:
+                def check_patience() -> None:
+                    nonlocal timer
+                    if (more := self._more_patience()) > 0:
+                        timer = loop.call_later(more, check_patience)
+                    else:
+                        limit.reschedule(loop.time())
+
+                timer = loop.call_later(self._patience(calls), check_patience)
+                try:
+                    return await answer
+                finally:
+                    timer.cancel()
         except BaseException as error:
             self._session.abandon(ticket)
             if answer.done() and not answer.cancelled():

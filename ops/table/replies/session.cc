@@ -213,6 +213,11 @@ WritesLostEvent: A restore of the coordinator undid committed writes
   text string: Explanation for people
   writes LostWrites[]: The writes
 
+ProgressEvent: A catch-up takes long; sent at most once a second
+  @event agent progress
+  bytes_done integer: Bytes that have arrived
+  bytes_expected integer: Estimate for the whole catch-up, which may grow
+
 DigestMismatchEvent: The replica differs from the coordinator's state and is being fetched again
   @event agent digest_mismatch
   revision integer: Revision at which it differs

@@ -12,7 +12,7 @@ namespace {
 
 // A connection is closed this long after it last named an owner. Through a load balancer, the next
 // one may reach a healthier node. A slow owner must not cost a new handshake with each request.
-constexpr Millis kProbeIdleTimeout{5'000};
+constexpr Millis kProbeIdleTimeout{10'000};
 constexpr std::int64_t kMaxRedirectBytes = 65'536;
 
 }  // namespace

@@ -43,10 +43,14 @@ void OwnerLocator::on_sent(const Message& message, Instant now) {
     joining_ = true;
   }
   if (redirected_ && expects_prompt_reply(message)) {
-    start_waiting(now, kOwnerGrace);
+    start_waiting(now, kOwnerGrace + path_.round_trips(1));
     if (!holds_alternative<RealtimePacket>(message)) awaits_commit_ = true;
   }
   if (!redirected_ && joining_) start_waiting(now, kMinProbeInterval);
+}
+
+void OwnerLocator::on_transfer(Instant now) {
+  next_probe_ = std::max(next_probe_, now + kMaxProbeInterval);
 }
 
 void OwnerLocator::on_disconnected(Instant now) {
@@ -147,7 +151,8 @@ std::vector<Endpoint> OwnerLocator::take_due_probes(Instant now) {
   std::vector<Endpoint> due;
   if (now < next_probe()) return due;
   const Millis backoff{(now - waiting_since_).count / kProbeBackoffDivisor};
-  next_probe_ = now + std::clamp(backoff, kMinProbeInterval, kMaxProbeInterval);
+  next_probe_ =
+      now + std::clamp(backoff, kMinProbeInterval, kMaxProbeInterval) + path_.round_trips(1);
   if (path_.behind_proxy()) due.push_back(path_.via());
   const bool only_via = path_.behind_proxy() && !has_waited(kProxyGrace, now);
   for (std::size_t i = 0; i < std::min(kNodesPerProbe, nodes_.size()) && !only_via; ++i) {

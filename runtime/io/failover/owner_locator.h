@@ -42,6 +42,9 @@ class OwnerLocator {
   // The same for a message on the connection to target(), as opposed to a probe's.
   [[nodiscard]] bool on_reply(const Message& message, Instant now);
   void on_keepalive(Instant now) { path_.reset_silence(now); }
+  // The target is exchanging a long message, so probes would only take its bandwidth.
+  void on_transfer(Instant now);
+  void note_round_trip(Millis took) { path_.note_round_trip(took); }
 
   // When to call check_path(), which returns true if the caller must reconnect to target().
   [[nodiscard]] Instant next_path_check() const { return path_.next_check(); }

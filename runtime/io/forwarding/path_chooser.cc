@@ -12,6 +12,7 @@ constexpr Millis kHandshakePatience{5'000};
 // A forwarding node sends keepalives while a reply is due. An owner that was reachable gets as
 // long, because it has more likely failed than become unreachable.
 constexpr Millis kPathTimeout{2'000};
+constexpr int kConnectRoundTrips = 6;  // TCP, ZeroMQ with keys, and the hello
 constexpr Millis kMinCheckInterval{2};
 constexpr Millis kMaxCheckInterval{250};
 
@@ -36,7 +37,8 @@ void PathChooser::on_new_owner(const Endpoint& node, Millis search, Instant now)
 }
 
 bool PathChooser::on_same_owner(const Endpoint& node, Instant now) {
-  if (forwarded_ && !lost_ && now - silent_since_ < kPathTimeout) return false;
+  if (forwarded_ && !lost_ && now - silent_since_ < kPathTimeout + round_trips(kConnectRoundTrips))
+    return false;
   via_ = node;
   if (forwarded_) {
     on_turned_away(now);
@@ -61,9 +63,9 @@ void PathChooser::on_welcome() {
 bool PathChooser::check(Reach reach, Instant now) {
   next_check_ = Instant::never();
   if (reach == Reach::kConnected) return false;
-  Millis patience = patience_if_silent_;
+  Millis patience = patience_if_silent_ + round_trips(1);
   if (reach == Reach::kRefused) patience = patience_if_refused_;
-  if (reach == Reach::kAccepted) patience = kHandshakePatience;
+  if (reach == Reach::kAccepted) patience = kHandshakePatience + round_trips(kConnectRoundTrips);
   const Millis waited = now - trying_since_;
   if (waited < patience) {
     const Millis interval = std::clamp(waited, kMinCheckInterval, kMaxCheckInterval);

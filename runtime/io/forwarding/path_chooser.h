@@ -4,6 +4,9 @@
 // tries each new owner directly first, and alternates for as long as neither path works. It does no
 // I/O.
 
+#include <algorithm>
+#include <optional>
+
 #include "base/time.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/sockets/handshake_watch.h"
@@ -30,11 +33,21 @@ class PathChooser {
   void reset_silence(Instant now) { silent_since_ = now; }
   void on_disconnected() { lost_ = forwarded_; }
 
+  // A hello was answered after this time. All patience grows with the shortest one.
+  void note_round_trip(Millis took) {
+    round_trip_ = std::min(took, round_trip_.value_or(kMaxRoundTrip));
+  }
+  [[nodiscard]] Millis round_trips(int count) const {
+    return {count * round_trip_.value_or(Millis{}).count};
+  }
+
   [[nodiscard]] Instant next_check() const { return next_check_; }
   // Takes the state of the direct connection. Returns true if the client must reconnect to via().
   [[nodiscard]] bool check(Reach reach, Instant now);
 
  private:
+  static constexpr Millis kMaxRoundTrip{1'500};
+
   void try_direct(Millis if_refused, Millis if_silent, Instant now);
 
   Endpoint via_;
@@ -48,6 +61,7 @@ class PathChooser {
   Millis patience_if_refused_;
   Millis patience_if_silent_;
   Millis backoff_;
+  std::optional<Millis> round_trip_;
 };
 
 }  // namespace waggle

@@ -7,6 +7,7 @@
 
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -22,8 +23,8 @@ constexpr int kWatched =
     ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED;
 constexpr int kEventsAtOnce = 4'096;
 constexpr std::size_t kSpeaking = 64;
-constexpr int kAtLeast = 64;             // connections that are ended when no descriptor is left
-constexpr Millis kHandshakeTime{6'000};  // a little more than libzmq gives them
+constexpr int kAtLeast = 64;              // connections that are ended when no descriptor is left
+constexpr Millis kHandshakeTime{11'000};  // a little more than libzmq gives them
 // What a peer has sent when its handshake is over, at least: greeting and READY, or with CURVE
 // greeting, HELLO and INITIATE (https://rfc.zeromq.org/spec/23/ and 26).
 constexpr std::uint64_t kSignature = 10;  // at once
@@ -215,6 +216,16 @@ void ConnectionGuard::in_vain(int connection) {
   if (++found->second.in_vain <= kInVain) return;
   ++counters_.unwelcome;
   shut_down(connection, found->second);
+}
+
+void ConnectionGuard::end_stalled(int socket_fd) {
+  const std::lock_guard lock(mutex_);
+  for (auto& [connection, entry] : connections_) {
+    pollfd writable{connection, POLLOUT, 0};
+    if (entry.socket != socket_fd || entry.ending || ::poll(&writable, 1, 0) != 0) continue;
+    ++counters_.unwelcome;
+    shut_down(connection, entry);
+  }
 }
 
 ConnectionGuard::Counters ConnectionGuard::counters() const {

@@ -1,7 +1,7 @@
 #pragma once
 
 // Ends connections before they take the descriptors that the store needs. libzmq accepts whoever
-// dials, gives a silent one five seconds for its handshake, and takes no limit; a process without a
+// dials, gives a silent one ten seconds for its handshake, and takes no limit; a process without a
 // free descriptor can't open the next file of its log, and ends.
 //
 //   libzmq's monitors --> accepted, ended --> table of connections
@@ -63,6 +63,8 @@ class ConnectionGuard {
 
   // It did so; beyond kInVain it is ended.
   void in_vain(int connection);
+  // Ends the socket's connections whose send buffer is full.
+  void end_stalled(int socket_fd);
 
   struct Counters {
     std::uint64_t open = 0;       // now

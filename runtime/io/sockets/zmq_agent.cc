@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "capnp/codec.h"
 #include "protocol/compressed_frame.h"
+#include "runtime/io/random.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
 
@@ -16,6 +17,8 @@ namespace waggle {
 namespace {
 
 constexpr std::size_t kOwnEventsMax = 1'024;
+// A second hello would replace the session that the first one is opening.
+constexpr Millis kHelloPatience{3'000};
 
 std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
   std::vector<Endpoint> seeds = options.other_nodes;
@@ -26,6 +29,12 @@ std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
 std::string encode_forwarded(Hello hello) {
   hello.features |= kFeatureForwardMe;
   return encode(std::move(hello));
+}
+
+Result<MessagePtr> decode_shared(std::string_view bytes) {
+  Result<Message> message = decode(bytes);
+  if (!message) return std::unexpected(std::move(message.error()));
+  return make_message(std::move(*message));
 }
 
 }  // namespace
@@ -41,6 +50,7 @@ Status ZmqAgentTransport::dial() {
   }
   handshake_.close();
   connection_ = Connection::kNew;
+  hello_sent_at_ = Instant::never();
   Result<Socket> dealer =
       Socket::open(context_, zmq::socket_type::dealer,
                    {.send_high_water = options_.send_messages,
@@ -73,7 +83,8 @@ ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& o
     : context_(context),
       options_(options),
       locator_(seeds_of(options)),
-      probes_(context, options.keys, options.explain) {}
+      probes_(context, options.keys, options.explain),
+      flow_id_(random_seed()) {}
 
 ZmqAgentTransport::~ZmqAgentTransport() {
   hang_up();
@@ -114,6 +125,7 @@ bool ZmqAgentTransport::has_work() {
   if (sub_.is_open() && sub_.may_receive() && (sub_.events() & ZMQ_POLLIN) != 0) return true;
   if (!dealer_.is_open()) return false;
   if (probes_.has_work()) return true;
+  if (flow_blocked_ && (dealer_.events() & ZMQ_POLLOUT) != 0) return true;
   if (hello_ != nullptr) return (dealer_.events() & (ZMQ_POLLIN | ZMQ_POLLOUT)) != 0;
   // Checked before each sleep, because any call on the socket can consume a disconnect's signal.
   const int events = dealer_.events();
@@ -122,6 +134,7 @@ bool ZmqAgentTransport::has_work() {
       own_.emplace_back(ConnectionChanged{.up = true});
   } else if (connection_ == Connection::kUp) {
     connection_ = Connection::kLost;
+    hello_sent_at_ = Instant::never();
     own_.emplace_back(ConnectionChanged{.up = false});
   }
   if (locator_.enabled() && (events & ZMQ_POLLOUT) == 0) {
@@ -141,6 +154,7 @@ bool ZmqAgentTransport::worth_a_look(const Socket& socket) const {
 
 void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   flush_hello();
+  if (flow_blocked_) flush_flow();
   static_cast<void>(take_in());
   if (options_.explain)
     if (const auto failure = handshake_.take()) report(failure->code, failure->text);
@@ -185,26 +199,58 @@ void ZmqAgentTransport::give_from(FrameInbox& inbox, bool broadcast, std::vector
     }
     ++(broadcast ? counters_.broadcasts_in : counters_.frames_in);
     (broadcast ? counters_.broadcast_bytes_in : counters_.bytes_in) += frame.size();
-    Result<MessagePtr> message = message_of(frame, broadcast);
-    if (!message) {
-      ++counters_.malformed;
-      events.push_back(Malformed{{}, std::move(message.error())});
-    } else if (broadcast) {
-      events.push_back(BroadcastReceived{std::move(*message)});
-    } else if (MessagePtr routed = route(std::move(*message))) {
-      give_up_nonce(*routed);
-      events.push_back(Received{{}, std::move(routed)});
+    if (!broadcast && is_flow_frame(frame.bytes())) {
+      give_flow_frame(frame, events);
+    } else {
+      give_message(message_of(frame, broadcast), broadcast, events);
     }
   }
+}
+
+void ZmqAgentTransport::give_message(Result<MessagePtr> message, bool broadcast,
+                                     std::vector<Event>& events) {
+  if (!message) {
+    ++counters_.malformed;
+    events.emplace_back(Malformed{{}, std::move(message.error())});
+    return;
+  }
+  if (broadcast) {
+    events.emplace_back(BroadcastReceived{std::move(*message)});
+    return;
+  }
+  const auto* welcome = get_if<Welcome>(message->get());
+  const bool answers_hello = welcome != nullptr || holds_alternative<Refused>(**message);
+  if (answers_hello && hello_sent_at_ != Instant::never())
+    locator_.note_round_trip(monotonic_now() - std::exchange(hello_sent_at_, Instant::never()));
+  if (welcome != nullptr && welcome->session && (welcome->features & kFeatureSlowLinks) != 0) {
+    flow_.open(welcome->session, flow_id_, std::exchange(upload_was_cut_, false));
+    flush_flow();
+  }
+  if (MessagePtr routed = route(std::move(*message))) {
+    give_up_nonce(*routed);
+    events.emplace_back(Received{{}, std::move(routed)});
+  }
+}
+
+void ZmqAgentTransport::give_flow_frame(const Frame& frame, std::vector<Event>& events) {
+  Result<FlowFrame> decoded = decode_flow_frame(frame.bytes());
+  if (!decoded) return give_message(std::unexpected(std::move(decoded.error())), false, events);
+  const Instant now = monotonic_now();
+  const Flow::Arrival arrival = flow_.receive(*decoded, now);
+  flush_flow();
+  locator_.on_keepalive(now);
+  if (arrival.transfer) {
+    locator_.on_transfer(now);
+    events.emplace_back(*arrival.transfer);
+  }
+  if (arrival.message) give_message(decode_shared(*arrival.message), false, events);
 }
 
 Result<MessagePtr> ZmqAgentTransport::message_of(const Frame& frame, bool broadcast) {
   if (frame.size() > limits::kFrameBytes)
     return failed(Code::kRejected, "the frame exceeds the size limit");
   if (broadcast && options_.broadcasts != nullptr) return options_.broadcasts->message_of(frame);
-  Result<Message> message = decode(frame.bytes());
-  if (!message) return std::unexpected(std::move(message.error()));
-  return make_message(std::move(*message));
+  return decode_shared(frame.bytes());
 }
 
 // ---- failover ----------------------------------------------------------------------------------
@@ -265,7 +311,7 @@ MessagePtr ZmqAgentTransport::move_to_owner() {
 
 void ZmqAgentTransport::send(const Send& send) {
   if (const auto* up = get_if<SendUp>(&send)) {
-    send_up(up->message, up->compression);
+    holds_alternative<Hello>(*up->message) ? send_hello(*up) : send_up(*up);
   } else if (const auto* channel = get_if<JoinChannel>(&send)) {
     join(*channel);
   } else if (holds_alternative<LeaveChannel>(send)) {
@@ -277,29 +323,58 @@ void ZmqAgentTransport::send(const Send& send) {
   }
 }
 
-void ZmqAgentTransport::send_up(const MessagePtr& message, Packing compression) {
-  const bool hello = holds_alternative<Hello>(*message);
-  if (hello) hello_ = nullptr;  // this one is newer
-  if (hello || locator_.enabled()) locator_.on_sent(*message, monotonic_now());
-  const std::string bytes = compress_frame(
-      hello && locator_.forwarded() ? encode_forwarded(get_as<Hello>(*message)) : encode(*message),
-      compression);
-  const bool fits = bytes.size() <= limits::kFrameBytes;
-  if (fits && dealer_.is_open() && dealer_.send(bytes, false) == 0) {
-    if (hello) connection_ = Connection::kUp;
-    ++counters_.frames_out;
-    counters_.bytes_out += bytes.size();
-  } else if (hello && fits) {
-    hello_ = message;
-  } else {
+void ZmqAgentTransport::send_up(const SendUp& up) {
+  FlowSender& sender = flow_.sender;
+  if (up.repeat && sender.busy()) return flush_flow();
+  if (locator_.enabled()) locator_.on_sent(*up.message, monotonic_now());
+  Frame frame(compress_frame(encode(*up.message), up.compression));
+  const std::size_t queued = sender.queued_bytes();
+  if (frame.size() > limits::kFrameBytes || queued > limits::kPeerInboxBytes) {
     ++counters_.dropped;
+    return;
   }
+  const std::uint64_t written = counters_.frames_out;
+  sender.push(classify(*up.message, std::move(frame)));
+  flush_flow();
+  if (!flow_blocked_ || queued > 0 || counters_.frames_out > written) return;
+  // There is no connection, or it takes nothing.
+  sender.drop_queued();
+  flow_blocked_ = false;
+  ++counters_.dropped;
+}
+
+void ZmqAgentTransport::send_hello(const SendUp& up) {
+  const Instant now = monotonic_now();
+  const auto& hello = get_as<Hello>(*up.message);
+  hello_ = nullptr;  // this one is newer
+  locator_.on_sent(hello, now);
+  if (hello_sent_at_ != Instant::never() && now - hello_sent_at_ < kHelloPatience) return;
+  upload_was_cut_ = upload_was_cut_ || flow_.sender.unfinished();
+  flow_.sender = {};
+  if (write(Frame(locator_.forwarded() ? encode_forwarded(hello) : encode(hello)))) {
+    connection_ = Connection::kUp;
+    hello_sent_at_ = now;
+  } else {
+    hello_ = up.message;
+  }
+}
+
+bool ZmqAgentTransport::write(const Frame& frame) {
+  Frame copy = frame;
+  if (!dealer_.is_open() || dealer_.send(copy) != 0) return false;
+  ++counters_.frames_out;
+  counters_.bytes_out += frame.size();
+  return true;
+}
+
+void ZmqAgentTransport::flush_flow() {
+  flow_blocked_ =
+      !flow_.sender.flush(monotonic_now(), [this](const Frame& frame) { return write(frame); });
 }
 
 void ZmqAgentTransport::flush_hello() {
   if (hello_ == nullptr || !dealer_.is_open() || (dealer_.events() & ZMQ_POLLOUT) == 0) return;
-  const MessagePtr hello = std::exchange(hello_, nullptr);
-  send_up(hello);
+  send_hello({std::exchange(hello_, nullptr)});
 }
 
 void ZmqAgentTransport::join(const JoinChannel& channel) {

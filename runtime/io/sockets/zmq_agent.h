@@ -4,7 +4,8 @@
 // broadcasts.
 //
 //   SendUp      --> DEALER; not connected or full: dropped and counted, the core sends again. Only
-//                   the newest Hello is kept and leaves when the connection is there.
+//                   the newest Hello is kept and leaves when the connection is there. Within a
+//                   session it passes through flow control (runtime/io/flow/flow.h).
 //   JoinChannel --> a new SUB that subscribes everything, then the nonce's topic. In this order, so
 //                   when the coordinator reads the nonce the rest is subscribed. Once it is
 //                   attached the nonce is given up: for each subscriber that goes, libzmq walks
@@ -28,6 +29,7 @@
 
 #include "runtime/io/failover/node_probes.h"
 #include "runtime/io/failover/owner_locator.h"
+#include "runtime/io/flow/flow.h"
 #include "runtime/io/host.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/sockets/broadcast_cache.h"
@@ -77,7 +79,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   [[nodiscard]] Instant next_retry() const override;
 
   // Something is on its way to the coordinator, or from it.
-  [[nodiscard]] bool busy() const { return handshake_.busy(); }
+  [[nodiscard]] bool busy() const { return flow_.sender.busy() || handshake_.busy(); }
 
   struct Counters {
     std::uint64_t frames_in = 0;
@@ -102,7 +104,12 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   void take_from(Socket& socket, FrameInbox& inbox);
   void give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events, std::size_t max);
   [[nodiscard]] Result<MessagePtr> message_of(const Frame& frame, bool broadcast);
-  void send_up(const MessagePtr& message, Packing compression = Packing::kNone);
+  void give_message(Result<MessagePtr> message, bool broadcast, std::vector<Event>& events);
+  void give_flow_frame(const Frame& frame, std::vector<Event>& events);
+  void send_up(const SendUp& up);
+  void send_hello(const SendUp& up);
+  [[nodiscard]] bool write(const Frame& frame);
+  void flush_flow();
   void flush_hello();
   void join(const JoinChannel& channel);
   void leave();
@@ -131,7 +138,12 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   std::pair<SessionId, Nonce> welcomed_;  // of the newest welcome
   FdWatch* watch_ = nullptr;
 
-  MessagePtr hello_;  // waits for the connection
+  MessagePtr hello_;                          // waits for the connection
+  Instant hello_sent_at_ = Instant::never();  // on this connection, until anything is received
+  Flow flow_;
+  const std::uint64_t flow_id_;
+  bool flow_blocked_ = false;    // by a full or lost connection
+  bool upload_was_cut_ = false;  // by the end of the previous session
   std::deque<Event> own_;
   Counters counters_;
 };

@@ -6,8 +6,9 @@
 //   DEALER frame   --> ROUTER: [id][one frame] --> codec --> Received or Malformed
 //   subscription   --> XPUB of a swarm: the nonce's topic --> Subscribed; to everything without a
 //                      nonce behind it, from who was attached before: Subscribed without one
-//   SendTo         --> ROUTER; peer full: a bounded queue, tried again every 5 ms; else PeerLost
-//   Broadcast      --> XPUB of its swarm; a full subscriber loses it and pulls a delta later
+//   SendTo         --> ROUTER; through a bounded queue with flow control (runtime/io/flow/)
+//   Broadcast      --> XPUB of its swarm; a subscriber that is too far behind loses it or is
+//                      disconnected, and pulls a delta later
 //
 // A message is encoded once for all peers it is sent to in a row; they share its bytes.
 //
@@ -30,6 +31,8 @@
 //
 // One thread owns it.
 
+#include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -42,6 +45,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "runtime/io/flow/peer_flows.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/host.h"
 #include "runtime/io/local_peers.h"
@@ -53,6 +57,8 @@
 #include "runtime/io/sockets/zmq_socket.h"
 
 namespace waggle {
+
+struct StateUpdate;
 
 // The topic whose subscription shows that an agent's broadcast leg is live. No frame of ours begins
 // with its first byte, so it never matches one.
@@ -106,7 +112,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void attach(FdWatch* watch) override;
   void spoke(int fd) override;
   [[nodiscard]] bool has_work() override;
-  [[nodiscard]] Instant next_retry() const override { return next_retry_; }
+  [[nodiscard]] Instant next_retry() const override {
+    return std::min(next_retry_, flows_.next_retry());
+  }
 
   struct Counters {
     std::uint64_t frames_in = 0;
@@ -129,7 +137,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     std::uint64_t peers_queued = 0;  // now
     std::uint64_t bytes_queued = 0;  // now
   };
-  [[nodiscard]] const Counters& counters() const { return counters_; }
+  [[nodiscard]] Counters counters() const;
   [[nodiscard]] ConnectionGuard::Counters connections() const { return guard_->counters(); }
   // The swarms whose broadcast socket cannot be opened, and why.
   [[nodiscard]] const std::map<SwarmId, std::string>& channel_errors() const {
@@ -137,30 +145,17 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   }
 
  private:
-  // What goes first to a peer that is behind: to stay in, then rounds, then answers, then bulk.
-  // Within a class the order stays; every message is safe to see in another one.
-  enum class Urgency : std::uint8_t { kControl, kRound, kResult, kChunk };
-  static constexpr std::size_t kUrgencies = 4;
   static constexpr Millis kRetryInterval{5};
-  struct Address {
-    std::string routing_id;
-    std::string reply_header;  // empty unless the peer is forwarded
-  };
-  struct Queue {
-    Address address;
-    std::array<std::deque<Frame>, kUrgencies> frames;
-    std::size_t bytes = 0;
-
-    [[nodiscard]] std::deque<Frame>* first();  // null: empty
-  };
   struct Channel {
     Socket socket;
     std::string text;
     bool nonce_awaited = false;             // behind the newest subscription to everything
     std::optional<std::string> bind_again;  // after shut_out(), until it listens again
     int bind_tries = 0;
+    // Of the large broadcasts that some subscriber has not been sent yet.
+    std::shared_ptr<std::atomic<std::size_t>> unsent_bytes =
+        std::make_shared<std::atomic<std::size_t>>();
   };
-  using Queues = std::unordered_map<PeerId, Queue>;
   struct Inbox {
     FrameInbox frames;
     std::uint64_t overflowed = 0;
@@ -177,11 +172,16 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   void put(PeerId peer, Frame frame, std::optional<LinkHeader> forwarded);
   void take_channel(const SwarmId& swarm, Channel& channel);
   void give(std::vector<Event>& events, std::size_t max);
-  void give_frame(const PeerId& peer, Inbox& inbox, std::vector<Event>& events);
+  // These return the size of the message that they have decoded.
+  std::size_t give_frame(const PeerId& peer, Inbox& inbox, std::vector<Event>& events);
+  std::size_t give_message(const PeerId& peer, std::string_view bytes, IdentityPtr who,
+                           std::vector<Event>& events);
+  std::size_t give_flow_frame(const PeerId& peer, const Frame& frame, IdentityPtr who,
+                              std::vector<Event>& events);
   void refuse_forwarded(const PeerId& peer, const Frame& frame);
 
   void send_to(const SendTo& send);
-  void send_remote(const PeerId& peer, Urgency urgency, const Frame& frame);
+  void send_notice(const PeerId& peer, const StateUpdate& update);
   void broadcast(const Broadcast& send);
   void open_channel(const OpenChannel& send);
   void close_channel(const SwarmId& swarm);
@@ -191,12 +191,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
 
   [[nodiscard]] Result<Socket> bind_channel(const SwarmId& swarm, const std::string& wanted);
   // 0, EAGAIN or EHOSTUNREACH.
-  [[nodiscard]] int send_frame(const Address& address, Frame frame);
-  [[nodiscard]] static Urgency urgency_of(const Message& message);
-  void enqueue(const PeerId& peer, Address address, Urgency urgency, Frame frame);
+  [[nodiscard]] int send_frame(const PeerId& peer, Frame frame);
   void retry();
   [[nodiscard]] bool bind_again();  // true: some wait for their address
-  void forget_queue(Queues::iterator queue);
   void report_disconnected();
   void lose(const PeerId& peer);
   // Null: it is too large for a frame, and counted as dropped.
@@ -215,11 +212,11 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   std::deque<Event> own_;  // Subscribed, ChannelOpened, ChannelFailed, PeerLost, Malformed
   std::unordered_map<PeerId, Inbox> inboxes_;
   std::deque<PeerId> in_line_;  // whose inbox it is the turn of; of some that was cleared too
-  Queues queues_;
+  PeerFlows flows_;
   std::unordered_set<PeerId> disconnected_;      // not yet reported as lost
   std::unordered_set<PeerId> lost_;              // reported, and not heard of since
   std::unordered_map<PeerId, Instant> ignored_;  // until then
-  Instant next_retry_ = Instant::never();
+  Instant next_retry_ = Instant::never();        // of bind_again()
 
   MessagePtr encoded_message_;
   Frame encoded_frame_;

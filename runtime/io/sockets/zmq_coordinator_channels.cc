@@ -14,6 +14,7 @@
 namespace waggle {
 namespace {
 
+constexpr std::size_t kSmallBroadcastBytes = std::size_t{8} << 10;
 constexpr int kBindTriesMax = 400;
 // What subscribers send is short: a topic, and ZMTP's handshake.
 constexpr std::int64_t kSubscriptionBytesMax = 1'024;
@@ -70,7 +71,10 @@ void ZmqCoordinatorTransport::broadcast(const Broadcast& send) {
     ++counters_.dropped;
     return;
   }
-  Frame copy = *frame;
+  // ZeroMQ limits a subscriber's queue in messages, which bounds the bytes only of small ones.
+  const auto& unsent = channel->second.unsent_bytes;
+  if (*unsent > options_.peer_queue_bytes) guard_->end_stalled(channel->second.socket.fd());
+  Frame copy = frame->size() > kSmallBroadcastBytes ? frame->counted_in(unsent) : *frame;
   if (channel->second.socket.send(copy) != 0) {
     ++counters_.dropped;
     return;

@@ -23,7 +23,7 @@ bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const 
     router_.discard_rest();
     ++counters_.multipart;
   } else if (sender->gone) {
-    if (const auto queue = queues_.find(peer); queue != queues_.end()) forget_queue(queue);
+    flows_.close(peer);
     disconnected_.insert(std::move(peer));
   } else if (ignores(peer)) {
     ++counters_.ignored;

@@ -8,6 +8,7 @@
 
 #include "capnp/codec.h"
 #include "protocol/compressed_frame.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/limits.h"
 #include "runtime/io/sockets/peer_names.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
@@ -121,11 +122,9 @@ void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) 
     FrameInbox& frames = inbox->second.frames;
     std::size_t given = 0;
     for (; given < limits::kFramesOfPeer && !frames.empty() && events.size() < end; ++given) {
-      if (const std::size_t size = frames.next_size(); size > kBulkFrameBytes) {
-        if (bulk_bytes >= kBulkBytesPerTurn) break;
+      if (frames.next_size() > kBulkFrameBytes && bulk_bytes >= kBulkBytesPerTurn) break;
+      if (const std::size_t size = give_frame(peer, inbox->second, events); size > kBulkFrameBytes)
         bulk_bytes += size;
-      }
-      give_frame(peer, inbox->second, events);
     }
     if (frames.empty()) {
       inboxes_.erase(inbox);
@@ -139,29 +138,57 @@ void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) 
                   std::make_move_iterator(passed_over.end()));
 }
 
-void ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
-                                         std::vector<Event>& events) {
+std::size_t ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
+                                                std::vector<Event>& events) {
   const Frame frame = inbox.frames.take();
   IdentityPtr who;
   if (inbox.forwarded) {
     who = inbox.forwarded->token;
     if (who == nullptr && options_.key != nullptr) {
       who = options_.admission->find(inbox.forwarded->user_id);
-      if (who == nullptr) return refuse_forwarded(peer, frame);
+      if (who == nullptr) {
+        refuse_forwarded(peer, frame);
+        return 0;
+      }
     }
   } else if (!admits(frame, who) || (diversion_ && diversion_(peer, frame))) {
-    return;
+    return 0;
   }
-  Result<Message> message = frame.size() > limits::kFrameBytes
+  return is_flow_frame(frame.bytes()) ? give_flow_frame(peer, frame, std::move(who), events)
+                                      : give_message(peer, frame.bytes(), std::move(who), events);
+}
+
+std::size_t ZmqCoordinatorTransport::give_message(const PeerId& peer, std::string_view bytes,
+                                                  IdentityPtr who, std::vector<Event>& events) {
+  Result<Message> message = bytes.size() > limits::kFrameBytes
                                 ? failed(Code::kRejected, "the frame exceeds the size limit")
-                                : decode_from_agent(frame.bytes());
+                                : decode_from_agent(bytes);
   if (message) {
-    events.push_back(Received{peer, make_message(std::move(*message)), std::move(who),
-                              expanded_size(frame.bytes())});
+    if (holds_alternative<Bye>(*message)) flows_.forget(peer);
+    events.push_back(
+        Received{peer, make_message(std::move(*message)), std::move(who), expanded_size(bytes)});
   } else {
     ++counters_.malformed;
     events.push_back(Malformed{peer, std::move(message.error())});
   }
+  return bytes.size();
+}
+
+std::size_t ZmqCoordinatorTransport::give_flow_frame(const PeerId& peer, const Frame& frame,
+                                                     IdentityPtr who, std::vector<Event>& events) {
+  Result<FlowFrame> decoded = decode_flow_frame(frame.bytes());
+  if (!decoded) {
+    ++counters_.malformed;
+    events.emplace_back(Malformed{peer, std::move(decoded.error())});
+    return 0;
+  }
+  const PeerFlows::Arrival arrival = flows_.receive(peer, *decoded, monotonic_now());
+  if (arrival.message) return give_message(peer, *arrival.message, std::move(who), events);
+  // An empty withdrawal keeps the session alive, or is answered with NoSession.
+  if (arrival.report_alive)
+    events.emplace_back(
+        Received{peer, make_message(Withdraw{decoded->session, {}}), std::move(who)});
+  return 0;
 }
 
 // Bound: one entry a peer that was ignored of late; those whose time is over go with the next one.

@@ -19,8 +19,9 @@ namespace waggle {
 
 namespace {
 
-constexpr int kLingerMillis = 200;       // for a goodbye
-constexpr int kHandshakeMillis = 5'000;  // then a silent connection is closed
+constexpr int kLingerMillis = 200;  // for a goodbye
+// Then a silent connection is closed. With keys, a handshake takes four round trips.
+constexpr int kHandshakeMillis = 10'000;
 constexpr int kConnectMillis = 5'000;
 // Connections that died silently are found by TCP: who does not answer for so long is gone, whether
 // something waits for it or not. ZMTP's own heartbeats cost libzmq's thread a search through all
@@ -84,6 +85,22 @@ std::string_view Frame::user_id() const {
 
 int Frame::connection() const {
   return zmq_msg_get(message_.handle(), ZMQ_SRCFD);
+}
+
+Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
+  struct Counted {
+    Frame frame;
+    std::shared_ptr<std::atomic<std::size_t>> total;
+  };
+  const auto release = [](void* /*data*/, void* hint) {
+    const std::unique_ptr<Counted> counted(static_cast<Counted*>(hint));
+    *counted->total -= counted->frame.size();
+  };
+  *total += size();
+  auto* const counted = new Counted{*this, std::move(total)};
+  Frame copy;
+  copy.message_ = zmq::message_t(counted->frame.message_.data(), size(), release, counted);
+  return copy;
 }
 
 // ---- Socket ------------------------------------------------------------------------------------

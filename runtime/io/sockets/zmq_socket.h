@@ -3,8 +3,10 @@
 // Waggle's socket settings and edge-triggered polling, on top of cppzmq. Nothing here blocks, and
 // errors are returned as an errno or a Status. A socket stays on one thread.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -36,6 +38,8 @@ class Frame {
   [[nodiscard]] std::string_view user_id() const;
   // The descriptor of the connection that it came by; -1: none. It may be another one's by now.
   [[nodiscard]] int connection() const;
+  // A copy whose size stays in `total` until libzmq has sent it to every peer, or dropped it.
+  [[nodiscard]] Frame counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const;
 
  private:
   friend class Socket;

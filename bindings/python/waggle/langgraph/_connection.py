@@ -23,7 +23,7 @@ class ConnectionOptions(TypedDict, total=False):
     """As for an Agent, and the prefix of all keys."""
 
     swarm: str | None
-    timeout: Duration
+    timeout: Duration | None
     key: Path
     coordinator_key: Path
     group_keys: Sequence[Path]
@@ -34,7 +34,7 @@ class Connection(Operations[Reply]):
     """Thread-safe. It connects at the first call, and again in a forked child."""
 
     def __init__(self, coordinator: Coordinator, *, swarm: str | None = None,
-                 timeout: Duration = 10, key: Path = "", coordinator_key: Path = "",
+                 timeout: Duration | None = None, key: Path = "", coordinator_key: Path = "",
                  group_keys: Sequence[Path] = (), prefix: str = "langgraph/") -> None:
         if (not prefix.strip("/") or prefix.startswith("~") or "*" in prefix or "?" in prefix
                 or len(prefix.encode()) > _PREFIX_BYTES_MAX):
@@ -44,7 +44,7 @@ class Connection(Operations[Reply]):
         if not isinstance(coordinator, AgentBase):
             self.options = connection_options(coordinator, swarm, timeout, key, coordinator_key,
                                               group_keys)
-        elif swarm or key or coordinator_key or group_keys or timeout != 10:
+        elif swarm or key or coordinator_key or group_keys or timeout not in (None, 10):
             raise Rejected("an agent brings its own swarm, timeout and keys; pass an address to "
                            "choose others")
         else:

@@ -2378,6 +2378,10 @@ export type MemberStreamEvent = {
   id?: string;
   data: WritesLostEvent;
 } | {
+  event: "progress";
+  id?: string;
+  data: ProgressEvent;
+} | {
   event: "digest_mismatch";
   id?: string;
   data: DigestMismatchEvent;
@@ -4087,6 +4091,16 @@ export type WritesLostEvent = {
   text: string;
   /** The writes */
   writes: LostWrites[];
+};
+
+/** A catch-up takes long; sent at most once a second */
+export type ProgressEvent = {
+  /** Name of the event */
+  event: "progress";
+  /** Bytes that have arrived */
+  bytes_done: number;
+  /** Estimate for the whole catch-up, which may grow */
+  bytes_expected: number;
 };
 
 /** The replica differs from the coordinator's state and is being fetched again */

@@ -1,0 +1,42 @@
+#include "runtime/io/flow/flow.h"
+
+namespace waggle {
+namespace {
+
+constexpr Millis kSlow{250};
+
+void push_flow_frame(FlowSender& sender, const FlowFrame& frame) {
+  sender.push({Frame(encode_flow_frame(frame)), Lane::kControl});
+}
+
+}  // namespace
+
+void Flow::open(SessionId session, std::uint64_t id, bool await_blocks) {
+  const std::string names = receiver.reopen();
+  sender = {};
+  sender.open(session, await_blocks);
+  push_flow_frame(
+      sender, {.kind = FlowFrame::Kind::kOpen, .session = session, .number = id, .body = names});
+}
+
+Flow::Arrival Flow::receive(const FlowFrame& frame, Instant now) {
+  Arrival arrival;
+  if (frame.session != sender.session()) return arrival;
+  if (frame.kind == FlowFrame::Kind::kOpen) {
+    sender.note_held_blocks(frame.body);
+  } else if (frame.kind == FlowFrame::Kind::kEcho) {
+    if (sender.on_echo(frame.number, now) >= kSlow) arrival.transfer.emplace();
+  } else {
+    push_flow_frame(
+        sender, {.kind = FlowFrame::Kind::kEcho, .session = frame.session, .number = frame.number});
+  }
+  if (!frame.has_payload()) return arrival;
+  arrival.message = receiver.add(frame, now);
+  const FlowReceiver::Incoming& incoming = receiver.incoming(frame.lane);
+  if (!incoming.bytes.empty() && now - incoming.began >= kSlow)
+    arrival.transfer = {now - incoming.began, incoming.bytes.size(), incoming.total,
+                        frame.lane == Lane::kBulk};
+  return arrival;
+}
+
+}  // namespace waggle

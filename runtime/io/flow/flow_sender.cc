@@ -1,0 +1,193 @@
+#include "runtime/io/flow/flow_sender.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "protocol/all_messages.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::size_t kControlBytesMax = std::size_t{1} << 10;
+constexpr std::size_t kWindowBytesMin = std::size_t{8} << 10;
+constexpr std::size_t kWindowBytesMax = std::size_t{2} << 20;
+constexpr std::size_t kPartsPerWindow = 8;
+// Even if the link has suddenly become slow, a part arrives before its silence ends the session.
+constexpr std::size_t kPartBytesMax = std::size_t{64} << 10;
+constexpr Millis kQueueingAllowed{500};
+constexpr Millis kProbeInterval{2'000};
+constexpr std::size_t kRepeatsLookedFor = 64;  // among the first messages of a lane
+constexpr std::size_t kMarksMax = 256;
+static_assert(kControlBytesMax <= kWindowBytesMin / kPartsPerWindow, "control is never split");
+
+// A repeated request is answered from the current state, so the two answers may differ.
+std::uint64_t subject_of(const Message& message) {
+  if (const auto* chunk = get_if<DeltaChunk>(&message)) return chunk->request.value();
+  if (const auto* result = get_if<QueryResult>(&message)) return result->request.value();
+  if (const auto* result = get_if<ClaimResult>(&message)) return result->request.value();
+  if (const auto* state = get_if<EphemeralState>(&message))
+    return state->request.value() + state->piece;
+  return 0;
+}
+
+}  // namespace
+
+Outgoing classify(const Message& message, Frame frame) {
+  if (is_one_of<StateRequest, StateResponse, OfferResult, SyncReport>(message))
+    return {std::move(frame), Lane::kRounds};
+  const bool small = frame.size() <= kControlBytesMax;
+  const std::uint64_t subject = small ? 0 : subject_of(message);
+  // These are numbered, so one that overtakes another is sent in vain.
+  if (is_one_of<Submit, SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(
+          message))
+    return {std::move(frame), Lane::kOrdered, subject};
+  if (small) return {std::move(frame), Lane::kControl};
+  const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult>(message);
+  return {std::move(frame), bulk ? Lane::kBulk : Lane::kRounds, subject};
+}
+
+void FlowSender::open(SessionId session, bool await_blocks) {
+  session_ = session;
+  awaits_blocks_ = await_blocks;
+  marked_ = confirmed_ = sent_;
+}
+
+void FlowSender::note_held_blocks(std::string_view names) {
+  held_blocks_.clear();
+  for (std::size_t at = 0; at < names.size(); at += kBlockNameBytes)
+    held_blocks_.emplace(names.substr(at, kBlockNameBytes));
+}
+
+bool FlowSender::is_repeat(const Outgoing& message) const {
+  const auto is_same = [&](const Outgoing& other) {
+    return message.subject != 0 ? other.subject == message.subject
+                                : other.frame.bytes() == message.frame.bytes();
+  };
+  const std::list<Queued>& lane = lanes_[std::to_underlying(message.lane)];
+  return std::ranges::any_of(lane | std::views::take(kRepeatsLookedFor), is_same,
+                             &Queued::message) ||
+         std::ranges::any_of(marks_, is_same, &Mark::completed);
+}
+
+void FlowSender::push(Outgoing message) {
+  if (session_ && is_repeat(message)) return;
+  queued_bytes_ += message.frame.size();
+  lanes_[std::to_underlying(message.lane)].push_back({std::move(message)});
+}
+
+void FlowSender::drop_queued() {
+  lanes_ = {};
+  queued_bytes_ = 0;
+}
+
+std::size_t FlowSender::part_bytes() const {
+  return session_ ? std::min(window_ / kPartsPerWindow, kPartBytesMax) : SIZE_MAX;
+}
+
+bool FlowSender::flush(Instant now, const Write& write) {
+  for (std::list<Queued>& lane : lanes_) {
+    while (!lane.empty()) {
+      Queued& next = lane.front();
+      const std::size_t size = next.message.frame.size();
+      const bool in_parts = next.offset > 0 || size > part_bytes();
+      const bool window_full = session_ && sent_ - confirmed_ >= window_;
+      if (next.message.lane != Lane::kControl && (window_full || (in_parts && awaits_blocks_)))
+        break;
+      if (in_parts) {
+        if (!write_part(next, now, write)) return false;
+        if (next.offset < size) continue;
+        marks_.back().completed = std::move(next.message);
+      } else {
+        if (!write(next.message.frame)) return false;
+        sent_ += size;
+      }
+      queued_bytes_ -= size;
+      lane.pop_front();
+      if (sent_ - marked_ >= part_bytes() && !write_mark({}, now, write)) return false;
+    }
+  }
+  const bool echo_needed = marks_.empty() && (awaits_blocks_ || queued_bytes_ > 0);
+  return !(echo_needed || now >= next_probe()) || write_mark({}, now, write);
+}
+
+bool FlowSender::write_part(Queued& next, Instant now, const Write& write) {
+  const std::string_view bytes = next.message.frame.bytes();
+  if (next.number == 0) {
+    next.number = sent_ + 1;
+    for (Block& block : split_into_blocks(held_blocks_.empty() ? "" : bytes))
+      if (const auto held = held_blocks_.find(block.name); held != held_blocks_.end()) {
+        held_blocks_.erase(held);
+        next.held.push_back(std::move(block));
+      }
+  }
+  FlowFrame frame{.kind = FlowFrame::Kind::kCopy,
+                  .session = session_,
+                  .lane = next.message.lane,
+                  .message = next.number,
+                  .offset = next.offset,
+                  .total = bytes.size()};
+  std::size_t end = next.offset;
+  std::string names;
+  auto block = next.held.begin();
+  for (; block != next.held.end() && block->offset == end && names.size() < part_bytes(); ++block) {
+    names += block->name;
+    end += block->bytes.size();
+  }
+  frame.body = names;
+  if (names.empty()) {
+    end = std::min(end + part_bytes(), block != next.held.end() ? block->offset : bytes.size());
+    frame.kind = FlowFrame::Kind::kPart;
+    frame.body = bytes.substr(next.offset, end - next.offset);
+  }
+  if (!write_mark(frame, now, write)) return false;
+  next.held.erase(next.held.begin(), block);
+  next.offset = end;
+  return true;
+}
+
+bool FlowSender::write_mark(FlowFrame frame, Instant now, const Write& write) {
+  frame.session = session_;
+  frame.number = sent_ + frame.body.size() + 1;
+  if (!write(Frame(encode_flow_frame(frame)))) return false;
+  marked_ = sent_ = frame.number;
+  if (marks_.size() == kMarksMax) marks_.pop_front();  // the peer does not answer
+  marks_.push_back({frame.number, sent_ - confirmed_, now});
+  return true;
+}
+
+std::optional<Millis> FlowSender::on_echo(std::uint64_t number, Instant now) {
+  const auto mark = std::ranges::find(marks_, number, &Mark::number);
+  if (mark == marks_.end()) return std::nullopt;
+  const Millis took = now - mark->sent_at;
+  adjust_window(*mark, std::max(took, Millis{1}));
+  confirmed_ = number;
+  awaits_blocks_ = false;
+  marks_.erase(marks_.begin(), std::next(mark));
+  return took;
+}
+
+// The link has delivered at least the mark's bytes in flight within that time. The window at most
+// doubles in a round trip, because a rate limiter lets a first burst through at full speed.
+void FlowSender::adjust_window(const Mark& mark, Millis took) {
+  round_trip_ = std::min(round_trip_, took);
+  const Millis target = Millis{round_trip_.count * 3 / 2} + kQueueingAllowed;
+  const std::size_t deliverable = mark.in_flight * static_cast<std::size_t>(target.count) /
+                                  static_cast<std::size_t>(took.count);
+  window_ = took > target ? std::clamp(deliverable, window_ / 2, window_)
+                          : std::clamp(deliverable, window_, window_ + (mark.number - confirmed_));
+  window_ = std::clamp(window_, kWindowBytesMin, kWindowBytesMax);
+}
+
+bool FlowSender::unfinished() const {
+  const auto has_begun = [](const auto& lane) { return !lane.empty() && lane.front().offset > 0; };
+  const auto completes = [](const Mark& mark) { return mark.completed.frame.size() > 0; };
+  return awaits_blocks_ || !held_blocks_.empty() || std::ranges::any_of(lanes_, has_begun) ||
+         std::ranges::any_of(marks_, completes);
+}
+
+Instant FlowSender::next_probe() const {
+  return marks_.empty() ? Instant::never() : marks_.back().sent_at + kProbeInterval;
+}
+
+}  // namespace waggle

@@ -1,0 +1,196 @@
+"""Transfers that take much longer than the limits on silence, and links that are cut meanwhile."""
+
+import base64
+import json
+import os
+import pty
+import random
+import select
+import signal
+import subprocess
+import time
+
+import proxy
+from inbox import program
+
+RATE = 50_000  # bytes a second; three heartbeats pass 75 kB
+SIZE = 330_000  # takes longer than the default timeout
+
+
+def record(key, size):
+    value = random.Random(key).randbytes(size)
+    return {"key": key, "type": "bytes", "base64": base64.b64encode(value).decode()}
+
+
+class SlowLink(program.Case):
+    heartbeat = "1s"
+
+    def setUp(self):
+        super().setUp()
+        port, channel = proxy.free_ports(2)
+        self.serve("--memory", listen=f"tcp://127.0.0.1:{port}",
+                   config=f'[coordinator]\nbroadcast_ports = [{channel}, {channel}]\n')
+        self.link = proxy.Proxy(proxy.NEAR, "127.0.0.1", [port, channel])
+        self.addCleanup(self.link.close)
+        self.link.rate, self.link.delay = RATE, 0.05
+        self.far = f"tcp://{proxy.NEAR}:{port}"
+
+    def robot(self, *arguments):
+        return self.start("agent", "run", "--id", "robot", "--coordinator", self.far, *arguments)
+
+    def store(self, *records):
+        self.out("state", "import", "-", input="".join(json.dumps(one) + "\n" for one in records))
+
+    def assert_holds(self, agent, one):
+        self.assertEqual(agent.ask(op="get", key=one["key"]).get("base64"), one["base64"])
+
+    def assert_never_lost(self, agent):
+        self.assertEqual([event for event in agent.events if event.get("state") == "lost"
+                          or event["event"] == "claim_lost"], [])
+
+    def cut_after(self, *amounts):
+        for amount in amounts:
+            self.until(lambda amount=amount: self.link.passed > amount, f"{amount} bytes pass")
+            self.link.cut()
+
+
+class Steady(SlowLink):
+    heartbeat = "1500ms"
+
+    def test_a_large_value_arrives_once_and_shows_its_progress(self):
+        self.store(record("map", SIZE))
+        robot = self.robot()
+        robot.wait_for("caught_up")
+        self.assertLess(self.link.passed, 1.1 * SIZE)
+        self.assert_holds(robot, record("map", SIZE))
+        self.assert_never_lost(robot)
+        progress = [event for event in robot.events if event["event"] == "progress"]
+        done = [event["bytes_done"] for event in progress]
+        self.assertTrue(len(done) > 1 and done == sorted(done), done)
+        self.assertAlmostEqual(progress[-1]["bytes_expected"], SIZE, delta=1000)
+
+    def test_a_member_answers_a_round_and_keeps_its_claim_during_its_upload(self):
+        robot = self.robot("--partial")
+        self.assertTrue(robot.ask(op="claim", pattern="dock", ttl="4s")["ok"])
+        robot.ask(op="offer", key="k", value=1)
+        robot.send({"op": "put", "id": "map", **record("map", SIZE)})
+        self.until(lambda: self.link.passed > RATE, "the upload begins")
+        self.assertEqual(self.json("sync", "k")["answered"], ["robot"])
+        self.assertLess(self.link.passed, SIZE)
+        self.assertTrue(robot.wait_for("settled", id="map")["ok"])
+        self.assertLess(self.link.passed, 1.15 * SIZE)
+        self.assert_never_lost(robot)
+
+    def test_a_large_update_reaches_a_connected_agent(self):
+        robot = self.robot("--changes")
+        robot.wait_for("caught_up")
+        for key, size in (("map", SIZE), ("plan", SIZE // 4)):
+            self.store(record(key, size))
+            robot.wait_for("change")
+            self.assert_holds(robot, record(key, size))
+        self.assert_never_lost(robot)
+
+    def test_the_default_timeout_measures_silence_and_a_given_one_does_not(self):
+        value = random.Random(1).randbytes(SIZE)
+        far = ("--coordinator", self.far)
+        put = self.waggle("state", "put", "map", "--file", "-", "--type", "bytes", *far, input=value)
+        self.assertEqual(put.returncode, 0, put.stderr)
+        self.assertEqual(self.waggle("state", "get", "map", *far).bytes, value)
+        self.assertLess(self.link.passed, 2.2 * SIZE)
+        self.expect(6, "state", "get", "map", "--timeout", "2s", *far)
+
+    def test_an_agent_whose_input_has_ended_finishes_its_upload(self):
+        robot = self.robot("--partial")
+        robot.send({"op": "put", "id": "map", **record("map", SIZE)})
+        robot.close_input()
+        self.assertTrue(robot.wait_for("settled", id="map")["ok"])
+
+    def test_a_terminal_shows_the_progress(self):
+        self.store(record("map", 3 * RATE))
+        terminal, errors = pty.openpty()
+        self.addCleanup(os.close, terminal)
+        self.addCleanup(os.close, errors)
+        self.start("agent", "run", "--id", "robot", "--coordinator", self.far, stderr=errors)
+        shown, deadline = b"", time.monotonic() + program.PATIENCE
+        while b" of 150 kB (" not in shown:
+            self.assertLess(time.monotonic(), deadline, shown)
+            if select.select([terminal], [], [], 1)[0]:
+                shown += os.read(terminal, 1000)
+
+
+class Cut(SlowLink):
+    """Each cut comes before the transfer could finish if it started again."""
+
+    CUTS = (100_000, 200_000, 300_000)
+
+    def test_a_large_value_resumes_in_both_directions(self):
+        self.store(record("map", SIZE))
+        robot = self.robot()
+        self.cut_after(*self.CUTS)
+        robot.wait_for("caught_up")
+        self.assertLess(self.link.passed, 1.3 * SIZE)
+        self.assert_holds(robot, record("map", SIZE))
+        for event in robot.events:
+            self.assertNotIn("restarted", event.get("text", ""))
+
+        self.link.passed = 0
+        robot.send({"op": "put", "id": "up", **record("up", SIZE)})
+        self.cut_after(*self.CUTS)
+        self.assertTrue(robot.wait_for("settled", id="up")["ok"])
+        self.assertLess(self.link.passed, 1.4 * SIZE)
+        self.assertEqual(self.json("state", "get", "up")["base64"], record("up", SIZE)["base64"])
+
+    def check_load_resumes(self, *arguments):
+        records = [record(f"tile/{n * 7 % 900:03}", 1000) for n in range(900)]
+        self.store(*records)
+        self.link.rate = 4 * RATE
+        robot = self.robot(*arguments)
+        self.cut_after(400_000)
+        # Keys change that have arrived, and that have not.
+        for gone in (records.pop(0), records.pop()):
+            self.out("state", "rm", gone["key"])
+        for changed in (records[0], records[-1]):
+            changed["base64"] = "AAAA"
+            self.store(changed)
+        self.cut_after(800_000)
+        robot.wait_for("caught_up")
+        self.assertLess(self.link.passed, 1_400_000)
+        listed = robot.ask(op="list", glob="tile/*", limit=1000)["records"]
+        self.assertEqual({one["key"]: one["base64"] for one in listed},
+                         {one["key"]: one["base64"] for one in records})
+
+    def test_a_full_replica_keeps_its_chunks(self):
+        self.check_load_resumes()
+
+    def test_a_subscription_keeps_its_updates(self):
+        self.check_load_resumes("--subscribe", "tile/*")
+
+    def test_a_command_resumes(self):
+        self.store(record("map", SIZE))
+        with subprocess.Popen([program.PROGRAM, "state", "get", "map", "--coordinator", self.far],
+                              stdout=subprocess.PIPE, env=program.environment()) as get:
+            self.cut_after(*self.CUTS)
+            value = get.communicate(timeout=program.PATIENCE)[0]
+        self.assertEqual(base64.b64encode(value).decode(), record("map", SIZE)["base64"])
+        self.assertLess(self.link.passed, 1.3 * SIZE)
+
+
+class PausedReader(program.Case):
+    heartbeat = program.LONG_HEARTBEAT
+
+    def test_it_loses_its_broadcast_connection_and_catches_up_later(self):
+        self.serve("--memory", config='[limits]\npeer_queue = "8MiB"\n')
+        reader, writer = self.attached_agent("reader"), self.attached_agent("writer", "--partial")
+        reader.signal(signal.SIGSTOP)
+        for n in range(24):
+            last = record(f"report/{n}", 1_000_000)
+            self.assertTrue(writer.ask(op="put", **last)["ok"])
+        self.until(lambda: self.json("status", "--counters")["counters"]["connections_ended"],
+                   "the reader is disconnected")
+        reader.signal(signal.SIGCONT)
+        self.assertEqual(reader.ask(op="get", key=last["key"], at_least=24)["base64"],
+                         last["base64"])
+
+
+if __name__ == "__main__":
+    program.main()
