@@ -1,4 +1,4 @@
-"""Checks that restarts, takeovers, replicas and front ends change no answer of a random script."""
+"""Checks that restarts, takeovers, replicas, links and front ends change no answer of a script."""
 
 import argparse
 import functools
@@ -34,6 +34,8 @@ def check_seed(seed, names, shortens):
         for step in run.steps:
             if step.number in variation.agent_restarts:
                 print(f"  at step {step.number}, {step.actor} restarts")
+            if step.number in variation.cuts:
+                print(f"  before step {step.number}, the links are cut")
         print(f"  repeat it with: ./dev soak invariance --seed {seed} --variation {name}",
               flush=True)
     return failed

@@ -44,6 +44,9 @@ class VariedSwarm(LiveSwarm):
         super().__init__(case, setup, variation.service, variation.replica)
         self._faults = dict(variation.faults)
         self._agent_restarts = variation.agent_restarts
+        self._cuts = variation.cuts
+        for member in self._members.values() if variation.slow_links else ():
+            member.slow_down()
         self._compares_front_ends = bool(variation.plain_front_end)
         self._reasons = (*NOT_HELD, IN_DOUBT) if self._compares_front_ends else NOT_HELD
         self.refused = []  # the steps that the replica does not allow
@@ -53,6 +56,8 @@ class VariedSwarm(LiveSwarm):
         [call] = step.calls
         if fault := self._faults.get(step.number):
             getattr(self._coordinator, fault)()
+        for member in self._members.values() if step.number in self._cuts else ():
+            member.cut()
         answer = None
         if step.number in self._agent_restarts:
             self.start_step(replace(step, calls=({"op": "restart"},)))

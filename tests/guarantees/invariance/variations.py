@@ -1,7 +1,7 @@
 """What a run may differ in without changing any answer."""
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from model.keys import SUBSCRIPTION
 from model.steps import CLIENT, Step
@@ -19,6 +19,8 @@ class Variation:
     service: type = Coordinator
     faults: tuple = ()  # pairs of a step's number and the method of the service to call before it
     agent_restarts: tuple = ()  # the numbers of the steps that their agents restart before
+    slow_links: bool = False
+    cuts: tuple = ()  # the numbers of the steps before which every agent loses its connections
     plain_front_end: str = ""  # if set, all members of the plain run have this one
 
 
@@ -67,6 +69,16 @@ def front_ends(seed):
     return setup, list(steps), Variation(plain_front_end="json_lines")
 
 
+def links(seed):
+    """The agents are behind slow links, which are cut at random. The script goes on at once."""
+    draw, (setup, steps) = random.Random(seed), draw_script(seed)
+    setup = replace(setup, actors=tuple(replace(actor, proxied=actor.name != CLIENT)
+                                        for actor in setup.actors))
+    return setup, steps, Variation(
+        draw.choice([REPLICAS["full"], Replica(subscription=SUBSCRIPTION)]), slow_links=True,
+        cuts=tuple(step.number for step in steps if draw.random() < 0.12))
+
+
 def of_common_script(vary):
     def draw(seed):
         setup, steps = draw_script(seed)
@@ -87,4 +99,5 @@ VARIATIONS = {
     "no_replica": with_replica(subscription="unused/*"),
     "agent_restart": agent_restarts,
     "front_ends": front_ends,
+    "links": links,
 }

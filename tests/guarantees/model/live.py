@@ -59,6 +59,7 @@ class Participant:
         self._coordinator = coordinator
         self._proxy_number = proxy_number
         self._proxy = None
+        self._slow = False
         self._report = case.directory / f"{actor.name}.report"
         self.report({"values": {}})
         self._replace_proxy()
@@ -73,6 +74,15 @@ class Participant:
             self._proxy.close()
         if self.actor.proxied:
             self._proxy, self.endpoint = self._coordinator.start_proxy(self._proxy_number)
+            if self._slow:
+                self.slow_down()
+
+    def slow_down(self):
+        self._slow = True
+        self._proxy.rate, self._proxy.delay = 50_000, 0.01
+
+    def cut(self):
+        self._proxy.cut()
 
     def ask(self, op):
         return self.driver.start([{"op": op}])[0]
