@@ -19,6 +19,8 @@ constexpr std::int64_t kForeignProtocolMillis = 5'000;
 constexpr std::int64_t kUnusableCoordinatorMillis = 3'000;
 constexpr std::int64_t kRelayAfterMillis = 1'000;
 constexpr Millis kTooSlowForBroadcasts{2'000};  // for one message
+constexpr Millis kDistantRoundTrip{200};
+constexpr int kDistantAcks = 2;  // one may only show a busy coordinator
 constexpr int kSilentBeats = 3;
 constexpr int kLeaseBeats = 9;
 
@@ -183,8 +185,8 @@ void SessionLink::handle(const Welcome& welcome) {
   next_beat_ = step_.in(heartbeat_millis_);
   last_error_.clear();
   step_.notify(&Component::on_welcome, welcome);
-  on_channel_ = !polls() && !welcome.channel.empty();
-  if (on_channel_) step_.send(JoinChannel{welcome.channel, welcome.nonce});
+  on_channel_ = throttled_ = quick_ack_seen_ = false;
+  if (slow_acks_ < kDistantAcks || !supports(kFeatureSlowLinks)) join_channel();
   attach_by_ = step_.in(kRelayAfterMillis);
   const bool relayed_before = relay_requested_ && !channel_works_;
   relay_requested_ = channel_works_ = false;
@@ -316,12 +318,31 @@ void SessionLink::handle(const ConnectionChanged& connection) {
     send(make_message(Withdraw{session_, {}}));
 }
 
-// The broadcast socket has no flow control, so on a slow link one update would hold up all else.
-// Over the request socket, the coordinator sends only the updates that the link can take.
 void SessionLink::handle(const SlowTransfer& transfer) {
   heard_ = step_.now();
   if (!attached_ && relay_requested_) attach_by_ = std::max(attach_by_, step_.in(kAttachMillis));
-  if (!attached_ || !on_channel_ || transfer.receiving_for < kTooSlowForBroadcasts) return;
+  if (!attached_ || transfer.receiving_for < kTooSlowForBroadcasts) return;
+  throttled_ = true;
+  leave_channel();
+}
+
+void SessionLink::note_round_trip(Millis took) {
+  quick_ack_seen_ = quick_ack_seen_ || took < kDistantRoundTrip;
+  slow_acks_ = quick_ack_seen_ ? 0 : std::min(slow_acks_ + 1, kDistantAcks);
+  if (slow_acks_ == kDistantAcks && supports(kFeatureSlowLinks)) leave_channel();
+  if (quick_ack_seen_ && !throttled_) join_channel();
+}
+
+void SessionLink::join_channel() {
+  if (on_channel_ || polls() || welcome_.channel.empty()) return;
+  on_channel_ = true;
+  step_.send(JoinChannel{welcome_.channel, welcome_.nonce});
+}
+
+// The broadcast socket has no flow control, so on a slow link one update would hold up all else.
+// Over the request socket, the coordinator sends only the updates that the link can take.
+void SessionLink::leave_channel() {
+  if (!on_channel_) return;
   step_.count("slow_links");
   step_.send(LeaveChannel{});
   on_channel_ = channel_works_ = false;
@@ -355,6 +376,7 @@ bool SessionLink::accept_broadcast(StartId start, BroadcastNo number) {
 
 void SessionLink::send_heartbeat(std::vector<Incarnation> writers) {
   next_beat_ = step_.in(heartbeat_millis_);
+  beat_sent_at_ = step_.now();
   AgentHeartbeat beat;
   beat.session = session_;
   beat.number = ++heartbeat_number_;
@@ -372,6 +394,7 @@ void SessionLink::hasten_first_heartbeat() {
 bool SessionLink::handle(const HeartbeatAck& ack) {
   note_head(ack.head);
   disconnected_ = false;
+  if (attached_ && ack.number == heartbeat_number_) note_round_trip(step_.now() - beat_sent_at_);
   // Polls detect their own losses, so no broadcast counts as missed.
   if (polls()) broadcast_ = std::max(broadcast_, ack.broadcast);
   // What had been broadcast at the previous acknowledgement should have arrived by now.

@@ -99,6 +99,9 @@ class SessionLink final : public Component {
   [[nodiscard]] bool accept_store(const Welcome& welcome);
   void stay_offline(const Welcome& welcome, const Error& why);
   void request_relay();
+  void note_round_trip(Millis took);
+  void join_channel();
+  void leave_channel();
   void drop_session();
   void end(Code code, const std::string& why);
   void tick_joining();
@@ -120,6 +123,11 @@ class SessionLink final : public Component {
   bool relay_requested_ = false;  // in the latest session
   bool on_channel_ = false;       // it has a broadcast socket
   bool channel_works_ = false;    // the broadcast socket delivered in that session
+  // What speaks for and against the broadcast socket. Only the count outlasts a session.
+  bool throttled_ = false;
+  bool quick_ack_seen_ = false;
+  int slow_acks_ = 0;
+  Instant beat_sent_at_;
   BroadcastNo broadcast_;
   BroadcastNo broadcast_at_ack_;
   int acks_behind_ = 0;  // consecutive acknowledgements that showed missing broadcasts

@@ -400,6 +400,7 @@ Instant ClaimClient::next_wake() const {
 }
 
 void ClaimClient::tick() {
+  own_.time_out_after(step_.after_transfers({}));
   report(own_.tick(step_.now(), [this] { return new_id(); }));
   std::erase_if(calls_, [this](Call& call) {
     if (step_.now() < deadline(call)) return false;

@@ -328,6 +328,7 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
   const bool of_before = result.token < asking.granted || maybe_over || outlasted;
   if (takes && (place_lost || (result.code == Code::kCommitted && of_before))) {
     asking.request.wait_millis = std::max<std::int64_t>(left.count, 0);
+    asking.grant_expired = asking.grant_expired || maybe_over;
     asking.resend_at = now;
     return told;
   }
@@ -515,11 +516,17 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   return told;
 }
 
+// If a grant takes longer to arrive than it lasts, each further one would too.
+Instant OwnClaims::timeout_of(const Asking& asking) const {
+  const bool waits = asking.command && !asking.grant_expired;
+  return waits ? std::max(asking.deadline, transfers_until_) : asking.deadline;
+}
+
 std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId()>& number) {
   std::vector<Delivery> told;
   std::vector<Change> granted;
   for (auto at = asking_.begin(); at != asking_.end();) {
-    if (now < at->second.deadline) {
+    if (now < timeout_of(at->second)) {
       ++at;
       continue;
     }
@@ -572,7 +579,7 @@ std::vector<Delivery> OwnClaims::end(const Error& why) {
 Instant OwnClaims::next_wake(bool attached) const {
   Instant wake = Instant::never();
   for (const auto& [number, asking] : asking_) {
-    wake = std::min(wake, asking.deadline);
+    wake = std::min(wake, timeout_of(asking));
     if (attached && !asking.paused) wake = std::min(wake, asking.resend_at);
   }
   for (const auto& [pattern, own] : held_) {

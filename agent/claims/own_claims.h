@@ -79,6 +79,8 @@ class OwnClaims {
   // What was not answered in its time, what could not be renewed in its time. `number` as for
   // on_record(), of each that was granted without an answer.
   [[nodiscard]] std::vector<Delivery> tick(Instant now, const std::function<RequestId()>& number);
+  // A caller's request does not time out before then, since it or its answer may be under way.
+  void time_out_after(Instant at) { transfers_until_ = at; }
   // The agent ends: nothing is held or answered any more.
   [[nodiscard]] std::vector<Delivery> end(const Error& why);
   // Resending only while the link is up.
@@ -125,6 +127,7 @@ class OwnClaims {
     std::deque<Instant> sent;
     Instant resend_at;
     Instant deadline;
+    bool grant_expired = false;  // before it arrived
   };
 
   // Of a cancelled task whose work is being stopped.
@@ -134,6 +137,7 @@ class OwnClaims {
     Instant renew_at;
   };
 
+  [[nodiscard]] Instant timeout_of(const Asking& asking) const;
   void keep_place(const std::string& pattern, const Own& own, std::string_view why);
   void give_up_place(const std::string& pattern, FenceToken token);
   void renew_place(const std::string& pattern, Place& place, RequestId number, Instant now);
@@ -165,6 +169,7 @@ class OwnClaims {
   std::map<std::string, Own> held_;
   std::map<std::string, FenceToken> lost_;
   std::map<std::string, Place> places_;
+  Instant transfers_until_;
   // Lost, or ended by a report, while such were under way: the outcome of the last one says which.
   struct Unsettled {
     FenceToken token;

@@ -443,6 +443,7 @@ void FullFollower::tick() {
     const bool behind = link_.head() > replica_.cursor().revision || !buffered_.empty();
     if (link_.attached() && !pull_ && behind) begin_pull();
   }
+  if (pull_) pull_->resend_at = step_.after_transfers(pull_->resend_at);
   if (pull_ && step_.now() >= pull_->resend_at) {
     pull_->resend_millis =
         std::max(pull_->resend_millis, std::min(pull_->resend_millis * 2, kChunkResendMillisMax));

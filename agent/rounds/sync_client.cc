@@ -87,7 +87,7 @@ Instant SyncClient::next_wake() const {
 
 void SyncClient::tick() {
   std::erase_if(open_, [this](OpenSync& sync) {
-    sync.deadline = step_.after_transfers(sync.deadline);
+    if (sync.command.timeout_millis == 0) sync.deadline = step_.after_transfers(sync.deadline);
     if (step_.now() >= sync.deadline) {
       step_.fail(sync.command.request,
                  {Code::kTimeout, "the sync request timed out waiting for the coordinator"});

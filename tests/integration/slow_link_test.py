@@ -90,6 +90,26 @@ class Steady(SlowLink):
             self.assert_holds(robot, record(key, size))
         self.assert_never_lost(robot)
 
+    def test_a_distant_agent_does_not_get_a_large_update_by_broadcast(self):
+        self.link.delay = 0.15
+        robot = self.robot("--changes")
+        self.until(lambda: robot.ask(op="status")["counters"].get("slow_links"), "it is relayed")
+        self.store(record("map", SIZE // 2))
+        robot.wait_for("change", again=True)
+        self.assertLess(self.link.passed, 0.7 * SIZE)
+        self.assert_never_lost(robot)
+
+    def test_a_large_checkpoint_outlasts_the_time_for_an_answer_and_lets_a_round_pass(self):
+        self.link.rate = RATE // 5
+        robot = self.robot("--partial")
+        self.assertTrue(robot.ask(op="claim", pattern="dock", ttl="5m")["ok"])
+        robot.ask(op="offer", key="k", value=1)
+        robot.send({"op": "claim_renew", "id": "renew", "pattern": "dock",
+                    "checkpoint": record("state", 90_000)["base64"]})
+        self.until(lambda: self.link.passed > 15_000, "the upload begins")
+        self.assertEqual(self.json("sync", "k")["answered"], ["robot"])
+        self.assertTrue(robot.wait_for("claim_renewed", id="renew")["ok"])
+
     def test_the_default_timeout_measures_silence_and_a_given_one_does_not(self):
         value = random.Random(1).randbytes(SIZE)
         far = ("--coordinator", self.far)

@@ -1,3 +1,3 @@
 if(TARGET waggle_python)
-  waggle_python_tests(python "PYTHONPATH=${python_path}")
+  waggle_python_tests(python "PYTHONPATH=${python_path}:${PROJECT_SOURCE_DIR}/tests/integration")
 endif()

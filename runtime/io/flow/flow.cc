@@ -1,22 +1,14 @@
 #include "runtime/io/flow/flow.h"
 
 namespace waggle {
-namespace {
-
-constexpr Millis kSlow{250};
-
-void push_flow_frame(FlowSender& sender, const FlowFrame& frame) {
-  sender.push({Frame(encode_flow_frame(frame)), Lane::kControl});
-}
-
-}  // namespace
 
 void Flow::open(SessionId session, std::uint64_t id, bool await_blocks) {
   const std::string names = receiver.reopen();
   sender = {};
   sender.open(session, await_blocks);
-  push_flow_frame(
-      sender, {.kind = FlowFrame::Kind::kOpen, .session = session, .number = id, .body = names});
+  const FlowFrame opening{
+      .kind = FlowFrame::Kind::kOpen, .session = session, .number = id, .body = names};
+  sender.push({Frame(encode_flow_frame(opening)), Lane::kControl});
 }
 
 Flow::Arrival Flow::receive(const FlowFrame& frame, Instant now) {
@@ -25,15 +17,14 @@ Flow::Arrival Flow::receive(const FlowFrame& frame, Instant now) {
   if (frame.kind == FlowFrame::Kind::kOpen) {
     sender.note_held_blocks(frame.body);
   } else if (frame.kind == FlowFrame::Kind::kEcho) {
-    if (sender.on_echo(frame.number, now) >= kSlow) arrival.transfer.emplace();
+    if (sender.on_echo(frame.number, now)) arrival.transfer.emplace();
   } else {
-    push_flow_frame(
-        sender, {.kind = FlowFrame::Kind::kEcho, .session = frame.session, .number = frame.number});
+    sender.echo(frame.number);
   }
   if (!frame.has_payload()) return arrival;
   arrival.message = receiver.add(frame, now);
   const FlowReceiver::Incoming& incoming = receiver.incoming(frame.lane);
-  if (!incoming.bytes.empty() && now - incoming.began >= kSlow)
+  if (!incoming.bytes.empty() && now - incoming.began >= kSlowTransfer)
     arrival.transfer = {now - incoming.began, incoming.bytes.size(), incoming.total,
                         frame.lane == Lane::kBulk};
   return arrival;

@@ -15,6 +15,8 @@ constexpr std::string_view kFlowMagic = "WGF1";
 constexpr std::size_t kBlockBytesMin = std::size_t{1} << 10;
 constexpr std::size_t kBlockBytesMax = std::size_t{12} << 10;
 constexpr int kBoundaryBits = 11;
+// A receiver holds one message for each lane, and as much again from earlier sessions.
+constexpr std::size_t kBlocksMax = (kLanes + 1) * limits::kFrameBytes / kBlockBytesMin;
 
 // A gear hash, which depends only on the last 64 bytes. Returns 0 if there is no boundary.
 std::size_t block_boundary(std::string_view bytes) {
@@ -65,8 +67,9 @@ Result<FlowFrame> decode_flow_frame(std::string_view bytes) {
     frame.total = in.number(limits::kFrameBytes);
   }
   if (frame.has_payload() || frame.kind == Kind::kOpen) frame.body = in.take(in.remaining());
-  if (frame.kind != Kind::kPart && frame.body.size() % kBlockNameBytes != 0)
-    in.fail("expected whole names of blocks");
+  if (frame.kind != Kind::kPart && (frame.body.size() % kBlockNameBytes != 0 ||
+                                    frame.body.size() > kBlocksMax * kBlockNameBytes))
+    in.fail("expected the names of the blocks that a receiver can hold");
   return in.finish(frame);
 }
 

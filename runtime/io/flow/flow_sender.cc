@@ -19,7 +19,7 @@ constexpr Millis kQueueingAllowed{500};
 constexpr Millis kProbeInterval{2'000};
 constexpr std::size_t kRepeatsLookedFor = 64;  // among the first messages of a lane
 constexpr std::size_t kMarksMax = 256;
-static_assert(kControlBytesMax <= kWindowBytesMin / kPartsPerWindow, "control is never split");
+constexpr std::size_t kHeldBlockBytes = 80;  // of memory
 
 // A repeated request is answered from the current state, so the two answers may differ.
 std::uint64_t subject_of(const Message& message) {
@@ -36,15 +36,17 @@ std::uint64_t subject_of(const Message& message) {
 Outgoing classify(const Message& message, Frame frame) {
   if (is_one_of<StateRequest, StateResponse, OfferResult, SyncReport>(message))
     return {std::move(frame), Lane::kRounds};
+  const auto* claim = get_if<ClaimRequest>(&message);
+  if (holds_alternative<AgentHeartbeat>(message) || (claim != nullptr && !claim->checkpoint))
+    return {std::move(frame), Lane::kControl};
   const bool small = frame.size() <= kControlBytesMax;
-  const std::uint64_t subject = small ? 0 : subject_of(message);
   // These are numbered, so one that overtakes another is sent in vain.
-  if (is_one_of<Submit, SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(
-          message))
-    return {std::move(frame), Lane::kOrdered, subject};
-  if (small) return {std::move(frame), Lane::kControl};
+  const bool numbered =
+      is_one_of<Submit, SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(
+          message);
+  if (small) return {std::move(frame), numbered ? Lane::kOrdered : Lane::kControl};
   const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult>(message);
-  return {std::move(frame), bulk ? Lane::kBulk : Lane::kRounds, subject};
+  return {std::move(frame), bulk ? Lane::kBulk : Lane::kOrdered, subject_of(message)};
 }
 
 void FlowSender::open(SessionId session, bool await_blocks) {
@@ -78,6 +80,7 @@ void FlowSender::push(Outgoing message) {
 
 void FlowSender::drop_queued() {
   lanes_ = {};
+  echo_due_.reset();
   queued_bytes_ = 0;
 }
 
@@ -86,14 +89,19 @@ std::size_t FlowSender::part_bytes() const {
 }
 
 bool FlowSender::flush(Instant now, const Write& write) {
+  if (echo_due_) {
+    const FlowFrame echo{.kind = FlowFrame::Kind::kEcho, .session = session_, .number = *echo_due_};
+    if (!write(Frame(encode_flow_frame(echo)))) return false;
+    echo_due_.reset();
+  }
   for (std::list<Queued>& lane : lanes_) {
     while (!lane.empty()) {
       Queued& next = lane.front();
       const std::size_t size = next.message.frame.size();
-      const bool in_parts = next.offset > 0 || size > part_bytes();
+      const bool control = next.message.lane == Lane::kControl;
+      const bool in_parts = !control && (next.offset > 0 || size > part_bytes());
       const bool window_full = session_ && sent_ - confirmed_ >= window_;
-      if (next.message.lane != Lane::kControl && (window_full || (in_parts && awaits_blocks_)))
-        break;
+      if (!control && (window_full || (in_parts && awaits_blocks_))) break;
       if (in_parts) {
         if (!write_part(next, now, write)) return false;
         if (next.offset < size) continue;
@@ -156,15 +164,16 @@ bool FlowSender::write_mark(FlowFrame frame, Instant now, const Write& write) {
   return true;
 }
 
-std::optional<Millis> FlowSender::on_echo(std::uint64_t number, Instant now) {
+bool FlowSender::on_echo(std::uint64_t number, Instant now) {
   const auto mark = std::ranges::find(marks_, number, &Mark::number);
-  if (mark == marks_.end()) return std::nullopt;
+  if (mark == marks_.end()) return false;
   const Millis took = now - mark->sent_at;
   adjust_window(*mark, std::max(took, Millis{1}));
   confirmed_ = number;
   awaits_blocks_ = false;
   marks_.erase(marks_.begin(), std::next(mark));
-  return took;
+  // A long round trip alone makes no transfer slow.
+  return took >= (queued_bytes_ > 0 ? Millis{} : round_trip_) + kSlowTransfer;
 }
 
 // The link has delivered at least the mark's bytes in flight within that time. The window at most
@@ -184,6 +193,14 @@ bool FlowSender::unfinished() const {
   const auto completes = [](const Mark& mark) { return mark.completed.frame.size() > 0; };
   return awaits_blocks_ || !held_blocks_.empty() || std::ranges::any_of(lanes_, has_begun) ||
          std::ranges::any_of(marks_, completes);
+}
+
+bool FlowSender::congested(Instant now) const {
+  return queued_bytes_ > 0 && !marks_.empty() && now - marks_.front().sent_at >= kSlowTransfer;
+}
+
+std::size_t FlowSender::held_block_bytes() const {
+  return held_blocks_.size() * kHeldBlockBytes;
 }
 
 Instant FlowSender::next_probe() const {

@@ -23,6 +23,8 @@
 
 namespace waggle {
 
+inline constexpr Millis kSlowTransfer{250};
+
 struct Outgoing {
   Frame frame;
   Lane lane = Lane::kOrdered;
@@ -48,8 +50,10 @@ class FlowSender {
   void drop_queued();
   // Writes what the window allows. Returns false if `write` refused a frame.
   bool flush(Instant now, const Write& write);
-  // Returns how long the echo has taken, or nothing if it is not awaited.
-  std::optional<Millis> on_echo(std::uint64_t number, Instant now);
+  // Returns true if the echo shows the progress of a slow transfer.
+  [[nodiscard]] bool on_echo(std::uint64_t number, Instant now);
+  // Answers the peer's mark at the next flush. That also answers all earlier ones.
+  void echo(std::uint64_t number) { echo_due_ = number; }
 
   [[nodiscard]] SessionId session() const { return session_; }  // 0: not open
   [[nodiscard]] std::size_t queued_bytes() const { return queued_bytes_; }
@@ -57,8 +61,12 @@ class FlowSender {
   [[nodiscard]] bool busy() const { return queued_bytes_ > 0 || !marks_.empty(); }
   // True if a message of this size would leave within about one more window.
   [[nodiscard]] bool keeps_up_with(std::size_t bytes) const {
-    return !session_ || queued_bytes_ + bytes <= window_;
+    return queued_bytes_ + bytes <= window_;
   }
+  // True if messages wait because the link or the peer is slow.
+  [[nodiscard]] bool congested(Instant now) const;
+  // The memory for the names of the peer's blocks.
+  [[nodiscard]] std::size_t held_block_bytes() const;
   // True if the peer may hold a part of a message.
   [[nodiscard]] bool unfinished() const;
   // When flush() repeats a mark whose echo may be lost.
@@ -89,6 +97,7 @@ class FlowSender {
   std::size_t queued_bytes_ = 0;
   std::multiset<std::string, std::less<>> held_blocks_;
   bool awaits_blocks_ = false;
+  std::optional<std::uint64_t> echo_due_;
 
   std::uint64_t sent_ = 0;  // these three count bytes
   std::uint64_t marked_ = 0;

@@ -46,6 +46,8 @@ void PeerFlows::send(const PeerId& peer, Outgoing message, Instant now) {
 }
 
 PeerFlows::Arrival PeerFlows::receive(const PeerId& peer, const FlowFrame& frame, Instant now) {
+  // To a client, NoSession means that its last request was not taken, so an echo must not cause it.
+  if (frame.kind == FlowFrame::Kind::kEcho && sender_of(peer) == nullptr) return {};
   Entry& entry = entries_[peer];
   entry.used = now;
   const bool opens = frame.kind == FlowFrame::Kind::kOpen;
@@ -71,9 +73,10 @@ void PeerFlows::open(const PeerId& peer, Entry& entry, const FlowFrame& frame) {
   entry.flow.open(frame.session, 0, false);
 }
 
-bool PeerFlows::keeps_up_with(const PeerId& peer, std::size_t bytes) const {
+const FlowSender* PeerFlows::sender_of(const PeerId& peer) const {
   const auto found = entries_.find(peer);
-  return found == entries_.end() || found->second.flow.sender.keeps_up_with(bytes);
+  const bool open = found != entries_.end() && found->second.flow.sender.session();
+  return open ? &found->second.flow.sender : nullptr;
 }
 
 void PeerFlows::flush(const PeerId& peer, Entry& entry, Instant now) {
@@ -105,7 +108,7 @@ void PeerFlows::retry(Instant now) {
 
 void PeerFlows::recount(Entry& entry) {
   const std::size_t queued = entry.flow.sender.queued_bytes();
-  const std::size_t received = entry.flow.receiver.bytes();
+  const std::size_t received = entry.flow.receiver.bytes() + entry.flow.sender.held_block_bytes();
   if (entry.queued_bytes > 0) --counters_.peers;
   if (queued > 0) ++counters_.peers;
   counters_.bytes += queued - std::exchange(entry.queued_bytes, queued);

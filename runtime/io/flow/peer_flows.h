@@ -41,7 +41,8 @@ class PeerFlows {
 
   void send(const PeerId& peer, Outgoing message, Instant now);
   [[nodiscard]] Arrival receive(const PeerId& peer, const FlowFrame& frame, Instant now);
-  [[nodiscard]] bool keeps_up_with(const PeerId& peer, std::size_t bytes) const;
+  // Null unless the peer uses flow control.
+  [[nodiscard]] const FlowSender* sender_of(const PeerId& peer) const;
   // Drops what is queued. The parts that have arrived stay, because the peer may return.
   void close(const PeerId& peer);
   void forget(const PeerId& peer);

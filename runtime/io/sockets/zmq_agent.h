@@ -139,7 +139,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   FdWatch* watch_ = nullptr;
 
   MessagePtr hello_;                          // waits for the connection
-  Instant hello_sent_at_ = Instant::never();  // on this connection, until anything is received
+  Instant hello_sent_at_ = Instant::never();  // on this connection, until it is answered
   Flow flow_;
   const std::uint64_t flow_id_;
   bool flow_blocked_ = false;    // by a full or lost connection

@@ -8,7 +8,6 @@
 #include "capnp/codec.h"
 #include "protocol/compressed_frame.h"
 #include "protocol/messages/ephemeral.h"
-#include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "runtime/io/sockets/peer_names.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
@@ -70,14 +69,16 @@ void ZmqCoordinatorTransport::send_to(const SendTo& send) {
     frame = &compressed;
   }
   const Message& message = *send.message;
-  if (holds_alternative<Welcome>(message)) flows_.close(send.peer);
+  const Instant now = monotonic_now();
   // Relayed broadcasts do not wait for a slow link. The agent fetches what it has missed.
-  if (is_one_of<StateUpdate, EphemeralUpdate>(message) &&
-      !flows_.keeps_up_with(send.peer, frame->size())) {
-    if (const auto* update = get_if<StateUpdate>(&message)) send_notice(send.peer, *update);
-    return;
+  const bool relayed = is_one_of<StateUpdate, EphemeralUpdate>(message);
+  if (const FlowSender* sender = relayed ? flows_.sender_of(send.peer) : nullptr) {
+    const auto* update = get_if<StateUpdate>(&message);
+    if (update != nullptr && !sender->keeps_up_with(frame->size()))
+      return send_notice(send.peer, *update);
+    if (update == nullptr && sender->congested(now)) return;
   }
-  flows_.send(send.peer, classify(message, *frame), monotonic_now());
+  flows_.send(send.peer, classify(message, *frame), now);
 }
 
 // An update of no revisions, which shows the agent that it is behind.

@@ -65,10 +65,11 @@ struct Wire {
     }
   }
 
-  void arrive(Side& side, const std::string& bytes) const {
+  void arrive(Side& side, const std::string& bytes) {
     if (!is_flow_frame(bytes)) return side.received.push_back(bytes);
-    if (auto whole = side.flow.receive(decode_flow_frame(bytes).value(), now).message)
-      side.received.push_back(*std::move(whole));
+    const Flow::Arrival arrival = side.flow.receive(decode_flow_frame(bytes).value(), now);
+    if (arrival.message) side.received.push_back(*arrival.message);
+    if (arrival.transfer) ++transfers;
   }
 
   // Returns how long it takes until side 1 has that many messages.
@@ -81,6 +82,7 @@ struct Wire {
   double bytes_per_milli;
   std::int64_t delay;
   std::uint64_t lost_per_thousand = 0;
+  int transfers = 0;
   Prng losses{7};
   Instant now;
   SessionId session;
@@ -138,10 +140,10 @@ BOOST_AUTO_TEST_CASE(a_repeat_is_dropped_until_the_first_has_arrived) {
 
 BOOST_AUTO_TEST_CASE(a_cut_message_resumes_although_its_header_has_changed) {
   Prng random(2);
-  for (const std::string& value : {noise(random, 500'000), std::string(500'000, 'x')}) {
+  for (const std::string& value : {noise(random, 1'000'000), std::string(1'000'000, 'x')}) {
     Wire wire(8'000, 300);
     std::string message;
-    for (int session = 0; session < 30 && wire.sides[1].received.empty(); ++session) {
+    for (int session = 0; session < 20 && wire.sides[1].received.empty(); ++session) {
       wire.reconnect();
       message = noise(random, 100 + random.below(50)) + value;
       wire.send(0, message, Lane::kOrdered);
@@ -149,6 +151,24 @@ BOOST_AUTO_TEST_CASE(a_cut_message_resumes_although_its_header_has_changed) {
     }
     BOOST_TEST((wire.sides[1].received == std::vector{message}));
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_long_round_trip_alone_is_no_slow_transfer) {
+  Wire wire(1e9, 300);
+  for (char n = 1; n < 10; ++n) {
+    wire.send(0, std::string(9'000, n), Lane::kOrdered);
+    wire.until_received(SIZE_MAX, 2'000);
+  }
+  BOOST_TEST(wire.transfers == 0);
+  wire.send(0, std::string(1'000'000, 'x'), Lane::kOrdered);
+  wire.until_received(10);
+  BOOST_TEST(wire.transfers > 0);
+}
+
+BOOST_AUTO_TEST_CASE(an_opening_with_too_many_blocks_is_refused) {
+  const std::string names(1'000'000, 'x');
+  BOOST_TEST(!decode_flow_frame(
+      encode_flow_frame({.kind = FlowFrame::Kind::kOpen, .session = SessionId(1), .body = names})));
 }
 
 BOOST_AUTO_TEST_CASE(lost_frames_lose_whole_messages_and_never_stop_the_flow) {
