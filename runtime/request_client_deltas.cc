@@ -10,6 +10,7 @@
 #include "base/parse_number.h"
 #include "protocol/messages/updates.h"
 #include "protocol/shape.h"
+#include "runtime/bound_cursor.h"
 #include "runtime/request_client_parts.h"
 
 namespace waggle {
@@ -33,6 +34,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   Instant deadline = p.until(timeout_millis);
   Delta delta;
   delta.from = since;
+  std::uint64_t view = p.talk.welcome().view;
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
   bool snapshot = !since.revision;
   Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
@@ -50,9 +52,14 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
     const DeltaChunk& chunk = *answer;
     const bool moved_on = at.revision && chunk.epoch != at.epoch && !latest.empty();
-    if (chunk.reset || moved_on) {
+    // New rules end the session, so the request has brought a new welcome.
+    const bool new_rules = std::exchange(view, p.talk.welcome().view) != p.talk.welcome().view;
+    if (chunk.reset || moved_on || new_rules) {
       latest.clear();
-      delta.text = chunk.text;
+      delta.text = new_rules ? "the access rules changed" : chunk.text;
+      if (!new_rules && chunk.reset && at.epoch != chunk.epoch &&
+          (view != 0 || p.talk.welcome().private_keys))
+        delta.text += ", or the access rules changed";
       if (!or_snapshot && !snapshot) {
         delta.reset = true;
         delta.to = {chunk.epoch, chunk.head};
@@ -127,8 +134,8 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   if (found.size() == 1) {
     cursor.epoch = found.front();
   } else if (epoch.size() == 16) {
-    // Of another coordinator or a lost history: the answer to it will be a reset.
-    cursor.epoch = Epoch(parse_hex_id(epoch).value_or(0));
+    // Otherwise it is of another coordinator, a lost history or other rules, and gets a reset.
+    cursor = unbind_from_rules({Epoch(parse_hex_id(epoch).value_or(0)), cursor.revision}, welcome);
   } else {
     return refuse("no epoch of this coordinator has that prefix");
   }

@@ -23,7 +23,9 @@
 #include "ops/delivery_queue.h"
 #include "ops/record_json.h"
 #include "protocol/calls/link.h"
+#include "protocol/messages/session.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/bound_cursor.h"
 
 namespace waggle::cli {
 namespace {
@@ -44,6 +46,7 @@ class Tail {
     // The observer takes as long to connect, and then has to attach.
     connecting_ = 2 * (std::chrono::steady_clock::now() - began);
     if (!client) return fail(client.error(), line_.json);
+    reader_ = (*client)->welcome();
     std::optional<Cursor> since;
     if (!line_.follow.cursor.empty()) {
       const auto cursor = (*client)->parse_cursor(line_.follow.cursor);
@@ -120,7 +123,7 @@ class Tail {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
                       found->text));
       Json line;
-      line.set("event", "reset").set("from", to_text(told_)).set("to", to_text(found->to));
+      line.set("event", "reset").set("from", to_text(told_)).set("to", resumable(found->to));
       buffer_.add(line.set("text", found->text));
     }
     // A cursor within what follows a reset would be reset again: --count would never get past it.
@@ -141,12 +144,16 @@ class Tail {
       Json line;
       line.set("event", "change");
       line.add_all(change_json(item.change));
-      line.set("source", source).set("cursor", to_text(item.behind));
+      line.set("source", source).set("cursor", resumable(item.behind));
       buffer_.add(line);
       told_ = item.behind;
       ++lines_;
     }
     if (!enough() || whole) told_ = to;
+  }
+
+  [[nodiscard]] std::string resumable(const Cursor& cursor) const {
+    return to_text(bind_to_rules(cursor, reader_));
   }
 
   [[nodiscard]] bool enough() const {
@@ -159,7 +166,7 @@ class Tail {
     if (changed.cleared && (!same_epoch || changed.to.revision > told_.revision)) {
       Json line;
       line.set("event", "cleared").set("swarm", config_.swarm);
-      buffer_.add(line.set("cursor", to_text(changed.to)));
+      buffer_.add(line.set("cursor", resumable(changed.to)));
     }
     std::vector<Change> news = changed.changes;
     if (same_epoch)
@@ -227,10 +234,10 @@ class Tail {
     leave();
     if (exit == kReaderGone) return 128 + 13;  // as a program that SIGPIPE ended
     Json line;
-    line.set("event", "cursor").set("cursor", to_text(told_));
+    line.set("event", "cursor").set("cursor", resumable(told_));
     buffer_.add(line);
     if (buffer_.flush(kTailFlushMillis))
-      say(fmt::format("resume with: waggle tail --from {}{}", to_text(told_),
+      say(fmt::format("resume with: waggle tail --from {}{}", resumable(told_),
                       config_.swarm == "default" ? "" : " --swarm " + config_.swarm));
     return exit;
   }
@@ -261,7 +268,8 @@ class Tail {
   std::unique_ptr<AgentRuntime> runtime_;
   std::vector<Delivery> early_;
   std::chrono::steady_clock::duration connecting_{};
-  Cursor told_;  // everything up to here is in the buffer or written
+  Welcome reader_;  // has the read permissions at the start
+  Cursor told_;     // everything up to here is in the buffer or written
   std::uint64_t lines_ = 0;
   bool lost_ = false;
   bool missed_ = false;

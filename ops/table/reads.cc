@@ -10,7 +10,9 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "protocol/messages/session.h"
 #include "protocol/sealed.h"
+#include "runtime/bound_cursor.h"
 
 namespace waggle::cli {
 namespace {
@@ -149,7 +151,12 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
                               executor.options().timeout_millis);
   if (!delta) return std::unexpected(delta.error());
   Json out;
-  out.set("from", to_text(delta->from)).set("to", to_text(delta->to));
+  const Welcome& reader = executor.client().welcome();
+  const Cursor to = bind_to_rules(delta->to, reader);
+  const bool same_epoch = delta->from.epoch == delta->to.epoch;
+  out.set("from", to_text(same_epoch ? bind_to_rules(delta->from, reader) : delta->from));
+  out.set("to", to_text(to));
+  if (to.epoch != delta->to.epoch) out.set("epoch", to_hex(delta->to.epoch.value()));
   out.set("snapshot", delta->snapshot).set("reset", delta->reset);
   if (!delta->text.empty()) out.set("text", delta->text);
   Json::Array changes;

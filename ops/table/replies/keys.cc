@@ -85,6 +85,7 @@ ChangesReply: The changes between two cursors
   @reply result changes
   from string: Cursor at which the changes start
   to string: Cursor to continue from
+  epoch? string: The swarm's epoch, if access rules make that of the cursors differ from it
   snapshot boolean: True if the changes are the whole state
   reset boolean: True if no delta is available from that cursor
   text? string: Why no delta is available

@@ -2493,6 +2493,8 @@ export type ChangesReply = {
   from: string;
   /** Cursor to continue from */
   to: string;
+  /** The swarm's epoch, if access rules make that of the cursors differ from it */
+  epoch?: string;
   /** True if the changes are the whole state */
   snapshot: boolean;
   /** True if no delta is available from that cursor */

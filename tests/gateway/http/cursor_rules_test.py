@@ -1,0 +1,82 @@
+"""A cursor that resumes a copy notices new access rules."""
+
+import json
+import signal
+from typing import Any
+
+import program
+from http_case import HttpCase
+
+RULES = """
+[[rule]]
+agents = ["boss"]
+allow = ["read", "write"]
+
+[[rule]]
+agents = ["reader", "~client"]
+keys = ["%s"]
+allow = ["read"]
+"""
+
+
+class CursorRules(HttpCase):
+    def setUp(self) -> None:
+        super().setUp()
+        boss, reader = (self.out("token", "new", name, "--tokens", "tokens").strip()
+                        for name in ("boss", "reader"))
+        self.write_rules("a")
+        self.serve_http("--memory", "--http-tokens", "tokens", "--access-rules", "rules.toml")
+        self.token = boss
+        for key in "ab":
+            self.put(key)
+        self.token = reader
+
+    def write_rules(self, pattern: str) -> None:
+        (self.directory / "rules.toml").write_text(RULES % pattern)
+
+    def allow(self, pattern: str, keys: list[str]) -> None:
+        self.write_rules(pattern)
+        self.server.signal(signal.SIGHUP)
+        self.until(lambda: [one["key"] for one in self.call("/v1/list")["records"]] == keys,
+                   "the new rules apply")
+
+    def test_the_operation_changes_starts_over(self) -> None:
+        agent = self.attached_agent("reader")
+
+        def ask_agent(since: str) -> Any:
+            agent.send({"op": "changes", "since": since, "or_snapshot": True, "id": since})
+            return agent.wait_for("result", id=since)["result"]
+
+        def ask_server(since: str) -> Any:
+            return self.call("/v1/changes", {"since": since, "or_snapshot": True})
+
+        cursor = ask_server("0")["to"]
+        for pattern, keys in (("b", ["b"]), ("*", ["a", "b"]), ("a", ["a"])):
+            self.assertEqual(self.call("/v1/changes", {"since": cursor})["changes"], [])
+            self.allow(pattern, keys)
+            self.assertIn("access rules",
+                          self.call("/v1/changes", {"since": cursor}, status=410)["text"])
+            for delta in (ask_agent(cursor), ask_server(cursor),
+                          self.json("delta", "--since", cursor, "--or-snapshot")):
+                self.assertEqual((delta["snapshot"], [one["key"] for one in delta["changes"]]),
+                                 (True, keys))
+            cursor = delta["to"]
+
+    def test_such_a_cursor_also_names_a_revision(self) -> None:
+        delta = self.call("/v1/changes", {"since": 0})
+        read = self.call("/v1/get", {"key": "a", "at": delta["to"]})
+        self.assertEqual((read["value"], read["cursor"]), ("x", f"{delta['epoch']}@2"))
+
+    def test_tail_starts_over(self) -> None:
+        def tail(cursor: str) -> list[Any]:
+            lines = self.out("tail", "--json", "--from", cursor, "--count", "1").splitlines()
+            return [json.loads(line) for line in lines]
+
+        cursor = tail("0")[-1]["cursor"]
+        self.allow("b", ["b"])
+        self.assertEqual([(one["event"], one.get("key")) for one in tail(cursor)],
+                         [("reset", None), ("change", "b"), ("cursor", None)])
+
+
+if __name__ == "__main__":
+    program.main()
