@@ -28,6 +28,18 @@ class SwarmDeletion(program.Case):
         agent.send({"op": "status", "id": 1})
         self.assertEqual(agent.wait_for("status", id=1)["keys"], 1)
 
+    def test_an_agent_that_was_away_does_not_create_the_swarm_again(self):
+        self.serve()
+        self.out("state", "put", "old", "1")
+        agent = self.attached_agent("a", "--data", "a")
+        agent.wait_for("caught_up", again=True)
+        agent.close_input()
+        agent.wait()
+        self.out("swarm", "rm", "default", "--yes", "--force")
+        agent = self.agent("a", "--data", "a")
+        self.assertIn("was deleted", agent.wait_for("link", state="ended")["text"])
+        self.assertEqual(self.json("status")["swarms"], [])
+
     def test_deleted_swarms_count_against_no_limit(self):
         coordinator = self.serve()
         for number in range(110):

@@ -53,13 +53,16 @@ Result<std::vector<AcknowledgedWrite>> parse_acknowledged(const Json& list) {
   return writes;
 }
 
-Result<Json> find_lost_writes(const Caller& caller, const std::vector<AcknowledgedWrite>& writes) {
-  if (writes.empty()) return Json();
+Result<Json> check_rejoin(const Caller& caller, const std::vector<AcknowledgedWrite>& writes) {
   auto port = caller.open_port();
   if (!port) return std::unexpected(port.error());
   const auto client =
       RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
   if (!client) return std::unexpected(client.error());
+  // A swarm that a restore has lost entirely has no revisions, unlike a deleted one.
+  const auto found = (*client)->query(GetQuery{}, caller.options.timeout_millis);
+  if (!found && found.error().code == Code::kNotFound && (*client)->welcome().head)
+    return failed(Code::kStale, fmt::format("swarm '{}' was deleted", caller.options.swarm));
   Json::Array lost;
   for (const AcknowledgedWrite& write : writes)
     if (!is_in_history(write.at, (*client)->welcome()))

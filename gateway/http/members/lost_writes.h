@@ -18,8 +18,9 @@ struct AcknowledgedWrite {
 
 // `list` is an array of objects.
 [[nodiscard]] Result<std::vector<AcknowledgedWrite>> parse_acknowledged(const Json& list);
-// Asks the coordinator. Returns the event "writes_lost", or null if no write is lost.
-[[nodiscard]] Result<Json> find_lost_writes(const Caller& caller,
-                                            const std::vector<AcknowledgedWrite>& writes);
+// Asks the coordinator. Returns the event "writes_lost", or null if no write is lost. Fails with
+// kStale if the swarm was deleted, because joining would create it again.
+[[nodiscard]] Result<Json> check_rejoin(const Caller& caller,
+                                        const std::vector<AcknowledgedWrite>& writes);
 
 }  // namespace waggle::gateway::http

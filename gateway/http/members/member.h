@@ -42,6 +42,7 @@ struct MemberOptions {
   // Of an earlier membership, by pattern. Writes under them are refused.
   std::map<std::string, FenceToken> lost_claims{};
   std::vector<AcknowledgedWrite> acknowledged{};  // in earlier memberships
+  bool rejoins = false;                           // it continues an earlier membership
   // If set, it gets the events instead of the member's log.
   std::function<void(const Json&)> on_event{};
 };

@@ -61,7 +61,8 @@ Result<MemberOptions> check_member_options(Json settings) {
                         .answers_state_requests = arguments.flag("answers_state_requests"),
                         .exact_id = arguments.flag("exact_id"),
                         .sequenced = arguments.flag("sequenced"),
-                        .expected_to_leave = true};
+                        .expected_to_leave = true,
+                        .rejoins = arguments.has("lost_claims") || arguments.has("acknowledged")};
   if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
     return failed(Code::kRejected, fmt::format(R"("ttl" must be between {} and {})",
                                                duration_text(kMemberTtlMin.count),
@@ -167,7 +168,7 @@ Response MemberRoutes::open(Connection& connection, const Caller& caller, const 
 }
 
 Response MemberRoutes::join(const Caller& caller, const MemberOptions& options) {
-  const Result<Json> lost = find_lost_writes(caller, options.acknowledged);
+  const Result<Json> lost = options.rejoins ? check_rejoin(caller, options.acknowledged) : Json();
   if (!lost) return error_response(lost.error());
   const Result<std::shared_ptr<Member>> member = host_.open(caller, options);
   if (!member) return error_response(member.error());
