@@ -60,6 +60,11 @@ await scenario("an agent reports the writes that a restore has lost, once", asyn
   const third = await ada.incr("visits");
   assert.deepEqual(await restore(), [third.revision]);
   assert.deepEqual([await ada.get("kept"), await ada.get("visits")], [1, undefined]);
+
+  const imported = await ada.import({ records: [{ key: "kept", value: 2 }] });
+  const reverted = await ada.call("revert", { by: ada.id, since: imported.revision - 1 });
+  assert.deepEqual(await restore(), [imported.revision, imported.revision + 1]);
+  assert.equal(reverted.revision, imported.revision + 1);
 });
 
 await scenario("a loss during a membership is reported with its revisions", () => {

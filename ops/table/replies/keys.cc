@@ -183,11 +183,18 @@ SkippedKey: A key that a revert left alone
   key string: Key name
   reason string: Why it was skipped
 
+MemberCommits: What an HTTP member also gets from a call that has made commits
+  @base
+  code? Code: Always `committed`
+  changed? boolean: Always true
+  revision? integer: Revision of the last commit
+
 RevertReply: What a revert did
   @reply result revert
   dry_run boolean: True if nothing was written
   reverted RevertedKey[]: Keys that were reverted
   skipped SkippedKey[]: Keys that were not
+  ...MemberCommits
 
 ExportedRecord: A key in the form that an import takes
   ...KeyState
@@ -203,6 +210,7 @@ ExportReply: A page of an export
 ImportReply: What an import did
   @reply result import
   imported integer: Number of keys written
+  ...MemberCommits
 
 TreeNode: A node of a tree
   node string: Node id

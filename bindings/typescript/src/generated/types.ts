@@ -2671,6 +2671,12 @@ export type RevertReply = {
   reverted: RevertedKey[];
   /** Keys that were not */
   skipped: SkippedKey[];
+  /** Always `committed` */
+  code?: Code;
+  /** Always true */
+  changed?: boolean;
+  /** Revision of the last commit */
+  revision?: number;
 };
 
 /** A page of an export */
@@ -2687,6 +2693,12 @@ export type ExportReply = {
 export type ImportReply = {
   /** Number of keys written */
   imported: number;
+  /** Always `committed` */
+  code?: Code;
+  /** Always true */
+  changed?: boolean;
+  /** Revision of the last commit */
+  revision?: number;
 };
 
 /** Confirms that an offer was stored or withdrawn */
