@@ -149,6 +149,7 @@ void McpSession::cancel(const Json& id) {
 void McpSession::renew() {
   member_->set_ttl(member_->options().ttl);
   member_->renew();
+  member_->note_request();
 }
 
 void McpSession::close(const Caller& caller) {
@@ -163,6 +164,7 @@ void McpSession::stream(const Caller& caller, const BodyWriter& write) {
   const milliseconds interval =
       std::min(kMcpKeepAlive, milliseconds(member_->options().ttl.count / 4));
   Clock::time_point pinged = Clock::now();
+  const auto stream = member_->open_stream();
   bool open = write(":\n\n");
   while (open && !caller.is_gone(std::min(kMcpStreamCheck, Millis{interval.count()})) &&
          member_->alive()) {

@@ -16,6 +16,8 @@ namespace {
 
 constexpr std::size_t kMemberTasksMax = 4'096;
 constexpr Millis kLastWritesTime{2'000};
+// A live client whose stream breaks sends a request within this time.
+constexpr Millis kReturnTime{1'000};
 
 // Its prefix differs from a token's, so that people can tell them apart.
 std::string new_member_secret() {
@@ -72,6 +74,29 @@ std::shared_ptr<void> Member::hold(WakeSignal* changed) {
     expires_ = monotonic_now() + ttl_.load();
   }
   return {this, release};
+}
+
+std::shared_ptr<void> Member::open_stream() {
+  const auto close_stream = [](Member* self) {
+    const std::lock_guard lock(self->mutex_);
+    if (--self->streams_ == 0) self->disconnected_at_ = monotonic_now();
+  };
+  const std::lock_guard lock(mutex_);
+  ++streams_;
+  disconnected_at_.reset();
+  return {this, close_stream};
+}
+
+void Member::note_request() {
+  const std::lock_guard lock(mutex_);
+  disconnected_at_.reset();
+}
+
+bool Member::expire_if_disconnected() {
+  const std::lock_guard lock(mutex_);
+  if (!disconnected_at_ || !holders_.empty()) return state_.ending.has_value();
+  expires_ = std::min(expires_, *disconnected_at_ + kReturnTime);
+  return true;
 }
 
 void Member::notify() {
@@ -205,7 +230,8 @@ bool Member::step(MemberServices& services, Instant now) {
   if (!running_ && alive()) start(services);
   if (!running_) return false;
   if (has_expired(now)) {
-    close({Code::kStale, fmt::format("the membership expired after {} without a request",
+    close({Code::kStale, fmt::format("the membership expired after {} without a request, or its "
+                                     "stream had closed and another client took its id",
                                      duration_text(ttl_.load().count))});
     expired_ = true;
   }

@@ -83,6 +83,13 @@ class Member {
   void renew() { (void)hold(); }
   // Replaces the time to live, and renews the member.
   void set_ttl(Millis ttl);
+  // The client's event stream is open until the result is destroyed. If it was the last one, the
+  // client then counts as disconnected until its next request.
+  [[nodiscard]] std::shared_ptr<void> open_stream();
+  void note_request();
+  // Makes the member end as if it had expired, unless its client returns first. Returns true if the
+  // member is ending, or will be unless that happens.
+  [[nodiscard]] bool expire_if_disconnected();
   // Finishes pending writes, leaves the swarm and releases all claims.
   void close(Error why = {Code::kStale, "the membership was closed"});
 
@@ -146,6 +153,8 @@ class Member {
   std::vector<Task> tasks_;
   std::multiset<WakeSignal*> holders_;  // may contain null
   Instant expires_;
+  std::size_t streams_ = 0;
+  std::optional<Instant> disconnected_at_;
 };
 
 }  // namespace waggle::gateway::http

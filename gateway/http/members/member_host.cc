@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -10,6 +11,7 @@
 #include "gateway/http/members/member_services.h"
 #include "ops/instance_finder.h"
 #include "protocol/instance.h"
+#include "runtime/io/polling/fiber.h"
 #include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 
@@ -19,6 +21,7 @@ namespace {
 constexpr Millis kMemberSweepInterval{200};
 // After such a delay, the process may have been paused, so that requests could not be read.
 constexpr Millis kHostPause{300};
+constexpr std::chrono::milliseconds kVacancyCheck{20};
 
 Result<AgentId> member_name(const Caller& caller, const std::string& id) {
   if (!id.empty())
@@ -96,8 +99,13 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
   const Result<AgentId> name = member_name(caller, options.id);
   if (!name) return std::unexpected(name.error());
   if (owner_of_instance(*name) != *name) options.exact_id = true;
-  for (unsigned number = 1; !caller.is_gone(Millis{0}); ++number) {
-    Result<std::shared_ptr<Member>> member = add(caller, *name, number, options);
+  for (unsigned number = 1;; ++number) {
+    const Result<AgentId> id = instance_of(*name, number);
+    if (!id) return std::unexpected(id.error());
+    if (!await_vacancy(caller, *id) && !options.exact_id) continue;
+    if (caller.is_gone(Millis{0})) break;
+    Result<std::shared_ptr<Member>> member = add(caller, *id, options);
+    if (!member && !options.exact_id && cli::is_id_in_use(member.error().text)) continue;
     if (!member) return member;
     const Status joined = await_joined(caller, **member);
     // This also covers a token that was revoked before the member was added.
@@ -109,19 +117,30 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
   return failed(Code::kUnavailable, "the request was interrupted");
 }
 
-Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const AgentId& name,
-                                                unsigned& number, const MemberOptions& options) {
+bool MemberHost::await_vacancy(const Caller& caller, const AgentId& id) {
+  std::unique_lock lock(mutex_);
+  const auto found = names_.find({caller.swarm(), id});
+  if (found == names_.end()) return true;
+  const std::shared_ptr<Member> holder = found->second;
+  lock.unlock();
+  while (!holder->state().ended) {
+    if (!holder->expire_if_disconnected() || caller.is_gone(Millis{0})) return false;
+    pause_for(kVacancyCheck);
+  }
+  return true;
+}
+
+Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const AgentId& id,
+                                                const MemberOptions& options) {
   const std::lock_guard lock(mutex_);
   if (members_.size() >= members_max_)
     return failed(Code::kOverloaded, "too many members; retry later or raise http.members");
   if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
   if (!thread_.joinable()) thread_ = std::jthread(std::bind_front(&MemberHost::run, this));
-  if (options.exact_id && names_.contains({caller.swarm(), name})) return exact_id_in_use(name);
-  Result<AgentId> id = instance_of(name, number);
-  while (id && !names_.emplace(caller.swarm(), *id).second) id = instance_of(name, ++number);
-  if (!id) return std::unexpected(id.error());
+  if (names_.contains({caller.swarm(), id})) return exact_id_in_use(id);
   const auto wake = [wakeups = wakeups_, own = ++last_number_] { wakeups->add(own); };
-  auto member = std::make_shared<Member>(caller, *id, options, wake);
+  auto member = std::make_shared<Member>(caller, id, options, wake);
+  names_.emplace(Name{caller.swarm(), id}, member);
   members_.emplace(last_number_, member);
   numbers_.emplace(token_hash(member->secret()), last_number_);
   wake();

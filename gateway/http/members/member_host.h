@@ -8,7 +8,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -25,7 +24,7 @@ class MemberHost {
   ~MemberHost();
 
   // Waits until the member has joined as the first free instance of its name, or under its exact
-  // id.
+  // id. It takes the place of a member whose client has disconnected.
   [[nodiscard]] Result<std::shared_ptr<Member>> open(const Caller& caller, MemberOptions options);
   // Null if there is none. The member may be ending.
   [[nodiscard]] std::shared_ptr<Member> find(const std::string& secret) const;
@@ -37,8 +36,9 @@ class MemberHost {
   using Name = std::pair<SwarmId, AgentId>;
   class Wakeups;
 
-  // Starts the first instance from `number` on that this host does not run, and advances `number`.
-  Result<std::shared_ptr<Member>> add(const Caller& caller, const AgentId& name, unsigned& number,
+  // Returns false if a member of this host keeps the id.
+  [[nodiscard]] bool await_vacancy(const Caller& caller, const AgentId& id);
+  Result<std::shared_ptr<Member>> add(const Caller& caller, const AgentId& id,
                                       const MemberOptions& options);
   void run(const std::stop_token& stop);
   void step(std::uint64_t number, Instant now);
@@ -53,7 +53,7 @@ class MemberHost {
   std::unique_ptr<MemberServices> services_;
   std::map<std::uint64_t, std::shared_ptr<Member>> members_;
   std::map<std::string, std::uint64_t> numbers_;  // by the hash of the secret
-  std::set<Name> names_;
+  std::map<Name, std::shared_ptr<Member>> names_;
   std::uint64_t last_number_ = 0;
   std::jthread thread_;
 };

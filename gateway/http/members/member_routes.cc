@@ -128,6 +128,8 @@ std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller
   if (!found) return found.error();
   Member& member = **found;
   const auto held = member.hold();
+  // The last request of a program that has died can be read after its stream has closed.
+  if (!caller.is_gone(Millis{0})) member.note_request();
   if (operation != nullptr) return serve_operation(connection, caller, member, *operation, target);
   if (path == "/v1/members/answer") return serve_answer(connection, member, target);
   // Reading the body keeps the connection open.

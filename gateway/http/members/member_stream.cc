@@ -42,6 +42,7 @@ std::string next_member_events(Member& member, std::uint64_t& last) {
 void run_member_stream(const Caller& caller, Member& member, std::uint64_t last,
                        const BodyWriter& write) {
   const std::uint64_t reader = member.replace_reader();
+  const auto stream = member.open_stream();
   WakeSignal changed;
   const auto held = member.hold(&changed);
   if (!write("retry: 1000\n" + stream_notice("ready", membership_json(member)))) return;

@@ -56,6 +56,20 @@ class McpHttpCase(HttpCase):
         return [claim["holder"] for claim in self.call("/v1/claim_list")["claims"] if claim["held"]]
 
 
+class Restarted(McpHttpCase):
+    def test_a_session_takes_the_place_of_one_whose_stream_has_closed(self) -> None:
+        self.serve_http("--memory")
+        first = self.initialize("?id=ada")
+        stream = self.begin("/mcp", None, first).getresponse()
+        second = self.initialize("?id=ada")
+        stream.close()
+        self.await_metrics({"http_streams": 0})
+        self.initialize("?id=ada")
+        self.assertEqual([self.ping_status(first), self.ping_status(second)], [404, 200])
+        self.assertEqual(sorted(one["agent"] for one in self.call("/v1/agent_list")["agents"]),
+                         ["ada", "ada~2"])
+
+
 class Restored(McpHttpCase):
     def notices(self, session: dict[str, str]) -> list[str]:
         result = self.tool(session, "state_read", action="get", key="plan")

@@ -295,6 +295,26 @@ class Anonymous(MemberCase):
         self.assertTrue(ada.wait_for("error")["member_gone"])
         ada("list", 410)
 
+    def test_rejoining_does_not_create_a_deleted_swarm_again(self):
+        Member(self, lost_claims={})
+        self.call("/v1/swarm_delete", {"force": True, "yes": True})
+        refusal = self.call("/v1/members", {"lost_claims": {}}, status=410)
+        self.assertIn("was deleted", refusal["text"])
+        self.call("/v1/list", status=404)
+        Member(self)
+        Member(self, lost_claims={})
+
+    def test_a_member_takes_the_place_of_one_whose_stream_has_closed(self):
+        members = [Member(self, id="ada", ttl="1h").listen() for _ in range(3)]
+        members[1]("claim", pattern="plan")
+        for member in members[:2]:
+            member.hang_up()
+        self.await_metrics({"http_streams": 1})
+        members[0]("members/renew")
+        self.assertEqual([Member(self, id="ada").agent for _ in range(2)], ["ada~2", "ada~4"])
+        members[1]("list", 410)
+        self.until(lambda: not self.holders(), "its claim is released")
+
     def test_a_repeated_request_applies_once(self):
         ada, once = Member(self), {"Idempotency-Key": "one"}
         self.assertEqual(ada("incr", headers=once, key="n"), ada("incr", headers=once, key="n"))
