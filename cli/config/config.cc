@@ -325,7 +325,7 @@ const Setting kSettings[] = {
        return store(as_size(raw), config.http.result_bytes);
      }},
     {"http", "io_timeout", "WAGGLE_HTTP_IO_TIMEOUT", "\"10s\"",
-     "Time for a client to send a request, or to read each MiB of a response.",
+     "Time for a client to send a request's headers, and each 4 KiB of a body in either direction.",
      [](Config& config, const RawValue& raw) {
        return store(as_duration(raw, 100, kConfigHour), config.http.timeout_millis);
      }},

@@ -6,9 +6,13 @@
 #include <chrono>
 #include <new>
 
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "runtime/io/polling/fiber.h"
@@ -20,11 +24,28 @@ namespace {
 constexpr int kReadBytes = 16 << 10;
 constexpr std::size_t kWriteBytes = 1 << 20;
 constexpr Millis kLinger{2'000};
+// The slowest transfer that is served. By default, 16 of them still fit in 64 kbit/s.
+constexpr std::int64_t kBytesPerSilence = 4 << 10;
+constexpr std::int64_t kSilencesWithoutRoom = 10;
+constexpr std::int64_t kWriteChecksPerSilence = 8;
+
+std::int64_t unacknowledged_bytes(int fd) {
+  int bytes = 0;
+  return ioctl(fd, SIOCOUTQ, &bytes) == 0 ? bytes : 0;
+}
 
 }  // namespace
 
 void yield_fiber() {
   if (Fiber* const fiber = Fiber::current()) fiber->park(Fiber::Clock::now());
+}
+
+TransferDeadline::TransferDeadline(Millis silence)
+    : silence_(silence), at_(monotonic_now() + silence) {}
+
+void TransferDeadline::note_progress(std::int64_t bytes) {
+  const Millis earned{silence_.count * bytes / kBytesPerSilence};
+  at_ = std::min(at_ + earned, monotonic_now() + silence_);
 }
 
 ByteStream::ByteStream(int fd, const TlsContext& tls) : fd_(fd), tls_(nullptr, SSL_free) {
@@ -50,7 +71,8 @@ Transfer ByteStream::read(std::string& buffer, Instant deadline) {
   return Transfer::kTimedOut;
 }
 
-Transfer ByteStream::write(std::string_view bytes, Instant deadline) {
+Transfer ByteStream::write(std::string_view bytes, Millis silence) {
+  TransferDeadline deadline(silence);
   while (!bytes.empty()) {
     const std::size_t size = std::min(bytes.size(), kWriteBytes);
     if (tls_) ERR_clear_error();
@@ -58,12 +80,29 @@ Transfer ByteStream::write(std::string_view bytes, Instant deadline) {
                                     : send(fd_, bytes.data(), size, MSG_NOSIGNAL);
     if (count > 0) {
       bytes.remove_prefix(static_cast<std::size_t>(count));
-    } else if (const auto wait = await_retry(count, POLLOUT, deadline); wait != Transfer::kDone) {
-      broken_ = true;
-      return wait;
+      deadline.note_progress(count);
+      continue;
     }
+    // The socket becomes writable only when a third of its buffer is free, which can take minutes.
+    const std::int64_t queued = unacknowledged_bytes(fd_);
+    const Instant check_at = monotonic_now() + Millis{silence.count / kWriteChecksPerSilence};
+    const Transfer wait = await_retry(count, POLLOUT, std::min(check_at, deadline.at()));
+    if (wait == Transfer::kClosed) return wait;
+    deadline.note_progress(queued - unacknowledged_bytes(fd_));
+    broken_ = wait == Transfer::kTimedOut && monotonic_now() >= deadline.at();
+    if (broken_) return wait;
   }
   return Transfer::kDone;
+}
+
+bool ByteStream::is_abandoned(Millis silence) const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (unacknowledged_bytes(fd_) == 0 || getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+    return false;
+  const bool is_unanswered = info.tcpi_retransmits > 0 || info.tcpi_probes > 1;
+  return is_unanswered ? info.tcpi_last_ack_recv >= silence.count
+                       : info.tcpi_last_data_sent >= kSilencesWithoutRoom * silence.count;
 }
 
 Transfer ByteStream::await_retry(std::int64_t result, short events, Instant deadline) {

@@ -21,6 +21,20 @@ void yield_fiber();
 
 enum class Transfer : std::uint8_t { kDone, kClosed, kTimedOut };
 
+// Ends a transfer after `silence` without progress. Each byte buys only a little time, so it also
+// ends one that trickles.
+class TransferDeadline {
+ public:
+  explicit TransferDeadline(Millis silence);
+
+  void note_progress(std::int64_t bytes);
+  [[nodiscard]] Instant at() const { return at_; }
+
+ private:
+  const Millis silence_;
+  Instant at_;
+};
+
 class ByteStream {
  public:
   // Borrows the descriptor. The first read performs the TLS handshake.
@@ -28,7 +42,12 @@ class ByteStream {
 
   // Appends at least one byte.
   [[nodiscard]] Transfer read(std::string& buffer, Instant deadline);
-  [[nodiscard]] Transfer write(std::string_view bytes, Instant deadline);
+  // Goes on while the peer takes bytes; see TransferDeadline.
+  [[nodiscard]] Transfer write(std::string_view bytes, Millis silence);
+  // True if the peer's host has left earlier bytes unacknowledged for `silence`, or has had no room
+  // for them for ten times as long. TCP_USER_TIMEOUT would give both cases the same time, but a
+  // proxy can need minutes to pass its full buffer on to a slow link.
+  [[nodiscard]] bool is_abandoned(Millis silence) const;
   // Waits for the peer to close its side. Returns true if it has. An interrupt of the fiber
   // ends the wait early.
   [[nodiscard]] bool wait_for_hangup(Millis timeout) const;

@@ -1,5 +1,6 @@
 #include "gateway/http/transport/connection.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,11 +12,15 @@ namespace waggle::gateway::http {
 namespace {
 
 constexpr Millis kKeepAlive{75'000};
-constexpr std::size_t kBytesPerTimeout = 1 << 20;       // the slowest reader that is served
+constexpr Millis kHostSilenceMin{30'000};
 constexpr std::uint64_t kFullSizeBodies = 256;          // held by all connections together
 constexpr std::uint64_t kSmallRequestBytes = 32 << 10;  // always accepted
 
 }  // namespace
+
+Millis host_silence(const Settings& settings) {
+  return std::max(kHostSilenceMin, Millis{settings.timeout_millis});
+}
 
 Connection::Connection(int fd, std::string peer, const TlsContext& tls, const Settings& settings,
                        std::atomic<std::uint64_t>& bytes_held)
@@ -44,7 +49,6 @@ bool Connection::serve_one(Handler& handler, Millis idle_timeout) {
     if (stream_.read(input_, idle_until) != Transfer::kDone) return false;
   (void)hold_request(input_.size());  // at most one read, which counts as small
   parser_.emplace(settings_.body_bytes);
-  request_deadline_ = monotonic_now() + Millis{settings_.timeout_millis};
   const OrResponse<void> head = read_until(&RequestParser::has_head);
   idle_since_ = Instant::never();
   Response response = head ? handler.respond(*this) : head.error();
@@ -68,12 +72,14 @@ OrResponse<std::string> Connection::read_body() {
 }
 
 OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) {
+  TransferDeadline deadline(Millis{settings_.timeout_millis});
   while (true) {
     if (auto fed = parser_->feed(input_); !fed || std::invoke(reached, *parser_)) return fed;
     if (request_bytes_ > kSmallRequestBytes) yield_fiber();
-    const std::size_t before = input_.size();
-    const Transfer read = stream_.read(input_, request_deadline_);
-    if (!hold_request(input_.size() - before))
+    const std::int64_t before = std::ssize(input_);
+    const Transfer read = stream_.read(input_, deadline.at());
+    if (parser_->has_head()) deadline.note_progress(std::ssize(input_) - before);
+    if (!hold_request(input_.size() - static_cast<std::size_t>(before)))
       return std::unexpected(
           error_response({Code::kOverloaded, "too many large requests in progress; retry later"}));
     if (read == Transfer::kClosed)
@@ -81,7 +87,7 @@ OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) 
     if (read == Transfer::kTimedOut)
       return std::unexpected(
           error_response(408,
-                         fmt::format("the request did not arrive within {} (http.io_timeout)",
+                         fmt::format("the request stalled or was too slow for {} (http.io_timeout)",
                                      duration_text(settings_.timeout_millis)),
                          Code::kTimeout));
   }
@@ -99,12 +105,8 @@ void Connection::release_request() {
 }
 
 bool Connection::write(std::string_view bytes) {
-  for (std::size_t at = 0; at < bytes.size(); at += kBytesPerTimeout) {
-    const Instant deadline = monotonic_now() + Millis{settings_.timeout_millis};
-    if (stream_.write(bytes.substr(at, kBytesPerTimeout), deadline) != Transfer::kDone)
-      return false;
-  }
-  return true;
+  return !stream_.is_abandoned(host_silence(settings_)) &&
+         stream_.write(bytes, Millis{settings_.timeout_millis}) == Transfer::kDone;
 }
 
 }  // namespace waggle::gateway::http

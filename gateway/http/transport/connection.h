@@ -15,6 +15,9 @@ namespace waggle::gateway::http {
 
 class Connection;
 
+// After this time without an acknowledgement, a client's host counts as gone.
+[[nodiscard]] Millis host_silence(const Settings& settings);
+
 class Handler {
  public:
   virtual ~Handler() = default;

@@ -59,23 +59,23 @@ void send_busy(int fd) {
   ByteStream stream(fd, nullptr);
   std::string request;  // left unread, it would make closing reset the connection
   (void)stream.read(request, monotonic_now() + Millis{10});
-  (void)stream.write(format_head(busy, false) + busy.body, monotonic_now());
+  (void)stream.write(format_head(busy, false) + busy.body, Millis{0});
 }
 
 bool set_option(int fd, int level, int option, int value = 1) {
   return setsockopt(fd, level, option, &value, sizeof value) == 0;
 }
 
-// Ends the connection soon after the client's host vanishes, and with it a wait or a membership.
+// Ends an idle connection soon after the client's host vanishes, and with it a wait. A stream is
+// not idle; see ByteStream::is_abandoned().
 void detect_dead_peer(int fd, const Settings& settings) {
-  constexpr int kProbeSeconds = 15;
-  constexpr std::int64_t kSilenceMillis = 30'000;
+  constexpr int kIdleSeconds = 15;
+  constexpr int kProbes = 3;
+  const int silence_seconds = static_cast<int>(host_silence(settings).count / 1'000);
   set_option(fd, SOL_SOCKET, SO_KEEPALIVE);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kProbeSeconds);
-  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kProbeSeconds);
-  // This also applies to a client that stops reading, so it must not undercut http.io_timeout.
-  set_option(fd, IPPROTO_TCP, TCP_USER_TIMEOUT,
-             static_cast<int>(std::max(kSilenceMillis, settings.timeout_millis)));
+  set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, kIdleSeconds);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, (silence_seconds - kIdleSeconds) / kProbes);
+  set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kProbes);
 }
 
 }  // namespace

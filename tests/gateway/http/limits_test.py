@@ -1,5 +1,8 @@
 """HTTP framing, and the limits on size, time and connections."""
 
+import concurrent.futures
+import http.client
+import json
 import re
 import select
 import socket
@@ -94,6 +97,44 @@ class Limits(HttpCase):
         for request in (GET, POST + b"Content-Length: 9\r\n\r\n{"):
             # A busy machine may delay even the first byte, and then there is no request to answer.
             self.until(lambda: self.statuses(request, finish=False) == [408], "status 408")
+
+    def test_a_body_may_take_any_time_unless_it_trickles(self):
+        def status(piece_bytes):
+            body = b'{"key":"n"}'.ljust(25 * piece_bytes)
+            connection = self.begin("/v1/incr", b"", {"Content-Length": str(len(body))})
+            for at in range(0, len(body), piece_bytes):
+                if select.select([connection.sock], [], [], 0.2)[0]:
+                    break
+                connection.send(body[at:at + piece_bytes])
+            return connection.getresponse().status
+
+        self.serve_http("--memory", config='[http]\nio_timeout = "3s"\n')
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            self.assertEqual(list(pool.map(status, (4096, 1))), [200, 408])
+
+    def test_a_slow_reader_gets_a_response_that_exceeds_the_socket_buffers(self):
+        self.serve_http("--memory", config='[http]\nio_timeout = "3s"\n')
+        for key in range(4):
+            self.out("state", "put", key, "-", input="\x01" * 500_000)  # 3 MB as JSON
+        response = self.begin("/v1/list").getresponse()
+        body = b""
+        for _ in range(50):
+            body += response.read(16_384)
+            time.sleep(0.1)
+        self.assertEqual(len(json.loads(body + response.read())["records"]), 4)
+
+    def test_a_proxy_may_have_no_room_for_longer_than_a_host_may_be_silent(self):
+        self.serve_http("--memory")
+        self.put("k", "v" * 300_000)
+        with socket.socket() as proxy:
+            proxy.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16_384)
+            proxy.settimeout(program.PATIENCE)
+            proxy.connect(("127.0.0.1", self.port))
+            proxy.sendall(b"GET /v1/get?key=k HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            time.sleep(33)  # the 30 s cannot be configured to be shorter
+            response = http.client.HTTPResponse(proxy)
+            response.begin()
+            self.assertEqual(len(json.load(response)["value"]), 300_000)
 
     def test_a_reader_that_stops_is_disconnected(self):
         self.serve_http("--memory", config='[http]\nio_timeout = "3s"\n')
