@@ -15,6 +15,7 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
+#include "gateway/http/members/checked_call.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
 #include "runtime/io/polling/fiber.h"
@@ -180,6 +181,16 @@ Response Gateway::serve_api(Connection& connection, Caller caller, const Target&
 
 Response Gateway::serve_work(Connection& connection, const Caller& caller, const Target& target) {
   const std::string& path = target.path;
+  if (path == "/v1/parts") return serve_part(connection, caller);
+  if (const RequestHead& request = connection.request();
+      request.headers.contains("waggle-upload")) {
+    // Together, the two could exceed http.body_bytes.
+    if (connection.has_unread_body())
+      return error_response(400, "a request with Waggle-Upload must have no body of its own");
+    Result<std::string> body = uploads_.take(caller, request.header("waggle-upload"));
+    if (!body) return error_response(body.error());
+    connection.set_body(*std::move(body));
+  }
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
   if (path == "/v1/events") return serve_events(connection.request(), caller, target.query);
@@ -187,6 +198,14 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
     if (const Operation* operation = find_operation(path.substr(kApiPrefix.size())))
       return serve_operation(connection, caller, *operation, target.query);
   return unknown_path(path);
+}
+
+Response Gateway::serve_part(Connection& connection, const Caller& caller) {
+  if (connection.request().method != "POST") return wrong_method("POST");
+  const OrResponse<std::string> part = connection.read_body();
+  if (!part) return part.error();
+  const Status added = uploads_.add(caller, *part, monotonic_now());
+  return added ? ok_response() : error_response(added.error());
 }
 
 // Takes "swarm" out of the query.

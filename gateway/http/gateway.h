@@ -12,6 +12,7 @@
 #include "gateway/http/api/change_watch.h"
 #include "gateway/http/api/request_slots.h"
 #include "gateway/http/api/response_cache.h"
+#include "gateway/http/api/uploads.h"
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/mcp/mcp_route.h"
 #include "gateway/http/members/member_routes.h"
@@ -50,6 +51,7 @@ class Gateway final : public Handler {
   // Members, MCP, operations and the change stream.
   [[nodiscard]] Response serve_work(Connection& connection, const Caller& caller,
                                     const Target& target);
+  [[nodiscard]] Response serve_part(Connection& connection, const Caller& caller);
   bool filter_metrics(const IdentityPtr& who, MetricSet& metrics) const;
   [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, const Target& target) const;
   [[nodiscard]] Response serve_metrics(const IdentityPtr& who, const Target& target) const;
@@ -65,6 +67,7 @@ class Gateway final : public Handler {
   ReadBudget read_budget_{options_.settings.result_bytes};
   RequestSlots slots_{options_.settings.connections};
   ChangeWatch change_watch_;
+  Uploads uploads_{options_.settings};
 
   mutable std::mutex mutex_;  // guards the rest
   std::shared_ptr<const Permissions> permissions_;

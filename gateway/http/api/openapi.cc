@@ -237,6 +237,12 @@ void add_other_paths(Json& paths) {
   const auto add = [&](const char* path, Json method) {
     paths.set(path, object_with("get", std::move(method)));
   };
+  const Json part = describe_method("upload_part", "Send a part of a later request's body", {},
+                                    named_schema("PartAccepted"));
+  const Json bytes =
+      object_with("schema", object_with("type", "string")).set("example", "upload-1 0\n{\"key\":");
+  paths.set("/v1/parts",
+            object_with("post", with_body(part, bytes, true, "application/octet-stream")));
   const Operation& events = events_operation();
   const Json::Array names = shared_parameters({"metricNames"});
   add("/v1/events", describe_method(events.name, events.summary,

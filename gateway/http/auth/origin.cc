@@ -53,7 +53,7 @@ std::optional<Response> answer_preflight(const RequestHead& request) {
       .headers = {{"Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE"},
                   {"Access-Control-Allow-Headers",
                    "Authorization, Content-Type, Idempotency-Key, Last-Event-ID, Waggle-Member, "
-                   "Mcp-Session-Id, MCP-Protocol-Version, Mcp-Method, Mcp-Name"},
+                   "Waggle-Upload, Mcp-Session-Id, MCP-Protocol-Version, Mcp-Method, Mcp-Name"},
                   {"Access-Control-Max-Age", "600"}}};
 }
 

@@ -68,7 +68,7 @@ OrResponse<std::string> Connection::read_body() {
     (void)write("HTTP/1.1 100 Continue\r\n\r\n");  // if this fails, so does the read
   if (const auto read = read_until(&RequestParser::is_complete); !read)
     return std::unexpected(read.error());
-  return parser_->take_body();
+  return uploaded_body_ ? *std::move(uploaded_body_) : parser_->take_body();
 }
 
 OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) {
@@ -102,6 +102,7 @@ bool Connection::hold_request(std::size_t bytes) {
 void Connection::release_request() {
   bytes_held_ -= std::exchange(request_bytes_, 0);
   parser_.reset();
+  uploaded_body_.reset();
 }
 
 bool Connection::write(std::string_view bytes) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "gateway/http/settings.h"
 #include "gateway/http/transport/byte_stream.h"
@@ -48,6 +49,9 @@ class Connection {
   [[nodiscard]] const std::string& peer() const { return peer_; }
   [[nodiscard]] const RequestHead& request() const { return parser_->head(); }
   [[nodiscard]] OrResponse<std::string> read_body();
+  [[nodiscard]] bool has_unread_body() const { return !parser_->is_complete(); }
+  // Makes read_body() return this instead of the request's own body.
+  void set_body(std::string uploaded) { uploaded_body_ = std::move(uploaded); }
   [[nodiscard]] bool wait_for_hangup(Millis timeout) const {
     return stream_.wait_for_hangup(timeout);
   }
@@ -69,7 +73,7 @@ class Connection {
   std::atomic<Instant> idle_since_;
   std::string input_;  // received but not parsed
   std::optional<RequestParser> parser_;
-  Instant request_deadline_;
+  std::optional<std::string> uploaded_body_;
 };
 
 }  // namespace waggle::gateway::http

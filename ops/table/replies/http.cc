@@ -30,6 +30,9 @@ Probe: The result of a liveness or readiness probe
   live boolean: False if the process is stuck
   ready boolean: Whether the coordinator can serve
 
+PartAccepted: Confirms a part of an upload
+  ok boolean: Always true
+
 StreamPosition: The stream is open (`ready`), has caught up (`synced`) or is idle (`heartbeat`)
   @event changes ready synced heartbeat
   cursor string: Cursor to resume from

@@ -81,7 +81,8 @@ class Operations(HttpCase):
                 self.assertNotIn(response.status, (405, 500), response.text)
                 self.assertNotRegex(response.text, "unknown path|only a member can run")
         for path in paths.keys() - {f"/v1/{name}" for name in rows}:
-            if not path.startswith("/v1/members"):  # tests/cli/reply_variants_test.py calls these
+            # tests/cli/reply_variants_test.py and uploads_test.py call the others.
+            if not path.startswith(("/v1/members", "/v1/parts")):
                 self.assertEqual(self.fetch(path, method="HEAD").status, 200, path)
 
     def test_a_claim_excludes_other_requests_and_passes_to_a_waiter(self):
