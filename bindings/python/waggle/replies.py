@@ -205,6 +205,7 @@ class ChangesReply(Reply):
     """The changes between two cursors."""
 
     to: str
+    epoch: str
     snapshot: bool
     reset: bool
     text: str
@@ -212,7 +213,7 @@ class ChangesReply(Reply):
     changes: list[KeyChange]
 
     @overload
-    def __getitem__(self, name: Literal["from", "to", "text"]) -> str: ...
+    def __getitem__(self, name: Literal["from", "to", "epoch", "text"]) -> str: ...
 
     @overload
     def __getitem__(self, name: Literal["snapshot", "reset"]) -> bool: ...
@@ -530,15 +531,24 @@ class RevertReply(Reply):
     dry_run: bool
     reverted: list[RevertedKey]
     skipped: list[SkippedKey]
+    code: Code
+    changed: bool
+    revision: int
 
     @overload
-    def __getitem__(self, name: Literal["dry_run"]) -> bool: ...
+    def __getitem__(self, name: Literal["dry_run", "changed"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: Literal["reverted"]) -> list[RevertedKey]: ...
 
     @overload
     def __getitem__(self, name: Literal["skipped"]) -> list[SkippedKey]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["code"]) -> Code: ...
+
+    @overload
+    def __getitem__(self, name: Literal["revision"]) -> int: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -598,9 +608,18 @@ class ImportReply(Reply):
     """What an import did."""
 
     imported: int
+    code: Code
+    changed: bool
+    revision: int
 
     @overload
-    def __getitem__(self, name: Literal["imported"]) -> int: ...
+    def __getitem__(self, name: Literal["imported", "revision"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["code"]) -> Code: ...
+
+    @overload
+    def __getitem__(self, name: Literal["changed"]) -> bool: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -52,10 +52,11 @@ CallBatch::Line parse_control_line(const std::string& name, const Json& value,
   if (std::uint64_t number = 0; value.natural(number)) {
     if (name == "received") return CallBatch::Received{number};
     if (name == "abandon") return CallBatch::Abandon{number};
+    if (name == "asked") return CallBatch::Asked{number};
   }
-  return Error{
-      Code::kRejected,
-      R"(expected "op", "answer", a list in "seen", or a whole number in "received" or "abandon")"};
+  return Error{Code::kRejected,
+               R"(expected "op", "answer", a list in "seen", or a whole number in "received", )"
+               R"("abandon" or "asked")"};
 }
 
 CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bool is_observer) {

@@ -29,8 +29,13 @@ struct CallBatch {
   struct Abandon {
     std::uint64_t seq;
   };
+  // The application had this state request, ahead of the stream, when it made the calls that
+  // follow.
+  struct Asked {
+    std::uint64_t event;
+  };
   // An invalid line keeps its number, and gets the error as its reply.
-  using Line = std::variant<Error, Call, StateAnswer, ReceivedCommand, Received, Abandon>;
+  using Line = std::variant<Error, Call, StateAnswer, ReceivedCommand, Received, Abandon, Asked>;
 
   std::uint64_t first_seq = 0;
   std::optional<std::uint64_t> events_after{};  // the response includes these events

@@ -54,7 +54,7 @@ void CallSequence::run(std::uint64_t seq, const Error& error) {
 }
 
 void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
-  line.call.request->from_handler = agent_.awaits_answer(confirmed_);
+  line.call.request->from_handler = agent_.awaits_answer(std::max(confirmed_, asked_));
   agent_.call(sequenced_call_id(seq), std::move(line.call),
               std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject)));
 }
@@ -87,6 +87,10 @@ void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Abandon abandon) {
   if (const auto event = reply_events_.find(abandon.seq); event != reply_events_.end())
     discard(unconfirmed_.at(event->second));
   agent_.withdraw(sequenced_call_id(abandon.seq));
+}
+
+void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Asked asked) {
+  asked_ = std::max(asked_, asked.event);
 }
 
 void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer) {

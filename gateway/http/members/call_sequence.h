@@ -44,6 +44,7 @@ class CallSequence {
   void run(std::uint64_t seq, ReceivedCommand seen);
   void run(std::uint64_t seq, CallBatch::Received received);
   void run(std::uint64_t seq, CallBatch::Abandon abandon);
+  void run(std::uint64_t seq, CallBatch::Asked asked);
   void on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer);
   void reply(const Response& response, Unconfirmed kept);
   // Releases its grant, and forgets what it read.
@@ -53,6 +54,7 @@ class CallSequence {
   MemberAgent& agent_;
   std::uint64_t accepted_ = 0;
   std::uint64_t confirmed_ = 0;
+  std::uint64_t asked_ = 0;
   std::map<std::uint64_t, Unconfirmed> unconfirmed_;     // by event id
   std::map<std::uint64_t, std::uint64_t> reply_events_;  // their ids, by seq
   std::size_t unconfirmed_bytes_ = 0;

@@ -154,9 +154,13 @@ void Member::abandon(CallId id) {
 
 void Member::submit(CallBatch batch, const ResultHandler& on_result) {
   post(
-      [this, batch = std::move(batch), on_result](MemberAgent&) mutable {
+      [this, batch = std::move(batch), on_result](MemberAgent& agent) mutable {
         const Result<std::uint64_t> accepted = sequence_->accept(std::move(batch));
-        on_result(accepted ? Json(*accepted) : failure_json(accepted.error()));
+        if (!accepted) return on_result(failure_json(accepted.error()));
+        Json result = Json::object({{"accepted", *accepted}});
+        if (Json::Array requests = agent.overdue_state_requests(); !requests.empty())
+          result.set("state_requests", std::move(requests));
+        on_result(std::move(result));
       },
       on_result);
 }

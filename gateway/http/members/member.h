@@ -98,7 +98,7 @@ class Member {
   // that is refused at once gets its result before this returns.
   // What it has read counts only once it is passed to note_received().
   CallId call(MemberCall call, const ReplyHandler& on_reply);
-  // The result is a failure, or the number of the last line that was accepted.
+  // The result is a failure, or has the fields "accepted" and "state_requests" of CallsAccepted.
   void submit(CallBatch batch, const ResultHandler& on_result);
   // Discards the result. The call may still run, but a claim that it obtains is released.
   void abandon(CallId id);

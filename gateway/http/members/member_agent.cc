@@ -18,6 +18,7 @@ namespace {
 constexpr std::size_t kMemberCallsMax = 16'384;
 constexpr std::size_t kMemberCallBytesMax = std::size_t{128} << 20;  // a value counts twice
 constexpr std::size_t kRecentGrantsMax = 16;
+constexpr Millis kStateRequestOverdue{500};
 
 std::string text_member(const Json& object, std::string_view name) {
   const Json* const found = object.find(name);
@@ -203,9 +204,22 @@ void MemberAgent::on_state_request(const StateRequested& request) {
   if (rounds_.size() >= limits::kOpenRounds) rounds_.erase(rounds_.begin());
   Json event = event_json("state_request", {});
   event.set("request_id", ++last_request_).set("keys", names_json(request.keys));
-  hooks_.on_event(event.set("deadline_millis", request.remaining_millis));
-  rounds_[last_request_] = {request.round, monotonic_now() + Millis{request.remaining_millis},
-                            hooks_.last_event_id()};
+  hooks_.on_event(Json(event).set("deadline_millis", request.remaining_millis));
+  const Instant now = monotonic_now();
+  rounds_[last_request_] = {request.round, now + Millis{request.remaining_millis},
+                            hooks_.last_event_id(), std::move(event), now};
+}
+
+Json::Array MemberAgent::overdue_state_requests() const {
+  const Instant now = monotonic_now();
+  Json::Array requests;
+  for (const auto& [id, asked] : rounds_) {
+    if (asked.deadline <= now || now - asked.asked_at < kStateRequestOverdue) continue;
+    Json event = asked.event;
+    event.set("deadline_millis", (asked.deadline - now).count);
+    requests.push_back(Json::object({{"id", asked.event_id}, {"data", std::move(event)}}));
+  }
+  return requests;
 }
 
 bool MemberAgent::awaits_answer(std::uint64_t event_id) const {

@@ -55,6 +55,8 @@ class MemberAgent {
   [[nodiscard]] Cursor cursor();
   // True if a state request among the events up to this id is still open.
   [[nodiscard]] bool awaits_answer(std::uint64_t event_id) const;
+  // The open state requests that may be stuck behind a large event, in the form of polled events.
+  [[nodiscard]] Json::Array overdue_state_requests() const;
   [[nodiscard]] bool joined() const { return joined_; }
   [[nodiscard]] bool connected() const { return joined_ && attached_; }
   [[nodiscard]] const std::optional<Error>& offline_reason() const { return offline_reason_; }
@@ -68,6 +70,8 @@ class MemberAgent {
     RoundId round;
     Instant deadline;
     std::uint64_t event_id;
+    Json event;
+    Instant asked_at;
   };
 
   MemberAgent(const AgentId& agent, Millis timeout, Hooks hooks);

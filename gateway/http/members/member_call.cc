@@ -188,16 +188,17 @@ Response submit_as_member(const Caller& caller, Member& member, CallBatch batch)
     return error_response(400, R"("events_after" is not the id of an event of this membership)");
   // Without room for a wait, the calls still run.
   const Millis wait = batch.wait > Millis{0} && caller.begin_wait() ? batch.wait : Millis{0};
-  const Json accepted =
+  Json accepted =
       await_host([&](const auto& on_result) { member.submit(std::move(batch), on_result); });
   if (is_failure(accepted)) {
     const std::optional<Error> ending = member.state().ending;
     return plain_response(ending ? member_gone_json(ending->text) : accepted);
   }
   const std::string events = last ? poll_member_events(caller, member, *last, wait) : "[]";
-  return {200, "application/json",
-          fmt::format("{{\"accepted\":{},\"last_event\":{},\"events\":{}}}\n", accepted.dump(),
-                      member.events().last_id(), events)};
+  // The events are text already, so they go in before the closing brace.
+  std::string fields = accepted.set("last_event", member.events().last_id()).dump();
+  fields.pop_back();
+  return {200, "application/json", fmt::format("{},\"events\":{}}}\n", fields, events)};
 }
 
 }  // namespace waggle::gateway::http

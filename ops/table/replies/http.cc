@@ -86,6 +86,7 @@ CallsAccepted: Confirms a batch of numbered calls
   accepted integer: Number of the last line that the server has
   last_event integer: Id of the member's newest event
   events PolledEvent[]: The next events, if the batch asked for them
+  state_requests? PolledEvent[]: The `state_request` events that have been unanswered for a while
 
 MemberReplyEvent: The reply to a numbered call
   @event member reply

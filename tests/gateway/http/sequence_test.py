@@ -84,6 +84,16 @@ class Sequence(MemberCase):
         self.send(5, {"answer": {"request_id": asked["request_id"], "offers": offers}})
         self.assertEqual(self.reply(2)["body"]["value"], 7)
 
+    def test_a_state_request_can_be_taken_ahead_of_the_stream(self):
+        self.ada = Member(self, sequenced=True, answers_state_requests=True)
+        self.send(1, {"op": "sync", "keys": ["k"], "timeout": "1m"})
+        self.until(lambda: "state_requests" in self.send(1), "the request is overdue")
+        [asked] = self.send(1)["state_requests"]
+        self.send(2, {"asked": asked["id"]}, {"op": "get", "key": "k"})
+        self.assertEqual(self.reply(3)["status"], 404)
+        answer = {"request_id": asked["data"]["request_id"], "offers": []}
+        self.assertNotIn("state_requests", self.send(4, {"answer": answer}))
+
     def test_an_abandoned_grant_is_released(self):
         self.send(1, *({"op": "claim", "pattern": f"k{n}"} for n in range(20)))
         self.reply(20)

@@ -2290,6 +2290,8 @@ export type CallsAccepted = {
   last_event: number;
   /** The next events, if the batch asked for them */
   events: PolledEvent[];
+  /** The `state_request` events that have been unanswered for a while */
+  state_requests?: PolledEvent[];
 };
 
 /** An open membership */
