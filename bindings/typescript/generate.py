@@ -133,6 +133,7 @@ class Operation:
     reads: bool
     arguments: Schema
     reply: Schema
+    fields: list[str]  # a successful reply has one of them
 
     def positional(self) -> list[tuple[str, bool]]:
         """The arguments before the options, and whether each is required."""
@@ -167,7 +168,19 @@ class Operation:
         properties = self.arguments["properties"]
         durations = [name for name, schema in properties.items() if is_duration(schema)]
         return (f"  {self.name}: {{ reads: {json.dumps(self.reads)}, "
-                f"durations: {json.dumps(durations)} }},\n")
+                f"durations: {json.dumps(durations)}, fields: {json.dumps(self.fields)} }},\n")
+
+
+def telling_fields(reply: Schema, schemas: Schema) -> list[str]:
+    """The required fields of each form of a reply, avoiding those that any JSON API may have."""
+    if "$ref" in reply:
+        return telling_fields(schemas[reply["$ref"].rpartition("/")[2]], schemas)
+    if choices := reply.get("oneOf") or reply.get("anyOf"):
+        forms = [telling_fields(one, schemas) for one in choices]
+        return sorted({name for form in forms for name in form}) if all(forms) else []
+    required = reply.get("required", [])
+    return ([name for name in required if name not in ("ok", "code", "text")]
+            or required[-1:])
 
 
 def operations_in(document: Schema) -> Iterator[Operation]:
@@ -175,8 +188,10 @@ def operations_in(document: Schema) -> Iterator[Operation]:
         post = methods.get("post", {})
         name = post.get("operationId")
         if path == f"/v1/{name}" and name not in OMITTED:
+            reply = body_schema(post["responses"]["200"])
             yield Operation(name, post["summary"], "get" in methods,
-                            body_schema(post["requestBody"]), body_schema(post["responses"]["200"]))
+                            body_schema(post["requestBody"]), reply,
+                            telling_fields(reply, document["components"]["schemas"]))
 
 
 def types_file(operations: list[Operation], schemas: Schema) -> str:
@@ -203,7 +218,7 @@ def operations_file(operations: list[Operation]) -> str:
         NOTICE,
         '\nimport type { Input } from "../values.js";\n'
         'import type { Arguments, OperationName, Replies } from "./types.js";\n',
-        "\ntype Traits = { reads: boolean; durations: string[] };\n",
+        "\ntype Traits = { reads: boolean; durations: string[]; fields: string[] };\n",
         "\nexport const OPERATIONS: Record<OperationName, Traits> = {\n",
         *(one.traits() for one in operations), "};\n\n",
         OPERATIONS_CLASS, *(one.method() for one in operations), "}\n"])

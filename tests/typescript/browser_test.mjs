@@ -141,4 +141,40 @@ await scenario(
   flags,
 );
 
+await scenario(
+  "an offline page opens its saved copy, and is told that it is offline",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    await swarm.client().put("plan", "north");
+    const saved = (await swarm.client().localCopy()).save();
+    await swarm.client().put("plan", "south");
+    await profile.setOffline(true);
+    await page.waitForFunction(() => !navigator.onLine);
+    const open = async ({ url, text }) => {
+      window.client = new window.waggle.Client({ url, timeout: "1s" });
+      window.copy = await window.client.localCopy("*", { saved: text });
+      return window.copy.get("plan");
+    };
+    assert.equal(await page.evaluate(open, { url: swarm.directUrl, text: saved }), "north");
+    const message = await page.evaluate(() => window.client.get("plan").catch(String));
+    assert.match(message, /this device is offline$/);
+    await profile.setOffline(false);
+    await page.waitForFunction(() => window.copy.get("plan") === "south");
+    await page.close();
+  },
+  flags,
+);
+
+await scenario(
+  "a page uploads a large value in parts",
+  async (swarm) => {
+    const page = await openTab(swarm);
+    const put = (options) => new window.waggle.Client(options).put("large", "é".repeat(200_000));
+    await page.evaluate(put, { url: swarm.directUrl, timeout: PATIENCE });
+    assert.equal(await swarm.client().get("large"), "é".repeat(200_000));
+    await page.close();
+  },
+  flags,
+);
+
 await browser.close();

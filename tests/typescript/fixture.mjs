@@ -14,6 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { Agent, Client } from "../../bindings/typescript/dist/index.js";
 
+const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
 const PROGRAM = process.env.WAGGLE_PROGRAM;
 const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("WAGGLE_"));
 const env = Object.fromEntries(inherited);
@@ -46,6 +47,20 @@ export async function take(feed, count) {
   return items;
 }
 
+/** Runs statements as the agent "ada" in another process, which lives while `body` runs. */
+export async function withProgram(swarm, ttl, statements, body) {
+  const script = `import { Agent } from "${PACKAGE}";
+    const ada = await Agent.connect({ url: "${swarm.directUrl}", id: "ada", ttl: "${ttl}" });
+    ${statements}; console.log();`;
+  const child = spawn("node", ["--input-type=module", "--eval", script]);
+  try {
+    await once(child.stdout, "data");
+    await body(child);
+  } finally {
+    child.kill("SIGKILL");
+  }
+}
+
 /** Clients connect to `url`, the proxy, which keeps its port while the coordinator restarts. */
 export class Swarm {
   directory = mkdtempSync(join(tmpdir(), "waggle-typescript-"));
@@ -57,6 +72,8 @@ export class Swarm {
   latency = 0;
   /** Only requests without a membership pass, as at a node that lacks it. */
   refusesMembers = false;
+  /** `[status, body]`, with which the proxy answers every request itself. */
+  ownAnswer = undefined;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
   #clients = [];
@@ -159,7 +176,8 @@ export class Swarm {
   async #forward(incoming, outgoing) {
     let body = await text(incoming).catch(() => undefined);
     if (this.latency) await sleep(this.latency);
-    if (!this.directUrl) this.refusals++;
+    if (!this.directUrl || this.ownAnswer) this.refusals++;
+    if (this.ownAnswer) return outgoing.writeHead(this.ownAnswer[0]).end(this.ownAnswer[1]);
     if (this.offline || this.#trapped || !this.directUrl || body === undefined)
       return outgoing.destroy();
     const { method, url } = incoming;

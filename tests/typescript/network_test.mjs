@@ -1,7 +1,6 @@
 // The package on a network that delays and stalls, and beside programs and servers that freeze.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,24 +8,9 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario, until } from "./fixture.mjs";
+import { PATIENCE, scenario, until, withProgram } from "./fixture.mjs";
 
-const PACKAGE = new URL("../../bindings/typescript/dist/index.js", import.meta.url);
 const wait = PATIENCE;
-
-/** Runs statements as the agent "ada" in another process, which lives while `body` runs. */
-async function withProgram(swarm, ttl, statements, body) {
-  const script = `import { Agent } from "${PACKAGE}";
-    const ada = await Agent.connect({ url: "${swarm.directUrl}", id: "ada", ttl: "${ttl}" });
-    ${statements}; console.log();`;
-  const child = spawn("node", ["--input-type=module", "--eval", script]);
-  try {
-    await once(child.stdout, "data");
-    await body(child);
-  } finally {
-    child.kill("SIGKILL");
-  }
-}
 
 await scenario("a request that arrives late changes nothing", async (swarm) => {
   const ada = await swarm.agent("ada");
@@ -223,7 +207,7 @@ await scenario(
 await scenario("a slow upload does not cost a claim", async (swarm) => {
   const ada = await swarm.agent("ada");
   const work = async () => {
-    const delayed = swarm.delay("put");
+    const delayed = swarm.delay("parts");
     const written = ada.put("plan", "x".repeat(500_000));
     await sleep(7000);
     await delayed.then((deliver) => deliver());

@@ -31,6 +31,8 @@ import { type Outcomes, runPool } from "./worker_pool.js";
 export interface AgentOptions extends ClientOptions {
   /** The agent's name on a server without tokens. By default the server makes one up. */
   id?: string;
+  /** Wait for this id while another member has it, instead of becoming an instance of it. */
+  exactId?: boolean;
   /** Only read. */
   observer?: boolean;
   /** The membership ends if the program is frozen or cut off for this long; 30 s by default. */
@@ -87,8 +89,9 @@ export class Agent extends Client {
 
   private constructor(private readonly options: AgentOptions) {
     super(options);
-    const { id, ttl, observer, onStateRequest } = options;
-    const settings = { id, ttl, observer, answers_state_requests: onStateRequest !== undefined };
+    const { id, exactId: exact_id, ttl, observer, onStateRequest } = options;
+    const answers_state_requests = onStateRequest !== undefined;
+    const settings = { id, exact_id, ttl, observer, answers_state_requests };
     const encoded = encodeArguments(settings, ["ttl"]);
     this.membership = new Membership(
       this.connection,

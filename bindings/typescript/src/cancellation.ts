@@ -37,11 +37,15 @@ export class Scope {
     this.controller.abort(reason);
   }
 
-  /** Replaces any earlier timer. */
-  abortAfter(millis: number, reason?: () => unknown): this {
+  /** Replaces any earlier timer. When the time is over, `extension` can grant more. */
+  abortAfter(millis: number, reason?: () => unknown, extension?: () => number): this {
+    const expire = () => {
+      const more = extension?.() ?? 0;
+      if (more >= 1) this.abortAfter(more, reason, extension);
+      else this.abort(reason?.());
+    };
     this.stopTimer();
-    if (!this.signal.aborted)
-      this.timer = setTimeout(() => this.abort(reason?.()), Math.min(millis, LONGEST_TIMER));
+    if (!this.signal.aborted) this.timer = setTimeout(expire, Math.min(millis, LONGEST_TIMER));
     return this;
   }
 

@@ -123,20 +123,18 @@ export class Client extends Operations {
     return new Feed(produce, closed, signal);
   }
 
-  /** Returns a copy of the matching keys, once it is complete. It then follows their changes. */
+  /**
+   * Returns a copy of the matching keys, once it is complete. It then follows their changes. A saved
+   * copy is also returned if the server cannot be reached.
+   */
   async localCopy<T = Value>(
     pattern = "*",
     options: LocalCopyOptions<T> = {},
   ): Promise<LocalCopy<T>> {
     const afterWrites = () => this.currentCursor(pattern);
     const copy = new LocalCopy(this.connection, afterWrites, pattern, options);
-    try {
-      await copy.catchUp();
-      return copy;
-    } catch (error) {
-      copy.close();
-      throw error;
-    }
+    await copy.open();
+    return copy;
   }
 
   /** Waits until a proposal closes, and returns it with its `state`. */
@@ -165,7 +163,11 @@ export class Client extends Operations {
   }
 
   private async currentCursor(pattern: string): Promise<string> {
-    const listing = this.calls.run("list", { glob: pattern, limit: 1 }, { internal: true });
+    const listing = this.calls.run(
+      "list",
+      { glob: pattern, limit: 1, keys_only: true },
+      { internal: true },
+    );
     return String((await listing.catch(ignoreMissingSwarm))?.cursor ?? FROM_START);
   }
 

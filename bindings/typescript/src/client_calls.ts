@@ -111,15 +111,16 @@ export class ClientCalls implements Calls {
     body: JsonObject,
     signal?: AbortSignal,
   ): Promise<JsonObject> {
-    const { reads } = OPERATIONS[name];
-    const { closed, servers, timeout } = this.connection;
+    const { reads, fields } = OPERATIONS[name];
+    const { closed, servers, timeout, extension } = this.connection;
     closed.throwIfAborted();
     signal?.throwIfAborted();
     const idempotencyKey = reads ? undefined : uniqueId();
-    const request: Request = { method: "POST", path: name, body, idempotencyKey };
+    const request: Request = { method: "POST", path: name, body, idempotencyKey, fields };
     const allowed = allowance(name, body);
     const policy: RetryPolicy = {
       timeout: timeout + allowed,
+      extension,
       repeat: reads ? "harmless" : NOT_REPEATABLE.has(name) ? "never" : "deduplicated",
       isResult: (error) => isResult(error, allowed),
     };

@@ -5,6 +5,7 @@ import { checkRoom } from "./calls.js";
 import { ignore } from "./cancellation.js";
 import { isPlainKey } from "./glob.js";
 import { type Json, type JsonObject, sizeOf } from "./json.js";
+import { Limiter } from "./limiter.js";
 
 const RUNNING_MAX = 16;
 
@@ -23,8 +24,7 @@ export class ClientQueue {
   private readonly lastCallByKey = new Map<string, Promise<void>>(); // since lastGlobalCall
   private pending = 0;
   private pendingBytes = 0;
-  private running = 0;
-  private readonly runnable: (() => void)[] = [];
+  private readonly running = new Limiter(RUNNING_MAX);
 
   /** A call that lists no keys is ordered against all others. */
   async run<T>(args: JsonObject, call: () => Promise<T>): Promise<T> {
@@ -32,7 +32,7 @@ export class ClientQueue {
     const [keys, bytes] = [keysOf(args), sizeOf(args)];
     this.pending++;
     this.pendingBytes += bytes;
-    const result = this.after(keys).then(() => this.runLimited(call));
+    const result = this.after(keys).then(() => this.running.run(call));
     const finished: Promise<void> = result.catch(ignore).then(() => {
       this.pending--;
       this.pendingBytes -= bytes;
@@ -51,17 +51,5 @@ export class ClientQueue {
   after(keys?: readonly string[]): Promise<unknown> {
     const earlier = keys?.map((key) => this.lastCallByKey.get(key)) ?? this.lastCallByKey.values();
     return Promise.all([this.lastGlobalCall, ...earlier]);
-  }
-
-  private async runLimited<T>(call: () => Promise<T>): Promise<T> {
-    if (this.running < RUNNING_MAX) this.running++;
-    else await new Promise<void>((start) => this.runnable.push(start));
-    try {
-      return await call();
-    } finally {
-      const next = this.runnable.shift();
-      if (next) next();
-      else this.running--;
-    }
   }
 }

@@ -3,6 +3,7 @@
 import { Scope } from "./cancellation.js";
 import { Rejected } from "./errors.js";
 import { EventStreams } from "./event_stream.js";
+import { Link } from "./link.js";
 import { LongRequests } from "./long_requests.js";
 import { Servers } from "./servers.js";
 import { Transport } from "./transport.js";
@@ -15,7 +16,10 @@ export interface ClientOptions {
   token?: string;
   /** By default the token's swarm, or else the server's. */
   swarm?: string;
-  /** How long a call may take with its retries, beyond its own `wait`. The default is 10 s. */
+  /**
+   * How long a call may take with its retries, beyond its own `wait`. By default, it may take 10 s,
+   * and longer while its data is moving.
+   */
   timeout?: Duration;
   /** How many streams and waits stay open; others poll. The default is 4 in browsers. */
   longRequests?: number;
@@ -29,6 +33,9 @@ export class Connection {
   private readonly lifetime = new Scope();
   readonly closed: AbortSignal = this.lifetime.signal;
   readonly timeout: number;
+  /** Milliseconds that a call may go on after its time. Only the default timeout grants any. */
+  readonly extension: () => number;
+  readonly link = new Link();
   readonly servers: Servers;
   readonly longRequests: LongRequests;
   readonly streams: EventStreams;
@@ -38,7 +45,10 @@ export class Connection {
     this.timeout = millis(options.timeout ?? "10s");
     if (this.timeout === 0) throw new Rejected("timeout must be above 0");
     if (!options.url) throw new Rejected("url is required, as in http://127.0.0.1:4680");
-    const all = [options.url].flat().map((url) => new Transport(url, options.token, options.swarm));
+    const all = [options.url]
+      .flat()
+      .map((url) => new Transport(url, options.token, options.swarm, this.link));
+    this.extension = () => (options.timeout ? 0 : this.link.timeLeft(this.timeout));
     this.servers = new Servers(all, this.timeout, this.closed);
     const inBrowser = "document" in globalThis || "importScripts" in globalThis;
     const limit = options.longRequests ?? (inBrowser ? LONG_REQUESTS_IN_BROWSERS : Infinity);

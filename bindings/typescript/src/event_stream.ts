@@ -5,7 +5,7 @@ import { isTemporary, WaggleError } from "./errors.js";
 import { type JsonObject, parseObject } from "./json.js";
 import type { LongRequests } from "./long_requests.js";
 import type { Servers } from "./servers.js";
-import { noAnswer, type Request, textOf, type Transport } from "./transport.js";
+import { noAnswer, type Request, type Transport } from "./transport.js";
 
 // The server sends a heartbeat after 15 s without events.
 const SILENCE_MAX = 45_000;
@@ -55,17 +55,16 @@ export async function* readEvents(
   server: Transport,
   request: Request,
   signal: AbortSignal,
-  onData?: () => void,
 ): AsyncGenerator<ServerEvent> {
   const watchdog = new Scope(signal).abortAfter(SILENCE_MAX, () => noAnswer(server));
-  const pieces = textOf(await server.openStream(request, watchdog.signal), watchdog.signal);
+  const response = await server.openStream(request, watchdog.signal);
+  const pieces = server.textOf(response, request, watchdog.signal);
   const parser = new EventParser();
   while (true) {
     watchdog.abortAfter(SILENCE_MAX, () => noAnswer(server));
     const piece = await pieces.next().catch(() => watchdog.signal.throwIfAborted());
     watchdog.stopTimer();
     if (!piece || piece.done) return;
-    onData?.();
     yield* parser.push(piece.value);
   }
 }

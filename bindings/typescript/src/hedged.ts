@@ -4,9 +4,13 @@
 import { backOff, pause, Scope } from "./cancellation.js";
 import { isTemporary } from "./errors.js";
 import type { JsonObject } from "./json.js";
+import { WINDOW_TIME } from "./link.js";
 import type { Request, Transport } from "./transport.js";
 
-const SLOW_UPLOAD = 64; // bytes per millisecond
+// In bytes per millisecond. Only a server that takes no parts gets more than a window at once.
+const SLOW_WINDOW = 4;
+const SLOW_UPLOAD = 64;
+const LONGEST_GAP = 2 * WINDOW_TIME; // between two parts, or two pieces of a response
 
 export interface Hedging {
   /** Milliseconds of silence until the first repeat, and until the request fails. */
@@ -22,10 +26,14 @@ export function sendHedged(
   { repeatAfter, failAfter, signal }: Hedging,
 ): Promise<JsonObject> {
   const first = make();
-  const upload = typeof first.body === "string" ? first.body.length / SLOW_UPLOAD : 0;
+  const bytes = typeof first.body === "string" ? first.body.length : 0;
+  const upload = Math.max(Math.min(bytes / SLOW_WINDOW, LONGEST_GAP), bytes / SLOW_UPLOAD);
   const scope = new Scope(signal);
   let heardAt = performance.now() + upload;
-  const onData = () => (heardAt = performance.now());
+  const onData = (endsInMessage: boolean) => {
+    heardAt = performance.now() + LONGEST_GAP;
+    first.onData?.(endsInMessage);
+  };
   const repeat = async () => {
     for (let failures = 1; ; failures++) {
       while (!scope.signal.aborted && performance.now() < heardAt + repeatAfter)

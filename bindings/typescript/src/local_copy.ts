@@ -3,13 +3,16 @@
 import { abortable, ignore, Scope } from "./cancellation.js";
 import { Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
-import { Rejected, Unavailable } from "./errors.js";
+import { isTemporary, Rejected, Unavailable } from "./errors.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
+import { isOffline } from "./transport.js";
 import { type Value, valueOf } from "./values.js";
 
 export interface LocalCopyOptions<T = Value> {
   /** The result of an earlier copy's save(). Only the changes since then are fetched. */
   saved?: string | null;
+  /** Return a saved copy at once, and catch up later. The default is true in an offline browser. */
+  offline?: boolean;
   /** Called after the copy has changed, also for its first contents. */
   onChange?: (changes: Change<T>[], copy: LocalCopy<T>) => void;
   /** Closes the copy. */
@@ -21,6 +24,7 @@ export class LocalCopy<T = Value> {
   private readonly records = new Map<string, JsonObject>();
   private position = FROM_START;
   private swarm = ""; // that the position belongs to; empty if unknown
+  private hasCaughtUp = false;
   private readonly lifetime: Scope;
   private stream: Scope | undefined;
   private lastReconnect: Promise<void> = Promise.resolve();
@@ -44,6 +48,11 @@ export class LocalCopy<T = Value> {
     return this.position;
   }
 
+  /** False while a saved copy has only its saved contents. */
+  get caughtUp(): boolean {
+    return this.hasCaughtUp;
+  }
+
   get size(): number {
     return this.records.size;
   }
@@ -63,6 +72,20 @@ export class LocalCopy<T = Value> {
 
   keys(): string[] {
     return [...this.records.keys()].sort();
+  }
+
+  /** Use Client.localCopy(). */
+  async open(): Promise<void> {
+    const { saved, offline = isOffline() } = this.options;
+    try {
+      if (!saved || !offline) await this.catchUp();
+    } catch (error) {
+      if (!saved || !isTemporary(error) || this.lifetime.signal.aborted) {
+        this.close();
+        throw error;
+      }
+    }
+    if (!this.stream) this.restartStream();
   }
 
   /** Waits until the copy has everything that was committed, or written by this client, before. */
@@ -106,15 +129,19 @@ export class LocalCopy<T = Value> {
     const limit = new Scope(this.lifetime.signal);
     const done = new Promise<void>((resolve) => (this.waiter = { limit, resolve }));
     this.extendWait();
-    this.stream?.abort();
-    this.stream = new Scope(this.lifetime.signal);
-    void this.follow(this.stream.signal);
+    this.restartStream();
     try {
       await abortable(done, limit.signal);
     } finally {
       limit.detach();
       this.waiter = undefined;
     }
+  }
+
+  private restartStream(): void {
+    this.stream?.abort();
+    this.stream = new Scope(this.lifetime.signal);
+    void this.follow(this.stream.signal);
   }
 
   private async follow(signal: AbortSignal, since = this.position): Promise<void> {
@@ -135,7 +162,7 @@ export class LocalCopy<T = Value> {
         }
         if (batch.changes.length > 0) this.extendWait();
         if (!batch.consistent) continue;
-        this.swarm = swarm;
+        [this.swarm, this.hasCaughtUp] = [swarm, true];
         this.apply([...pending.values()], batch.cursor);
         pending.clear();
         this.waiter?.resolve();
@@ -160,8 +187,8 @@ export class LocalCopy<T = Value> {
 
   /** A large state may take any time, as long as it keeps arriving. */
   private extendWait(): void {
-    const { timeout } = this.connection;
+    const { timeout, link } = this.connection;
     const silent = () => new Unavailable(`no changes arrived from the server in ${timeout} ms`);
-    this.waiter?.limit.abortAfter(timeout, silent);
+    this.waiter?.limit.abortAfter(timeout, silent, () => link.timeLeft(timeout));
   }
 }

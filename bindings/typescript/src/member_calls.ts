@@ -12,11 +12,12 @@ import {
 } from "./calls.js";
 import { backOff, ignore, LONGEST_TIMER, onAbort, pause, Scope } from "./cancellation.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, Timeout, Unavailable, WaggleError } from "./errors.js";
+import { isTemporary, NotFound, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import type { HeldClaims } from "./held_claims.js";
 import { type JsonObject, sizeOf } from "./json.js";
+import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
 import { ReceivedVersions } from "./received_versions.js";
@@ -27,6 +28,7 @@ import { uniqueId } from "./unique_id.js";
 import { millis } from "./values.js";
 
 const LONGEST_WAIT = millis("7d"); // that a server accepts
+const ANSWER_OVERDUE = 1_000;
 const TIMED_OUT = Symbol();
 
 // Running them again does no harm.
@@ -58,6 +60,8 @@ interface Pending {
   /** An attempt without a definite result may have taken effect. */
   inDoubt?: boolean;
   lastError?: WaggleError;
+  /** Its attempts have been failing for longer than the timeout. */
+  keepsFailing?: boolean;
 }
 
 export class MemberCalls implements Calls {
@@ -126,24 +130,52 @@ export class MemberCalls implements Calls {
     signal: AbortSignal,
   ): Promise<JsonObject> {
     const { servers } = this.connection;
+    const { fields } = OPERATIONS.claim_renew;
+    const request: Request = { method: "POST", path: "claim_renew", body, fields };
+    const sendAlone = (stop: AbortSignal) =>
+      anyNode && this.membership.trouble
+        ? servers.use((node, limit) => node.exchange(request, limit), stop)
+        : this.sendUnnumbered(request, stop);
+    const numbered = (stop: AbortSignal) => this.send({ ...body, op: "claim_renew" }, stop, true);
+    return this.race(numbered, sendAlone, Math.min(overdue, servers.patience), signal);
+  }
+
+  /** Answers a state request. A small answer that is overdue passes the calls before it. */
+  answer(body: JsonObject, signal: AbortSignal): Promise<JsonObject> {
+    const request: Request = { method: "POST", path: "members/answer", body, fields: ["ok"] };
+    const numbered = (stop: AbortSignal) => this.send({ answer: body }, stop);
+    if (sizeOf(body) > FIRST_WINDOW) return numbered(signal);
+    const sendAlone = (stop: AbortSignal) =>
+      this.sendUnnumbered(request, stop).catch((error) => {
+        if (error instanceof NotFound) return {}; // the numbered answer has arrived
+        throw error;
+      });
+    return this.race(numbered, sendAlone, ANSWER_OVERDUE, signal);
+  }
+
+  private sendUnnumbered(request: Request, signal: AbortSignal): Promise<JsonObject> {
+    const { server, headers } = this.membership.latest!;
+    const patience = this.connection.servers.silenceMax;
+    return server.exchange({ ...request, headers, patience }, signal);
+  }
+
+  /** Tries `sendAlone` every `interval` milliseconds, until it or `numbered` has a reply. */
+  private race(
+    numbered: (signal: AbortSignal) => Promise<JsonObject>,
+    sendAlone: (signal: AbortSignal) => Promise<JsonObject>,
+    interval: number,
+    signal: AbortSignal,
+  ): Promise<JsonObject> {
     const scope = new Scope(signal);
-    const request: Request = { method: "POST", path: "claim_renew", body };
-    const sendAlone = () => {
-      if (anyNode && this.membership.trouble)
-        return servers.use((node, stop) => node.exchange(request, stop), scope.signal);
-      const { server, headers } = this.membership.latest!;
-      return server.exchange({ ...request, headers, patience: servers.silenceMax }, scope.signal);
-    };
     const repeatAlone = async () => {
       for (;;) {
-        await pause(Math.min(overdue, servers.patience), scope.signal);
+        await pause(interval, scope.signal);
         scope.signal.throwIfAborted();
-        const reply = await sendAlone().catch(ignore);
+        const reply = await sendAlone(scope.signal).catch(ignore);
         if (reply) return reply;
       }
     };
-    const numbered = this.send({ ...body, op: "claim_renew" }, scope.signal, true);
-    return Promise.race([numbered, repeatAlone()]).finally(() => scope.abort(null));
+    return Promise.race([numbered(scope.signal), repeatAlone()]).finally(() => scope.abort(null));
   }
 
   private get first(): Pending | undefined {
@@ -157,7 +189,9 @@ export class MemberCalls implements Calls {
       const isBehind = (this.first?.number ?? Infinity) < pending.number;
       const since = isBehind ? performance.now() : this.advancedAt + pending.allowed;
       const extension = this.membership.trouble ? 0 : since + timeout - performance.now();
-      const left = Math.max(time - LONGEST_TIMER, extension);
+      const keepsFailing = pending.keepsFailing || this.membership.keepsFailing;
+      const transfer = keepsFailing ? 0 : this.connection.extension();
+      const left = Math.max(time - LONGEST_TIMER, extension, transfer);
       if (left >= 1) this.expireAfter(pending, left);
       else pending.limit.abort(TIMED_OUT);
     };
@@ -204,7 +238,7 @@ export class MemberCalls implements Calls {
       const stays = name === "claim_release" && this.claims.beginRelease(args);
       if (stays || this.membership.withdraw(sent)) pending.inDoubt = true;
     };
-    for (let failures = 1; ; failures++) {
+    for (let failures = 1, failingSince; ; failures++) {
       try {
         return await this.attempt(call, limit.signal, giveUp);
       } catch (error) {
@@ -214,6 +248,8 @@ export class MemberCalls implements Calls {
         if (name.startsWith("realtime_")) throw error; // a retry would come too late
         pending.inDoubt ||= error instanceof Timeout;
         pending.lastError = error;
+        failingSince ??= performance.now();
+        pending.keepsFailing = performance.now() - failingSince >= this.connection.timeout;
         await backOff(failures, limit.signal);
         limit.signal.throwIfAborted();
         if (!reads && !waits && this.lastNumber !== pending.number)

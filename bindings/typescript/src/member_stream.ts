@@ -11,6 +11,8 @@ export interface StreamReceiver {
   /** The id of the last event that has arrived, in any way. */
   position(): number;
   receive(id: number, event: JsonObject): void;
+  /** A large event is arriving, and later ones wait behind it. */
+  onBacklog(): void;
   onBreak(): void;
 }
 
@@ -19,6 +21,7 @@ export class MemberStream {
   /** Resolves when the current request has ended. */
   drained: Promise<void> = Promise.resolve();
   private request = new Scope();
+  private suspension: Promise<unknown> = Promise.resolve();
   private missing: { id: number; since: number } | undefined;
 
   constructor(
@@ -29,6 +32,7 @@ export class MemberStream {
 
   async run(until: AbortSignal): Promise<void> {
     for (let failures = 1; !until.aborted; failures++) {
+      await this.suspension;
       const release = await this.connection.longRequests.tryAcquire();
       if (release) {
         // The membership's next request reveals the cause of a failure.
@@ -48,12 +52,21 @@ export class MemberStream {
     else if (now - this.missing.since >= patience) this.request.abort();
   }
 
+  /** Closes the stream until `poll` has ended, so that a large event is not sent on both. */
+  suspend(poll: Promise<unknown>): void {
+    this.suspension = poll.catch(ignore);
+    this.request.abort();
+  }
+
   private async read(until: AbortSignal): Promise<void> {
     this.request = new Scope(until);
     const headers = { ...this.session.headers, "Last-Event-ID": `${this.receiver.position()}` };
-    const request: Request = { method: "GET", path: "members/events", headers };
-    const onData = () => (this.missing = undefined);
-    const events = readEvents(this.session.server, request, this.request.signal, onData);
+    const onData = (endsInMessage: boolean) => {
+      this.missing = undefined;
+      if (endsInMessage) this.receiver.onBacklog();
+    };
+    const request: Request = { method: "GET", path: "members/events", headers, onData };
+    const events = readEvents(this.session.server, request, this.request.signal);
     try {
       for await (const { name, id, data } of events) {
         if (name === "error") return;

@@ -27,6 +27,8 @@ const LEAVE_TIMEOUT = 5_000;
 const LEAVE_ATTEMPTS = 5;
 const LONGEST_IDLE = 5_000;
 const POLL_WAIT = "100ms";
+const EMPTY_BATCH = '{"seq":1}';
+const STALL_ROUND_TRIPS = 4; // a stream may be silent for that long while it has events to bring
 const UNCONFIRMED_BYTES_MAX = 2 ** 20;
 
 /** One membership, from joining until it is gone. */
@@ -46,11 +48,17 @@ function isGone(error: unknown): error is WaggleError {
   return error instanceof WaggleError && error.reply.member_gone === true;
 }
 
+function batchOf({ headers }: Session, body: string): Request {
+  return { method: "POST", path: "members/calls", headers, body, fields: ["accepted"] };
+}
+
 export class Membership {
   /** The current session, or else the last one. */
   latest: Session | undefined;
   /** Why the last request failed. Undefined if it succeeded. */
   trouble: WaggleError | undefined;
+  /** Requests have been failing for longer than the timeout. */
+  keepsFailing = false;
   private readonly outbox = new Outbox();
   readonly writes = new AcknowledgedWrites();
   private server: Transport;
@@ -59,6 +67,9 @@ export class Membership {
   private streamBroke = false; // since the last request
   private hasProbed = false; // the last request held back calls because of that
   private expectsEvents = false;
+  private lastEvent = 0; // that the server is known to have
+  private lastStateRequest = 0;
+  private busySince = Infinity; // the start of the batch in progress
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
 
@@ -146,7 +157,7 @@ export class Membership {
     if (this.outbox.hasUnsent || this.streamBroke || (polls && this.expectsEvents)) return;
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) return;
     const heartbeat = Math.min(this.latest!.ttl_millis / 4, LONGEST_IDLE);
-    const check = this.outbox.hasUnanswered ? this.patience : Infinity;
+    const check = this.outbox.hasUnanswered || this.expectsEvents ? this.patience : Infinity;
     const sleep = new Scope(this.connection.closed);
     this.wake = () => sleep.abort(null);
     await pause(Math.min(heartbeat, polls ? POLL_INTERVAL : check), sleep.signal);
@@ -156,16 +167,19 @@ export class Membership {
   /** Returns after one request has succeeded. */
   private async persist(): Promise<void> {
     const { closed, servers } = this.connection;
-    for (let failures = 1, triedSince = performance.now(); ; failures++) {
+    for (let failures = 1, triedSince = performance.now(), failingSince; ; failures++) {
       closed.throwIfAborted();
       try {
         await this.step();
         this.trouble = this.joinRequest = undefined;
+        this.keepsFailing = false;
         return;
       } catch (error) {
         if (closed.aborted || !isTemporary(error)) throw error;
         this.trouble = error;
       }
+      failingSince ??= performance.now();
+      this.keepsFailing = performance.now() - failingSince >= this.connection.timeout;
       // Only the server that may have got a request recognizes its repeat.
       const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
       if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)
@@ -203,13 +217,14 @@ export class Membership {
     [this.streamBroke, this.hasProbed] = [false, probes && outbox.hasUnsent];
     this.unconfirmedBytes = 0;
     const poll: JsonObject = this.stream!.isOpen ? {} : { events_after: outbox.received, wait };
-    const request: Request = { method: "POST", path: "members/calls", headers: session.headers };
+    const onData = (endsInMessage: boolean) => {
+      if (endsInMessage && "events_after" in poll) this.stream!.suspend(answer);
+    };
+    const startedAt = (this.busySince = performance.now());
+    const answer = this.request(() => ({ ...batchOf(session, outbox.send(poll)), onData }));
     let reply: CallsAccepted;
     try {
-      reply = (await this.request(() => ({
-        ...request,
-        body: outbox.send(poll),
-      }))) as CallsAccepted;
+      reply = (await answer.finally(() => (this.busySince = Infinity))) as CallsAccepted;
     } catch (error) {
       // Only a proxy rejects a whole batch, for example for its size.
       if (!(error instanceof Timeout)) outbox.refuse(error instanceof Rejected ? error : undefined);
@@ -219,9 +234,38 @@ export class Membership {
     outbox.accept();
     session.server = this.server;
     for (const { id, data } of reply.events) this.receive(session, id, data as JsonObject);
+    this.noteBacklog(session, reply);
     const moreMayFollow = reply.events.length > 0 && outbox.hasUnanswered;
     this.expectsEvents = reply.last_event > outbox.received || moreMayFollow;
-    this.stream!.expect(reply.last_event, this.patience / 2);
+    const roundTrips = STALL_ROUND_TRIPS * (performance.now() - startedAt);
+    this.stream!.expect(reply.last_event, Math.max(this.patience / 2, roundTrips));
+  }
+
+  /** While a batch or its response takes long, empty batches show that the program runs. */
+  private async keepAlive(session: Session): Promise<void> {
+    const { signal } = session.ended;
+    const request = { ...batchOf(session, EMPTY_BATCH), patience: this.connection.timeout };
+    while (!signal.aborted) {
+      await pause(this.patience, signal);
+      if (performance.now() - this.busySince < this.patience) continue;
+      const reply = await session.server.exchange(request, signal).catch(ignore);
+      if (reply && !signal.aborted) this.noteBacklog(session, reply as CallsAccepted);
+    }
+  }
+
+  /** A round cannot wait for the events before its request, so batches bring that too. */
+  private noteBacklog(session: Session, reply: CallsAccepted): void {
+    this.lastEvent = reply.last_event;
+    for (const { id, data } of reply.state_requests ?? []) {
+      if (id > this.outbox.received) this.outbox.asked = id;
+      this.takeStateRequest(session, data as JsonObject);
+    }
+  }
+
+  private takeStateRequest(session: Session, event: JsonObject): void {
+    if (Number(event.request_id) <= this.lastStateRequest) return;
+    this.lastStateRequest = Number(event.request_id);
+    this.onEvent(event, session);
   }
 
   private request(make: () => Request): Promise<JsonObject> {
@@ -236,7 +280,8 @@ export class Membership {
     const name = earlier && { id: earlier.agent, exact_id: true };
     const writes = this.writes.argument(earlier?.body_bytes ?? 0);
     const body = { ...this.settings(!earlier), sequenced: true, ...name, ...writes };
-    this.joinRequest ??= { method: "POST", path: "members", body, idempotencyKey: uniqueId() };
+    const request: Request = { method: "POST", path: "members", body, fields: ["member"] };
+    this.joinRequest ??= { ...request, idempotencyKey: uniqueId() };
     const welcome = (await this.request(() => this.joinRequest!).catch((error) => {
       if (earlier && error instanceof Unavailable && error.message.startsWith("id_in_use"))
         throw new Unavailable(
@@ -251,15 +296,21 @@ export class Membership {
     const session = (this.latest = { ...welcome, server: this.server, headers, ended });
     this.outbox.limitBodies(welcome.body_bytes!);
     this.writes.begin(welcome.epoch);
+    this.lastEvent = this.lastStateRequest = 0;
     this.stream = new MemberStream(this.connection, session, {
       position: () => this.outbox.received,
       receive: (id, event) => this.receive(session, id, event),
+      onBacklog: () => {
+        if (!this.expectsEvents) this.wake();
+        this.expectsEvents = true;
+      },
       onBreak: () => {
         this.streamBroke = true;
         this.wake();
       },
     });
     void this.stream.run(ended.signal);
+    void this.keepAlive(session);
     if (earlier) this.onEvent({ event: "rejoined", agent: session.agent }, session);
   }
 
@@ -267,8 +318,10 @@ export class Membership {
   private receive(session: Session, id: number, event: JsonObject): void {
     if (session.ended.signal.aborted || id <= this.outbox.received) return;
     this.outbox.received = id;
+    if (id < this.lastEvent) this.connection.link.noteProgress();
     this.unconfirmedBytes += sizeOf(event);
     if (this.unconfirmedBytes > UNCONFIRMED_BYTES_MAX) this.wake();
+    if (event.event === "state_request") return this.takeStateRequest(session, event);
     if (event.event !== "reply") {
       this.writes.onEvent(event as AgentEvent);
       return this.onEvent(event, session);

@@ -47,12 +47,12 @@ export async function answerStateRequest(
     const offers = encodeOffers(
       await abortable(Promise.resolve(handler({ keys, remaining, signal })), signal),
     );
-    await calls.send({ answer: { request_id, offers } }, signal).catch((error) => {
+    await calls.answer({ request_id, offers }, signal).catch((error) => {
       if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
     });
   } catch (error) {
     if (signal.aborted) return;
-    calls.send({ answer: { request_id, failed: true } }, ended).catch(ignore);
+    calls.answer({ request_id, failed: true }, ended).catch(ignore);
     throw error;
   } finally {
     round.detach();

@@ -43,6 +43,8 @@ interface Line {
 export class Outbox {
   /** The id of the last event that has arrived in this membership. */
   received = 0;
+  /** The id of a state request that has arrived ahead of that, until the server is told. */
+  asked = 0;
   private confirmed = 0;
   private nextSeq = 1; // of the first line of the batch
   private batch: Line[] = [];
@@ -80,6 +82,8 @@ export class Outbox {
   /** Numbers the next calls, once the server has accepted the earlier ones. */
   fill(): void {
     if (this.batch.length > 0) return;
+    if (this.asked) this.append({ asked: this.asked });
+    this.asked = 0;
     // The server must learn of an abandoned reply before that is confirmed.
     for (const seq of this.abandoned) {
       if (!this.append({ abandon: seq })) return;
@@ -121,7 +125,7 @@ export class Outbox {
   /** The membership has ended. Calls that cannot apply twice are kept for the next one. */
   reset(): void {
     this.accept();
-    [this.nextSeq, this.received, this.confirmed] = [1, 0, 0];
+    [this.nextSeq, this.received, this.confirmed, this.asked] = [1, 0, 0, 0];
     for (const one of [this.numbered, this.unsent, this.urgent, this.abandoned]) one.clear();
     const cause = "the membership ended before the answer came";
     for (const entry of this.entries.values()) {

@@ -7,6 +7,8 @@ import type { JsonObject } from "./json.js";
 export interface RetryPolicy {
   /** Milliseconds for all attempts together. */
   timeout: number;
+  /** See Connection. */
+  extension: () => number;
   /** What may happen after an attempt whose outcome is unknown. */
   repeat: "harmless" | "deduplicated" | "never";
   /** Whether a temporary error is the operation's result, as when a wait runs out. */
@@ -26,8 +28,9 @@ export async function retry<T>(
   // The server may hold a write until its own timeout, so the last attempt is often cut short.
   let refusal = "";
   const expired = () => new Timeout(`no answer within ${policy.timeout} ms${refusal}`);
-  const limit = new Scope(signal).abortAfter(policy.timeout, expired);
+  const limit = new Scope(signal).abortAfter(policy.timeout, expired, policy.extension);
   let inDoubt = false;
+  let failingSince: number | undefined;
   try {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
@@ -42,6 +45,9 @@ export async function retry<T>(
         if (error.code === "overloaded") refusal = ` (last answer: ${error.message})`;
         inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
         if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
+        // The transfers of attempts that keep failing must not extend the time for ever.
+        failingSince ??= performance.now();
+        if (performance.now() - failingSince >= policy.timeout) limit.abort(expired());
         await backOff(failures, limit.signal);
         if (signal.aborted || !limit.signal.aborted) continue;
         if (inDoubt) throw unknownOutcome(error.message);

@@ -73,14 +73,25 @@ export class Servers {
   }
 
   private isSilent(server: Transport): Promise<boolean> {
-    const probe = async () => {
-      const limit = new Scope(this.closed).abortAfter(this.silenceMax - this.patience);
-      await server.exchange({ method: "GET", path: "whoami" }, limit.signal).catch(ignore);
-      limit.detach();
-      this.probes.delete(server);
-      return limit.signal.aborted;
-    };
-    if (!this.probes.has(server)) this.probes.set(server, probe());
+    if (!this.probes.has(server)) this.probes.set(server, this.probe(server));
     return this.probes.get(server)!;
+  }
+
+  /** The link may be what is slow, so a server is silent only if another can answer before it. */
+  private async probe(server: Transport): Promise<boolean> {
+    const [scope, start] = [new Scope(this.closed), performance.now()];
+    const ask = (one: Transport, patience?: number) =>
+      one.exchange({ method: "GET", path: "whoami", patience }, scope.signal);
+    const isOvertaken = async () => {
+      await pause(this.silenceMax - this.patience, scope.signal);
+      if (scope.signal.aborted) return false;
+      const others = this.all.filter((one) => one !== server);
+      await Promise.any(others.map((one) => ask(one, LONGEST_PROBE_INTERVAL))).catch(ignore);
+      return server.heardAt < start;
+    };
+    const isSilent = await Promise.race([ask(server).then(ignore, ignore), isOvertaken()]);
+    scope.abort(null);
+    this.probes.delete(server);
+    return isSilent === true;
   }
 }

@@ -3,6 +3,7 @@
 import { abortable, Scope } from "./cancellation.js";
 import { errorFrom, Rejected, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
+import type { Link } from "./link.js";
 
 export interface Request {
   method: "GET" | "POST" | "DELETE";
@@ -13,16 +14,20 @@ export interface Request {
   /** An object, or JSON lines. */
   body?: JsonObject | string;
   idempotencyKey?: string;
+  /** Waggle's answer to a success has one of these fields. Any other answer is a proxy's. */
+  fields?: readonly string[];
   /** The request fails if the server is silent for this many milliseconds. */
   patience?: number;
-  /** Called for each piece of the response. */
-  onData?: () => void;
+  /** Called for each uploaded part, and each piece of the response. */
+  onData?: (endsInMessage: boolean) => void;
   /** Lets the request outlive a browser page. */
   keepalive?: boolean;
 }
 
 // Node's errors that occur before anything is sent. Browsers do not reveal the cause.
 const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$|CERT/;
+
+const encoder = new TextEncoder();
 
 function parseAddress(address: string): URL {
   try {
@@ -34,11 +39,9 @@ function parseAddress(address: string): URL {
   throw new Rejected(`'${address}' is not an address such as http://127.0.0.1:4680`);
 }
 
-/** The error for a response that did not come from Waggle, such as a proxy's error page. */
-function foreignResponse({ status, url }: Response): WaggleError {
-  const text = `${url} answered with status ${status}, and not as Waggle does`;
-  if (status === 429 || status === 503) return new Unavailable(text);
-  return status >= 500 ? new Timeout(text, { code: "unknown" }) : new Rejected(text);
+/** True if a browser knows that it has no network. */
+export function isOffline(): boolean {
+  return globalThis.navigator?.onLine === false;
 }
 
 export function noAnswer({ origin }: Transport): Timeout {
@@ -52,23 +55,16 @@ export function outcomeOf(status: number, reply: JsonObject): JsonObject | Waggl
   return status === 200 || isAbsent ? reply : errorFrom(reply);
 }
 
-/** The pieces of a response's body. */
-export async function* textOf(response: Response, signal: AbortSignal): AsyncGenerator<string> {
-  const [reader, decoder] = [response.body?.getReader(), new TextDecoder()];
-  while (reader) {
-    const piece = await abortable(reader.read(), signal);
-    if (piece.done) return;
-    yield decoder.decode(piece.value, { stream: true });
-  }
-}
-
 export class Transport {
+  /** When the server last sent anything, by performance.now(). */
+  heardAt = -Infinity;
   private readonly address: URL;
 
   constructor(
     address: string,
     private readonly token: string | undefined,
     readonly swarm: string | undefined,
+    private readonly link: Link,
   ) {
     if (token !== undefined && !/^[!-~]+$/.test(token))
       throw new Rejected("the token is empty, or contains spaces or characters outside ASCII");
@@ -82,12 +78,13 @@ export class Transport {
   /** Sends a request once. Throws Unavailable if it had no effect, and Timeout if it may have had. */
   async exchange(request: Request, signal: AbortSignal): Promise<JsonObject> {
     const scope = new Scope(signal); // fetch() never removes its listener
-    const extend = () =>
-      request.patience && scope.abortAfter(request.patience, () => noAnswer(this));
+    const { patience } = request;
+    const timeLeft = () => this.link.timeLeft(patience!);
+    const extend = () => patience && scope.abortAfter(patience, () => noAnswer(this), timeLeft);
+    const onData = (endsInMessage: boolean) => (extend(), request.onData?.(endsInMessage));
     try {
       extend();
-      const onData = () => (extend(), request.onData?.());
-      return await this.readReply(await this.send(request, scope.signal), scope.signal, onData);
+      return await this.transfer({ ...request, onData }, scope.signal);
     } finally {
       scope.detach();
     }
@@ -96,23 +93,69 @@ export class Transport {
   /** Returns a response whose body is an event stream. */
   async openStream(request: Request, signal: AbortSignal): Promise<Response> {
     const response = await this.send(request, signal);
-    if (response.headers.get("Content-Type")?.startsWith("text/event-stream")) return response;
-    await this.readReply(response, signal);
-    throw foreignResponse(response);
+    if (!response.ok) await this.readReply(response, request, signal);
+    if (!response.headers.get("Content-Type")?.startsWith("text/event-stream"))
+      throw this.foreignResponse(response);
+    this.link.hasAnswered = true;
+    return response;
   }
 
-  private async send(request: Request, signal: AbortSignal): Promise<Response> {
+  /** The pieces of a response's body. */
+  async *textOf(
+    response: Response,
+    { onData }: Request,
+    signal: AbortSignal,
+  ): AsyncGenerator<string> {
+    const [reader, decoder] = [response.body?.getReader(), new TextDecoder()];
+    while (reader) {
+      const piece = await abortable(reader.read(), signal);
+      if (piece.done) return;
+      const text = decoder.decode(piece.value, { stream: true });
+      // Each reply and event ends with a line break, so this one is too large to arrive at once.
+      const endsInMessage = response.ok && !text.endsWith("\n");
+      if (endsInMessage) this.link.noteProgress();
+      this.heardAt = performance.now();
+      onData?.(endsInMessage);
+      yield text;
+    }
+  }
+
+  /** Sends the body ahead in parts, unless the link can take it at once. */
+  private async transfer(request: Request, signal: AbortSignal): Promise<JsonObject> {
+    const ask = async (one: Request, body?: BodyInit) =>
+      this.readReply(await this.send(one, signal, body), one, signal);
+    if (request.body === undefined) return ask(request);
+    const { link } = this;
+    const { body: data, onData } = request;
+    const text = typeof data === "string" ? data : toJson(data);
+    const body = encoder.encode(text);
+    const part: Request = { method: "POST", path: "parts", fields: ["ok"], onData };
+    const upload = link.hasRoomFor(body.length)
+      ? undefined
+      : await link.upload(body, (bytes) => ask(part, bytes), signal);
+    try {
+      if (upload)
+        return await ask({ ...request, headers: { ...request.headers, "Waggle-Upload": upload } });
+    } catch (error) {
+      // A load balancer may have spread the parts over several servers.
+      if (!(error instanceof Unavailable && error.message.startsWith("upload_incomplete")))
+        throw error;
+    }
+    return link.measure(body.length, () => ask(request, text));
+  }
+
+  private async send(request: Request, signal: AbortSignal, body?: BodyInit): Promise<Response> {
     const url = new URL(request.path, this.address);
     const query = { ...request.query, ...(this.swarm !== undefined && { swarm: this.swarm }) };
     url.search = Object.entries(query)
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join("&");
-    const { method, keepalive, body: data } = request;
-    const [type, body] = typeof data === "object" ? ["json", toJson(data)] : ["x-ndjson", data];
+    const { method, keepalive } = request;
+    const type = typeof request.body === "object" ? "json" : "x-ndjson";
     const headers = {
       ...request.headers,
       ...(this.token && { Authorization: `Bearer ${this.token}` }),
-      ...(body && { "Content-Type": `application/${type}` }),
+      ...(body && { "Content-Type": `application/${request.body ? type : "octet-stream"}` }),
       ...(request.idempotencyKey && { "Idempotency-Key": request.idempotencyKey }),
     };
     // Chromium's cache makes a GET wait for an unfinished one with the same URL.
@@ -128,32 +171,53 @@ export class Transport {
 
   private async readReply(
     response: Response,
+    request: Request,
     signal: AbortSignal,
-    onData?: () => void,
   ): Promise<JsonObject> {
     let text = "";
     try {
-      for await (const piece of textOf(response, signal)) {
-        text += piece;
-        onData?.();
-      }
+      for await (const piece of this.textOf(response, request, signal)) text += piece;
     } catch (error) {
       throw this.networkError(error, signal);
     }
-    const reply = parseObject(text);
-    const outcome = reply && outcomeOf(response.status, reply);
-    if (outcome && !(outcome instanceof WaggleError)) return outcome;
-    throw typeof reply?.code === "string" ? outcome : foreignResponse(response);
+    const [reply, { fields = [] }] = [parseObject(text), request];
+    const isOwn =
+      response.status === 200
+        ? reply && (fields.length === 0 || fields.some((name) => name in reply))
+        : typeof reply?.code === "string" && typeof reply.text === "string";
+    if (!reply || !isOwn) throw this.foreignResponse(response);
+    // Its code is not_found, which must not be taken for an absent key or swarm.
+    if (response.status === 404 && String(reply.text).startsWith("unknown path"))
+      throw new Rejected(`${response.url}: ${reply.text}`);
+    this.link.hasAnswered = true;
+    const outcome = outcomeOf(response.status, reply);
+    if (outcome instanceof WaggleError) throw outcome;
+    return outcome;
+  }
+
+  /** For a response that did not come from Waggle. At an address that has worked, it is an outage. */
+  private foreignResponse({ status, url, ok }: Response): WaggleError {
+    const text = `${url} answered with status ${status}, and not as Waggle does`;
+    if (status === 429 || status === 503) return new Unavailable(text);
+    if (status === 413 || (status < 500 && !this.link.hasAnswered)) return new Rejected(text);
+    return ok || status >= 500 ? new Timeout(text, { code: "unknown" }) : new Unavailable(text);
   }
 
   private networkError(error: unknown, signal: AbortSignal): unknown {
     if (signal.aborted) return signal.reason;
     const { cause, message } = error as Error & { cause?: { code?: string; message?: string } };
     const why = cause?.message || cause?.code || message;
-    const hint = globalThis.location ? "; is this page's origin in --http-allowed-origins?" : "";
-    const text = `no connection to ${this.origin}: ${why}${hint}`;
+    const text = `no connection to ${this.origin}: ${why}${this.browserHint()}`;
     return NOT_SENT.test(cause?.code ?? "")
       ? new Unavailable(text)
       : new Timeout(text, { code: "unknown" });
+  }
+
+  /** A browser reports a refused origin like any other failure. */
+  private browserHint(): string {
+    if (isOffline()) return "; this device is offline";
+    const page = globalThis.location;
+    if (!page || page.origin === this.origin || this.link.hasAnswered) return "";
+    return "; the server is unreachable, or this page's origin is not in --http-allowed-origins";
   }
 }

@@ -1,0 +1,110 @@
+// The package with its default timeout, on a link where each transfer takes longer than that.
+// The default cannot be scaled down, so the scenarios run at the same time.
+
+import assert from "node:assert/strict";
+import { describe } from "node:test";
+
+import * as waggle from "../../bindings/typescript/dist/index.js";
+import { scenario, until } from "./fixture.mjs";
+import { SlowLink } from "./slow_link.mjs";
+
+const RATE = 30_000;
+const LARGE = "x".repeat(14 * RATE);
+
+/** `body` also gets the link, the options that use it, and a client that avoids it. */
+function slowScenario(name, body) {
+  scenario(name, async (swarm) => {
+    const link = await SlowLink.open(swarm.directUrl, RATE, 50);
+    const direct = swarm.client({ url: swarm.directUrl });
+    await body({ swarm, link, direct, slow: { url: link.url, timeout: undefined } });
+  });
+}
+
+function assertSentOnce({ bytes }) {
+  assert(bytes < 1.5 * LARGE.length, `${bytes} bytes for a value of ${LARGE.length}`);
+}
+
+/** Runs a round, and outlasts the claim and the membership, while `transfer` is in progress. */
+async function assertStaysMember({ swarm, direct, slow }, direction, transfer, options) {
+  const onStateRequest = () => [{ key: "pages", value: 40, crdt: "counter" }];
+  const ada = await swarm.agent("ada", { ...slow, ttl: "8s", onStateRequest, ...options });
+  const round = async () => {
+    await until(() => direction.bytes > RATE);
+    await direct.sync(["pages"], { timeout: "8s" });
+  };
+  await ada.hold("plan", () => Promise.all([transfer(ada), round()]), { ttl: "8s" });
+  assert.equal(await direct.get("pages"), 40);
+  assertSentOnce(direction);
+}
+
+describe("on a slow link", { concurrency: true }, () => {
+  slowScenario("an agent stays a member during its upload", async (given) => {
+    await assertStaysMember(given, given.link.up, (ada) => ada.put("large", LARGE));
+    assert.equal(await given.direct.get("large"), LARGE);
+  });
+
+  for (const [how, longRequests] of Object.entries({ streamed: Infinity, polled: 0 }))
+    slowScenario(`an agent stays a member during its ${how} download`, async (given) => {
+      await given.direct.put("large", LARGE);
+      const read = async (ada) => assert.equal(await ada.get("large"), LARGE);
+      await assertStaysMember(given, given.link.down, read, { longRequests });
+    });
+
+  slowScenario("a reply that an agent first polls for is sent once", async (given) => {
+    await given.direct.put("large", LARGE);
+    const ada = await given.swarm.agent("ada", given.slow);
+    assert.equal(await ada.get("large"), LARGE);
+    assertSentOnce(given.link.down);
+  });
+
+  slowScenario("many writes that are made at once arrive", async ({ swarm, direct, slow }) => {
+    const [ada, client] = [await swarm.agent("ada", slow), swarm.client(slow)];
+    const small = Array.from({ length: 200 }, (_, n) => ada.put(`a/${n}`, "x".repeat(1000)));
+    const medium = Array.from({ length: 16 }, (_, n) => client.put(`c/${n}`, "é".repeat(6000)));
+    await Promise.all([...small, ...medium]);
+    assert.equal(Object.keys(await direct.getAll()).length, 216);
+    assert.equal(await direct.get("c/15"), "é".repeat(6000));
+  });
+
+  slowScenario("a client's upload resumes after a cut", async ({ swarm, link, direct, slow }) => {
+    const written = swarm.client(slow).put("large", LARGE);
+    await until(() => link.up.bytes > 0.7 * LARGE.length);
+    link.cut();
+    await written;
+    assert.equal(await direct.get("large"), LARGE);
+    assertSentOnce(link.up);
+  });
+
+  slowScenario("a client's listing arrives", async ({ swarm, link, direct, slow }) => {
+    await direct.put("large", LARGE);
+    assert.deepEqual(await swarm.client(slow).getAll(), { large: LARGE });
+    assertSentOnce(link.down);
+  });
+
+  slowScenario("a local copy loads", async ({ swarm, link, direct, slow }) => {
+    await direct.put("large", LARGE);
+    assert.equal((await swarm.client(slow).localCopy()).get("large"), LARGE);
+    assertSentOnce(link.down);
+  });
+
+  slowScenario("a client with several addresses takes none for dead", async (given) => {
+    given.link.delay = 800;
+    const client = given.swarm.client({ ...given.slow, url: Array(3).fill(given.link.url) });
+    await client.put("plan", "north");
+    assert.equal(await given.direct.get("plan"), "north");
+  });
+
+  slowScenario("a timeout that is given ends a transfer", async ({ swarm, direct, slow }) => {
+    await direct.put("large", LARGE);
+    const options = { ...slow, timeout: "5s" };
+    const callers = [swarm.client(options), await swarm.agent("ada", options)];
+    await Promise.all(callers.map((one) => assert.rejects(one.get("large"), waggle.WaggleError)));
+  });
+
+  slowScenario("the default timeout ends a transfer that has stopped", async (given) => {
+    const written = given.swarm.client(given.slow).put("large", LARGE);
+    await until(() => given.link.up.bytes > RATE);
+    given.swarm.server.kill("SIGSTOP");
+    await assert.rejects(written, waggle.Timeout);
+  });
+});
