@@ -13,6 +13,7 @@
 #include "ops/revert_dry_run.h"
 #include "ops/revert_plan.h"
 #include "ops/revert_shares.h"
+#include "ops/transfer.h"
 #include "ops/whole_values.h"
 #include "protocol/keyspace.h"
 
@@ -126,7 +127,9 @@ Result<Reply> call_revert(ClientExecutor& executor, const Request& request) {
     return dry_run ? trial.check(object) : commit_with_latest_shares(executor, *plan, object);
   };
   if (const Status done = commit_plan(commit, *plan); !done) return std::unexpected(done.error());
-  return revert_reply(plan->keys, dry_run);
+  Reply reply = revert_reply(plan->keys, dry_run);
+  add_last_commit(reply.body, executor.observed());
+  return reply;
 }
 
 }  // namespace waggle::cli

@@ -167,4 +167,9 @@ Result<std::size_t> import_entries(
   return total;
 }
 
+void add_last_commit(Json& reply, const Observed& observed) {
+  if (!observed.written.empty())
+    reply.set("changed", true).set("revision", observed.written.back().revision.value());
+}
+
 }  // namespace waggle::cli

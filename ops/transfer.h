@@ -24,4 +24,8 @@ namespace waggle::cli {
     ClientExecutor& executor, std::vector<Entry> entries,
     const std::function<void(std::size_t done, std::size_t total)>& progress);
 
+// Sets "changed" and "revision" if the call has made a commit. A remote client needs them to learn
+// that a restore has undone the call.
+void add_last_commit(Json& reply, const Observed& observed);
+
 }  // namespace waggle::cli

@@ -106,7 +106,9 @@ Result<Reply> call_import(ClientExecutor& executor, const Request& request) {
   const Result<std::size_t> done =
       import_entries(executor, std::move(entries), [](std::size_t, std::size_t) {});
   if (!done) return std::unexpected(done.error());
-  return Reply{Json::object({{"imported", std::uint64_t{*done}}})};
+  Reply reply{Json::object({{"imported", std::uint64_t{*done}}})};
+  add_last_commit(reply.body, executor.observed());
+  return reply;
 }
 
 }  // namespace

@@ -531,7 +531,6 @@ class RevertReply(Reply):
     dry_run: bool
     reverted: list[RevertedKey]
     skipped: list[SkippedKey]
-    code: Code
     changed: bool
     revision: int
 
@@ -543,9 +542,6 @@ class RevertReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["skipped"]) -> list[SkippedKey]: ...
-
-    @overload
-    def __getitem__(self, name: Literal["code"]) -> Code: ...
 
     @overload
     def __getitem__(self, name: Literal["revision"]) -> int: ...
@@ -608,15 +604,11 @@ class ImportReply(Reply):
     """What an import did."""
 
     imported: int
-    code: Code
     changed: bool
     revision: int
 
     @overload
     def __getitem__(self, name: Literal["imported", "revision"]) -> int: ...
-
-    @overload
-    def __getitem__(self, name: Literal["code"]) -> Code: ...
 
     @overload
     def __getitem__(self, name: Literal["changed"]) -> bool: ...

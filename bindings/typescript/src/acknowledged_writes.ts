@@ -26,8 +26,9 @@ export class AcknowledgedWrites {
   }
 
   /** Takes the reply to any call. */
-  note({ code, changed, revision, incarnation, seq }: Partial<WriteReply>): void {
-    if (!this.epoch || code !== "committed" || !changed || !revision) return;
+  note({ code, level, changed, revision, incarnation, seq }: Partial<WriteReply>): void {
+    // An import or revert has no level, and says what it has changed whatever its code is.
+    if (!this.epoch || (level && code !== "committed") || !changed || !revision) return;
     const write = { epoch: this.epoch, revision, ...(seq ? { incarnation, seq } : {}) };
     this.sinceConnecting.add(write);
     if (this.writes.push(write) > WRITES_MAX) this.writes.shift();

@@ -111,23 +111,16 @@ Reply member_reply(Reply answer, const WriteSubject& subject) {
   const Json* const text = result.find("text");
   if (!reply.ok() && text != nullptr && *text == Json("")) result.erase("text");
   reply.message = to_text(reply.code);
-  const Json* const found = result.find("changed");
-  const Json changed = found != nullptr ? *found : Json();
   if (subject.is_write) {
     if (!subject.key.empty() && result.find("key") == nullptr) reply.body.set("key", subject.key);
     for (const char* name : {"task_id", "proposal_id"})
       if (const Json* id = result.find(name)) reply.body.set("id", *id);
-    if (reply.code == Code::kCommitted && changed == Json(false) && !subject.not_found.empty()) {
+    const Json* const changed = result.find("changed");
+    if (reply.code == Code::kCommitted && changed != nullptr && *changed == Json(false) &&
+        !subject.not_found.empty()) {
       reply.code = Code::kNotFound;
       reply.message = subject.not_found;
     }
-  }
-  // The client needs a revision to learn that a restore has undone a call such as an import.
-  if (reply.ok() && answer.observed && answer.observed->written_in &&
-      !answer.observed->written.empty() && changed != Json(true)) {
-    for (const char* name : {"code", "changed", "revision"}) result.erase(name);
-    result.set("code", to_text(reply.code)).set("changed", true);
-    result.set("revision", answer.observed->written.back().revision.value());
   }
   reply.body.add_all(std::move(result));
   return reply;

@@ -183,9 +183,8 @@ SkippedKey: A key that a revert left alone
   key string: Key name
   reason string: Why it was skipped
 
-MemberCommits: What an HTTP member also gets from a call that has made commits
+LastCommit: Present if a call that can make several commits has made any
   @base
-  code? Code: Always `committed`
   changed? boolean: Always true
   revision? integer: Revision of the last commit
 
@@ -194,7 +193,7 @@ RevertReply: What a revert did
   dry_run boolean: True if nothing was written
   reverted RevertedKey[]: Keys that were reverted
   skipped SkippedKey[]: Keys that were not
-  ...MemberCommits
+  ...LastCommit
 
 ExportedRecord: A key in the form that an import takes
   ...KeyState
@@ -210,7 +209,7 @@ ExportReply: A page of an export
 ImportReply: What an import did
   @reply result import
   imported integer: Number of keys written
-  ...MemberCommits
+  ...LastCommit
 
 TreeNode: A node of a tree
   node string: Node id

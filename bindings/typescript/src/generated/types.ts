@@ -2673,8 +2673,6 @@ export type RevertReply = {
   reverted: RevertedKey[];
   /** Keys that were not */
   skipped: SkippedKey[];
-  /** Always `committed` */
-  code?: Code;
   /** Always true */
   changed?: boolean;
   /** Revision of the last commit */
@@ -2695,8 +2693,6 @@ export type ExportReply = {
 export type ImportReply = {
   /** Number of keys written */
   imported: number;
-  /** Always `committed` */
-  code?: Code;
   /** Always true */
   changed?: boolean;
   /** Revision of the last commit */
