@@ -17,9 +17,9 @@ Flow::Arrival Flow::receive(const FlowFrame& frame, Instant now) {
   if (frame.kind == FlowFrame::Kind::kOpen) {
     sender.note_held_blocks(frame.body);
   } else if (frame.kind == FlowFrame::Kind::kEcho) {
-    if (sender.on_echo(frame.number, now)) arrival.transfer.emplace();
+    if (sender.on_echo(frame, now)) arrival.transfer.emplace();
   } else {
-    sender.echo(frame.number);
+    sender.echo(frame.number, now);
   }
   if (!frame.has_payload()) return arrival;
   arrival.message = receiver.add(frame, now);

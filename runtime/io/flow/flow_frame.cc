@@ -42,6 +42,8 @@ std::string encode_flow_frame(const FlowFrame& frame) {
   out.u8(std::to_underlying(frame.kind));
   out.fixed64(frame.session.value());
   out.number(frame.number);
+  if (frame.kind == FlowFrame::Kind::kEcho)
+    out.number(static_cast<std::uint64_t>(frame.time.millis));
   if (frame.has_payload()) {
     out.u8(std::to_underlying(frame.lane));
     out.number(frame.message);
@@ -60,6 +62,8 @@ Result<FlowFrame> decode_flow_frame(std::string_view bytes) {
   frame.session = SessionId(in.fixed64());
   if (!frame.session) in.fail("expected a session");
   frame.number = in.number();
+  if (frame.kind == Kind::kEcho)
+    frame.time = {static_cast<std::int64_t>(in.number(limits::kNumberMax))};
   if (frame.has_payload()) {
     frame.lane = static_cast<Lane>(in.number(kLanes - 1));
     frame.message = in.number();

@@ -3,10 +3,10 @@
 // The frames of flow control, which travel between the protocol's messages. In the encodings of
 // base/bytes.h:
 //
-//   frame := "WGF1" kind session(8) number [lane message offset total] body
+//   frame := "WGF1" kind session(8) number [time | lane message offset total] body
 //
-// Only a part and a copy have the bracketed fields. A plain frame starts with four zero bytes, so
-// the two cannot be confused.
+// An echo has the time, and a part or copy the other bracketed fields. A plain frame starts with
+// four zero bytes, so the two cannot be confused.
 
 #include <cstddef>
 #include <cstdint>
@@ -16,6 +16,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "base/time.h"
 
 namespace waggle {
 
@@ -42,6 +43,7 @@ struct FlowFrame {
   std::size_t offset = 0;
   std::size_t total = 0;
   std::string_view body = {};
+  Instant time = {};  // of an echo: when the mark arrived, by the receiver's clock
 
   [[nodiscard]] bool has_payload() const { return kind == Kind::kPart || kind == Kind::kCopy; }
 };

@@ -90,8 +90,7 @@ std::size_t FlowSender::part_bytes() const {
 
 bool FlowSender::flush(Instant now, const Write& write) {
   if (echo_due_) {
-    const FlowFrame echo{.kind = FlowFrame::Kind::kEcho, .session = session_, .number = *echo_due_};
-    if (!write(Frame(encode_flow_frame(echo)))) return false;
+    if (!write(Frame(encode_flow_frame(*echo_due_)))) return false;
     echo_due_.reset();
   }
   for (std::list<Queued>& lane : lanes_) {
@@ -164,12 +163,16 @@ bool FlowSender::write_mark(FlowFrame frame, Instant now, const Write& write) {
   return true;
 }
 
-bool FlowSender::on_echo(std::uint64_t number, Instant now) {
-  const auto mark = std::ranges::find(marks_, number, &Mark::number);
+void FlowSender::echo(std::uint64_t number, Instant now) {
+  echo_due_ = {.kind = FlowFrame::Kind::kEcho, .session = session_, .number = number, .time = now};
+}
+
+bool FlowSender::on_echo(const FlowFrame& echo, Instant now) {
+  const auto mark = std::ranges::find(marks_, echo.number, &Mark::number);
   if (mark == marks_.end()) return false;
   const Millis took = now - mark->sent_at;
-  adjust_window(*mark, std::max(took, Millis{1}));
-  confirmed_ = number;
+  adjust_window(*mark, std::max(took, Millis{1}), echo.time - mark->sent_at);
+  confirmed_ = echo.number;
   awaits_blocks_ = false;
   marks_.erase(marks_.begin(), std::next(mark));
   // A long round trip alone makes no transfer slow.
@@ -178,9 +181,12 @@ bool FlowSender::on_echo(std::uint64_t number, Instant now) {
 
 // The link has delivered at least the mark's bytes in flight within that time. The window at most
 // doubles in a round trip, because a rate limiter lets a first burst through at full speed.
-void FlowSender::adjust_window(const Mark& mark, Millis took) {
+void FlowSender::adjust_window(const Mark& mark, Millis took, Millis outward) {
   round_trip_ = std::min(round_trip_, took);
-  const Millis target = Millis{round_trip_.count * 3 / 2} + kQueueingAllowed;
+  // Only the queue on the way there is ours. The lower bound corrects a drift of the clocks.
+  outward_ = std::clamp(outward_, outward - (took - round_trip_), outward);
+  const Millis queued = outward - outward_;
+  const Millis target = took - queued + Millis{round_trip_.count / 2} + kQueueingAllowed;
   const std::size_t deliverable = mark.in_flight * static_cast<std::size_t>(target.count) /
                                   static_cast<std::size_t>(took.count);
   window_ = took > target ? std::clamp(deliverable, window_ / 2, window_)

@@ -3,8 +3,8 @@
 // The messages that wait to be sent to one peer, by priority. It does no I/O and reads no clock.
 //
 // Once it is opened, it cuts large messages into parts and keeps only a window of bytes in flight.
-// The window is what the link delivers in one and a half round trips plus half a second, so a
-// control message, which never waits here, is not long in the network's queues either. Until then,
+// The window lets them queue in the network for half a round trip plus half a second, which is all
+// that a control message waits, since it never waits here. Until then,
 // as for a peer that knows no flow control, messages leave whole as fast as the socket takes them.
 
 #include <array>
@@ -51,9 +51,9 @@ class FlowSender {
   // Writes what the window allows. Returns false if `write` refused a frame.
   bool flush(Instant now, const Write& write);
   // Returns true if the echo shows the progress of a slow transfer.
-  [[nodiscard]] bool on_echo(std::uint64_t number, Instant now);
+  [[nodiscard]] bool on_echo(const FlowFrame& echo, Instant now);
   // Answers the peer's mark at the next flush. That also answers all earlier ones.
-  void echo(std::uint64_t number) { echo_due_ = number; }
+  void echo(std::uint64_t number, Instant now);
 
   [[nodiscard]] SessionId session() const { return session_; }  // 0: not open
   [[nodiscard]] std::size_t queued_bytes() const { return queued_bytes_; }
@@ -90,14 +90,14 @@ class FlowSender {
   [[nodiscard]] std::size_t part_bytes() const;
   [[nodiscard]] bool write_part(Queued& next, Instant now, const Write& write);
   [[nodiscard]] bool write_mark(FlowFrame frame, Instant now, const Write& write);
-  void adjust_window(const Mark& mark, Millis took);
+  void adjust_window(const Mark& mark, Millis took, Millis outward);
 
   SessionId session_;
   std::array<std::list<Queued>, kLanes> lanes_;
   std::size_t queued_bytes_ = 0;
   std::multiset<std::string, std::less<>> held_blocks_;
   bool awaits_blocks_ = false;
-  std::optional<std::uint64_t> echo_due_;
+  std::optional<FlowFrame> echo_due_;
 
   std::uint64_t sent_ = 0;  // these three count bytes
   std::uint64_t marked_ = 0;
@@ -105,6 +105,7 @@ class FlowSender {
   std::list<Mark> marks_;  // not answered yet
   std::size_t window_ = std::size_t{16} << 10;
   Millis round_trip_ = kLongestWait;  // the shortest so far
+  Millis outward_{INT64_MAX};  // likewise, of the way there; it includes the clocks' difference
 };
 
 }  // namespace waggle

@@ -109,6 +109,14 @@ BOOST_AUTO_TEST_CASE(a_large_message_fills_the_link_and_control_passes_it) {
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_download_does_not_slow_an_upload) {
+  Wire wire(8'000, 300);
+  wire.send(1, std::string(2'000'000, 'x'), Lane::kBulk);
+  wire.until_received(1, 20'000);
+  wire.send(0, std::string(500'000, 'y'), Lane::kOrdered);
+  BOOST_TEST(wire.until_received(1) < 72'000);
+}
+
 BOOST_AUTO_TEST_CASE(many_small_messages_keep_their_order_and_do_not_delay_control) {
   Wire wire(8'000, 600);
   for (int n = 0; n < 500; ++n)
