@@ -42,6 +42,8 @@ Json cursor_json(const Cursor& cursor) {
 Json changed_json(const StateChanged& changed) {
   Json out = event_json("change", {});
   out.set("from", cursor_json(changed.from)).set("to", to_text(changed.to));
+  if (changed.resume.epoch && changed.resume != changed.to)
+    out.set("resume", to_text(changed.resume));
   out.set("source", source_word(changed.source));
   if (changed.round) out.set("round", to_hex(changed.round.value()));
   if (changed.cleared) out.set("cleared", true);

@@ -7,6 +7,7 @@
 
 #include "agent/limits.h"
 #include "protocol/actor.h"
+#include "protocol/bound_cursor.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -106,6 +107,9 @@ void Follower::advance(const Cursor& cursor) {
 
 void Follower::deliver(StateChanged change) {
   if (!change.from.epoch && step_.options().start_from_head) change.changes.clear();
+  // A replica that was loaded under other rules is about to be replaced.
+  change.resume =
+      same_view() ? bind_to_rules(change.to, link_.welcome()) : Cursor{change.to.epoch, {}};
   step_.deliver(std::move(change));
 }
 

@@ -22,10 +22,10 @@
 #include "ops/agent_events.h"
 #include "ops/delivery_queue.h"
 #include "ops/record_json.h"
+#include "protocol/bound_cursor.h"
 #include "protocol/calls/link.h"
 #include "protocol/messages/session.h"
 #include "runtime/agent_runtime.h"
-#include "runtime/bound_cursor.h"
 
 namespace waggle::cli {
 namespace {

@@ -10,9 +10,9 @@
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
 #include "ops/table/rows.h"
+#include "protocol/bound_cursor.h"
 #include "protocol/messages/session.h"
 #include "protocol/sealed.h"
-#include "runtime/bound_cursor.h"
 
 namespace waggle::cli {
 namespace {

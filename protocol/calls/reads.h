@@ -69,6 +69,7 @@ struct StateChanged {
   RoundId round;
   bool cleared = false;
   std::vector<Change> changes;  // deleted keys come as tombstones
+  Cursor resume = {};           // `to` as a cursor that resumes a copy; see protocol/bound_cursor.h
 };
 // What to post once the application has been given this change.
 [[nodiscard]] ReceivedCommand received(const StateChanged& changed);

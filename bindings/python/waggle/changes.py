@@ -113,9 +113,13 @@ class ChangeFeed(Feed[Change]):
         if event.get("cleared"):
             self._push_reset(event["from"] if event["changes"] else event["to"])
             known = -1
+        start, end = event["from"] or "0", event.get("resume", event["to"])
+        if "resume" in event and event["from"]:
+            # A snapshot may be the result of new rules, which its start must not name.
+            continues = event["source"] != "snapshot" and start.startswith(epoch) and _split(end)[1]
+            start = f"{_split(end)[0]}@{_split(start)[1]}" if continues else "0"
         self._push_records([one for one in event["changes"]
-                            if one["version"] > known or one.get("deleted")],
-                           event["from"] or "0", event["to"])
+                            if one["version"] > known or one.get("deleted")], start, end)
 
     def _fetch(self, since: str | int) -> None:
         self._fetching, self._retry_from = True, None
@@ -140,7 +144,8 @@ class ChangeFeed(Feed[Change]):
                 self._push_reset("0")
             followed = [one for one in delta["changes"] if self._is_followed(one["key"])]
             self._push_records(followed, str(since), delta["to"])
-            self._fetched, self._fetching = _split(delta["to"]), False
+            epoch, revision = _split(delta["to"])
+            self._fetched, self._fetching = (delta.get("epoch", epoch), revision), False
             held, self._held = self._held, []
             if self._held_bytes > UNREAD_BYTES_MAX:
                 held = [Reply({"event": "lagged", "from": delta["to"]})]

@@ -129,6 +129,7 @@ ChangeEvent: Keys changed. Sent after `watch`
   @event agent change
   from string|null: Cursor before the changes
   to string: Cursor after them
+  resume? string: Under access rules, the cursor to save for `changes` instead, which records them
   source 'update'|'delta'|'snapshot': How they arrived
   round? string: The round that made them
   cleared? boolean: True if all earlier keys are gone

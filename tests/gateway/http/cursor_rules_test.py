@@ -5,6 +5,7 @@ import signal
 from typing import Any
 
 import program
+import waggle
 from http_case import HttpCase
 
 RULES = """
@@ -61,6 +62,17 @@ class CursorRules(HttpCase):
                 self.assertEqual((delta["snapshot"], [one["key"] for one in delta["changes"]]),
                                  (True, keys))
             cursor = delta["to"]
+
+    def test_a_cursor_from_a_live_feed_starts_over(self) -> None:
+        with waggle.Agent("reader", self.endpoint) as agent:
+            with agent.changes(timeout=program.PATIENCE) as feed:
+                with waggle.Agent("boss", self.endpoint) as boss:
+                    boss.put("a", "new")
+                cursor = next(feed).cursor
+            self.allow("b", ["b"])
+            with agent.changes(since=cursor, timeout=program.PATIENCE) as feed:
+                self.assertTrue(next(feed).reset)
+                self.assertEqual(next(feed).key, "b")
 
     def test_such_a_cursor_also_names_a_revision(self) -> None:
         delta = self.call("/v1/changes", {"since": 0})

@@ -3955,6 +3955,8 @@ export type ChangeEvent = {
   from: string | null;
   /** Cursor after them */
   to: string;
+  /** Under access rules, the cursor to save for `changes` instead, which records them */
+  resume?: string;
   /** How they arrived */
   source: "update" | "delta" | "snapshot";
   /** The round that made them */

@@ -1,4 +1,4 @@
-#include "runtime/bound_cursor.h"
+#include "protocol/bound_cursor.h"
 
 #include <algorithm>
 
