@@ -64,10 +64,10 @@ Status SessionLink::check_can_write() const {
   return {};
 }
 
-void SessionLink::send(MessagePtr message, bool repeat) {
+void SessionLink::send(MessagePtr message, SendOrder order) {
   const auto& interval = step_.options().interval;
   const bool compress = interval && welcomed();
-  step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone, repeat});
+  step_.send(SendUp{std::move(message), compress ? interval->compression : Packing::kNone, order});
 }
 
 void SessionLink::report(Link state, Code code, std::string text, bool current) {

@@ -47,8 +47,7 @@ class SessionLink final : public Component {
   void note_head(Revision head) { head_ = std::max(head_, head); }
   void reset_head(Revision head) { head_ = head; }
 
-  // For `repeat`, see SendUp.
-  void send(MessagePtr message, bool repeat = false);
+  void send(MessagePtr message, SendOrder order = SendOrder::kByKind);
   // Notifies the application of the link's state.
   void report(Link state, Code code, std::string text, bool current = false);
   void rejoin(Code code, std::string why);

@@ -156,11 +156,16 @@ struct IgnorePeer {
   PeerId peer;
   std::int64_t millis = 0;
 };
+enum class SendOrder : std::uint8_t {
+  kByKind,       // see runtime/io/flow/flow_sender.h
+  kAfterWrites,  // it must not overtake them
+  kIfIdle,       // a repeat in case of loss: dropped while earlier messages are on their way
+};
 struct SendUp {  // agent -> its coordinator
   static constexpr SendKind kKind{4};
   MessagePtr message;
   Packing compression = Packing::kNone;
-  bool repeat = false;  // in case it was lost; not sent while earlier messages are on their way
+  SendOrder order = SendOrder::kByKind;
 };
 struct JoinChannel {  // agent: connect a new SUB, subscribe everything, then the nonce
   static constexpr SendKind kKind{5};

@@ -66,7 +66,8 @@ SentAnswerPtr AnswerSender::previous(const StateRequest& request) {
   return found != sent_.end() ? *found : nullptr;
 }
 
-SentAnswerPtr AnswerSender::send(const StateRequest& request, StateResponse whole) {
+SentAnswerPtr AnswerSender::send(const StateRequest& request, StateResponse whole,
+                                 SendOrder order) {
   std::vector<Answer>& entries = whole.answers;
   SentAnswerPtr base = previous(request);
   if (!base || request.full) base = std::make_shared<const SentAnswer>();
@@ -100,7 +101,7 @@ SentAnswerPtr AnswerSender::send(const StateRequest& request, StateResponse whol
     part.delta->scope = answer->scope;
     part.delta->base = base->digest;
     part.delta->digest = digest;
-    link_.send(make_message(std::move(part)));
+    link_.send(make_message(std::move(part)), order);
   }
   remember(answer);
   return answer;

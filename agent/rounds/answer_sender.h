@@ -30,7 +30,7 @@ class AnswerSender {
   // The answer that the coordinator should still have for the same keys, or null.
   [[nodiscard]] SentAnswerPtr previous(const StateRequest& request);
   // The answers of `whole` are sorted by key.
-  SentAnswerPtr send(const StateRequest& request, StateResponse whole);
+  SentAnswerPtr send(const StateRequest& request, StateResponse whole, SendOrder order);
   // Frees the answers if none has been sent for an hour. Call it regularly.
   void forget_unused(Instant now);
 

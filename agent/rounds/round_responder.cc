@@ -359,8 +359,12 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   // Only the replies of a handler tend to repeat.
   const bool as_delta = asked != nullptr || !fits_one_message(answers);
 
-  // Pending writes go first on the same connection, so that the round sees them as commits.
+  // Pending writes of its keys go first, so that the round sees them as commits.
   submitter_.submit();
+  const auto is_written = [this](const Key& key) { return submitter_.awaits_outcome(key); };
+  const bool behind_writes = std::ranges::any_of(request.keys, is_written, &AskedKey::key) ||
+                             std::ranges::any_of(answers, is_written, &Answer::key);
+  const SendOrder order = behind_writes ? SendOrder::kAfterWrites : SendOrder::kByKind;
 
   const AnswerKind rest = request.all ? follower_.compare_all(request) : AnswerKind::kSame;
   bool differs = rest == AnswerKind::kDiffers;
@@ -379,10 +383,10 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   StateResponse response{link_.session(), request.round, rest, std::move(answers)};
   response.incomplete = asked != nullptr && asked->incomplete;
   if (as_delta) {
-    SentAnswerPtr sent = sender_.send(request, std::move(response));
+    SentAnswerPtr sent = sender_.send(request, std::move(response), order);
     if (asked != nullptr) asked->note_sent(std::move(sent));
   } else {
-    link_.send(make_message(std::move(response)));
+    link_.send(make_message(std::move(response)), order);
   }
   link_.note_head(request.head);
   if (differs) return follower_.repair();

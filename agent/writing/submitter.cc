@@ -127,7 +127,7 @@ void Submitter::submit() {
   // was lost, the coordinator reports a gap.
   if (std::exchange(timed_out_, false) && sent_ > before) {
     const std::vector<Pending*> batch = outbox_.to_send(before, in_flight(), limits::kSubmitBytes);
-    send_batch(batch, /*repeat=*/true);
+    send_batch(batch, SendOrder::kIfIdle);
     if (!batch.empty()) probe_after_ = outbox_.place_of(*batch.back());
   } else if (probe_after_ && before >= *probe_after_) {
     probe_after_.reset();
@@ -146,14 +146,19 @@ void Submitter::submit() {
   if (resend_at_ == Instant::never()) resend_at_ = step_.in_about(resend_millis_);
 }
 
+bool Submitter::awaits_outcome(const Key& key) const {
+  return outbox_.unanswered() > 0 &&
+         !std::ranges::all_of(outbox_.writes_of(key), &Pending::answered);
+}
+
 // A gap is only reported in answer to a later write, so this repeats the last one sent. Otherwise
 // each lost batch at the end would wait for its own timeout, and each timeout is longer.
 void Submitter::probe_for_gap() {
   Pending* const last = outbox_.find(outbox_.first_unanswered()->mutation.incarnation, sent_.seq);
-  if (last != nullptr && !last->answered) send_batch({last}, /*repeat=*/true);
+  if (last != nullptr && !last->answered) send_batch({last}, SendOrder::kIfIdle);
 }
 
-void Submitter::send_batch(const std::vector<Pending*>& batch, bool repeat) {
+void Submitter::send_batch(const std::vector<Pending*>& batch, SendOrder order) {
   Submit submit;
   submit.session = link_.session();
   submit.epoch = link_.epoch();
@@ -168,7 +173,7 @@ void Submitter::send_batch(const std::vector<Pending*>& batch, bool repeat) {
     submit.mutations.push_back(outgoing(*pending));
   }
   step_.count("submits");
-  link_.send(make_message(std::move(submit)), repeat);
+  link_.send(make_message(std::move(submit)), order);
 }
 
 Mutation Submitter::outgoing(const Pending& pending) {

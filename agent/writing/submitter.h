@@ -33,6 +33,8 @@ class Submitter final : public Component {
   void request_submit() { submit_wanted_ = true; }
   // Sends what the window allows now.
   void submit();
+  // True if a write of the key has not been answered.
+  [[nodiscard]] bool awaits_outcome(const Key& key) const;
   // The revision that the replica must reach before the application learns these outcomes. A plain
   // commit needs none, because the view already shows its effect.
   [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;
@@ -67,7 +69,7 @@ class Submitter final : public Component {
   };
 
   void probe_for_gap();
-  void send_batch(const std::vector<Pending*>& batch, bool repeat = false);
+  void send_batch(const std::vector<Pending*>& batch, SendOrder order = SendOrder::kByKind);
   [[nodiscard]] Mutation outgoing(const Pending& pending);
   [[nodiscard]] bool must_wait(const Pending& pending, const Outcome& outcome) const;
   [[nodiscard]] static bool counts_as_committed(const Pending& pending, const Outcome& outcome);

@@ -81,6 +81,15 @@ class Steady(SlowLink):
         self.assertLess(self.link.passed, 1.15 * SIZE)
         self.assert_never_lost(robot)
 
+    def test_an_answer_does_not_overtake_a_write_of_its_key(self):
+        robot = self.robot("--partial")
+        robot.wait_for("caught_up")
+        robot.send({"op": "put", "id": "put", **record("k", 2 * RATE)})
+        robot.ask(op="offer", key="k", value="offered")
+        self.json("sync", "k")
+        self.assertEqual(robot.wait_for("settled", again=True, id="put")["revision"], 1)
+        self.assertEqual(self.json("state", "get", "k")["value"], "offered")
+
     def test_a_large_update_reaches_a_connected_agent(self):
         robot = self.robot("--changes")
         robot.wait_for("caught_up")

@@ -10,7 +10,13 @@ import { Limiter } from "./limiter.js";
 const RUNNING_MAX = 16;
 
 /** The keys that a call touches, or undefined if its arguments do not list them. */
-function keysOf({ key, keys, pattern, entries, category }: JsonObject): string[] | undefined {
+export function keysOf({
+  key,
+  keys,
+  pattern,
+  entries,
+  category,
+}: JsonObject): string[] | undefined {
   if (category !== undefined) return undefined; // real-time keys are not keys of the state
   let named: Json | undefined = keys;
   if (key !== undefined) named = [key];

@@ -11,6 +11,7 @@ import {
   WAITING,
 } from "./calls.js";
 import { backOff, ignore, LONGEST_TIMER, onAbort, pause, Scope } from "./cancellation.js";
+import { keysOf } from "./client_queue.js";
 import type { Connection } from "./connection.js";
 import { isTemporary, NotFound, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
@@ -54,6 +55,8 @@ interface Pending {
   readonly limit: Scope;
   /** See allowance(). */
   readonly allowed: number;
+  /** The keys that it may change. Undefined if its arguments do not list them. */
+  readonly changes: string[] | undefined;
   /** For a claim, task or message. */
   readonly waits: boolean;
   timer?: ReturnType<typeof setTimeout>;
@@ -87,7 +90,8 @@ export class MemberCalls implements Calls {
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
     const limit = new Scope(this.connection.closed, options.signal);
     const waits = WAITING.has(name) && allowed > 0;
-    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, waits };
+    const changes = OPERATIONS[name].reads || name === "sync" ? [] : keysOf(args);
+    const pending: Pending = { name, number: ++this.lastNumber, limit, allowed, changes, waits };
     const result = waits ? this.wait(pending, args) : this.retry(pending, args, options);
     if (!waits) this.blocking.set(pending, result);
     this.expireAfter(pending, this.connection.timeout + allowed);
@@ -140,16 +144,25 @@ export class MemberCalls implements Calls {
     return this.race(numbered, sendAlone, Math.min(overdue, servers.patience), signal);
   }
 
-  /** Answers a state request. A small answer that is overdue passes the calls before it. */
-  answer(body: JsonObject, signal: AbortSignal): Promise<JsonObject> {
+  /**
+   * Answers a state request. A small answer that is overdue passes the calls before it, unless they
+   * change one of its `keys`.
+   */
+  answer(body: JsonObject, signal: AbortSignal, keys: readonly string[] = []): Promise<JsonObject> {
     const request: Request = { method: "POST", path: "members/answer", body, fields: ["ok"] };
     const numbered = (stop: AbortSignal) => this.send({ answer: body }, stop);
     if (sizeOf(body) > FIRST_WINDOW) return numbered(signal);
-    const sendAlone = (stop: AbortSignal) =>
-      this.sendUnnumbered(request, stop).catch((error) => {
+    const own = new Set(keys);
+    const earlier = [...this.blocking]
+      .filter(([{ changes }]) => changes?.some((key) => own.has(key)) ?? own.size > 0)
+      .map(([, result]) => result);
+    const sendAlone = async (stop: AbortSignal) => {
+      await Promise.allSettled(earlier);
+      return this.sendUnnumbered(request, stop).catch((error) => {
         if (error instanceof NotFound) return {}; // the numbered answer has arrived
         throw error;
       });
+    };
     return this.race(numbered, sendAlone, ANSWER_OVERDUE, signal);
   }
 

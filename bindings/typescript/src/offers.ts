@@ -47,7 +47,8 @@ export async function answerStateRequest(
     const offers = encodeOffers(
       await abortable(Promise.resolve(handler({ keys, remaining, signal })), signal),
     );
-    await calls.answer({ request_id, offers }, signal).catch((error) => {
+    const concerned = [...keys, ...offers.map(({ key }) => String(key))];
+    await calls.answer({ request_id, offers }, signal, concerned).catch((error) => {
       if (!(error instanceof NotFound)) throw error; // otherwise the round has stopped waiting
     });
   } catch (error) {

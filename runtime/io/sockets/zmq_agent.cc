@@ -325,7 +325,7 @@ void ZmqAgentTransport::send(const Send& send) {
 
 void ZmqAgentTransport::send_up(const SendUp& up) {
   FlowSender& sender = flow_.sender;
-  if (up.repeat && sender.busy()) return flush_flow();
+  if (up.order == SendOrder::kIfIdle && sender.busy()) return flush_flow();
   if (locator_.enabled()) locator_.on_sent(*up.message, monotonic_now());
   Frame frame(compress_frame(encode(*up.message), up.compression));
   const std::size_t queued = sender.queued_bytes();
@@ -334,7 +334,9 @@ void ZmqAgentTransport::send_up(const SendUp& up) {
     return;
   }
   const std::uint64_t written = counters_.frames_out;
-  sender.push(classify(*up.message, std::move(frame)));
+  Outgoing outgoing = classify(*up.message, std::move(frame));
+  if (up.order == SendOrder::kAfterWrites) outgoing.lane = Lane::kOrdered;
+  sender.push(std::move(outgoing));
   flush_flow();
   if (!flow_blocked_ || queued > 0 || counters_.frames_out > written) return;
   // There is no connection, or it takes nothing.
