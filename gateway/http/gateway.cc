@@ -15,7 +15,6 @@
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/auth/origin.h"
-#include "gateway/http/members/checked_call.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
 #include "runtime/io/polling/fiber.h"
@@ -23,6 +22,9 @@
 
 namespace waggle::gateway::http {
 namespace {
+
+// Servers that would ignore Waggle-Upload refuse a path with this prefix.
+constexpr std::string_view kUploadedPrefix = "/v1/parts/";
 
 constexpr std::string_view kApiPrefix = "/v1/";
 
@@ -128,7 +130,9 @@ Response Gateway::respond(Connection& connection) {
       return deny(connection, status_of(safe.error().code), safe.error());
   if (!target) return error_response(target.error());
   if (auto preflight = answer_preflight(request)) return *std::move(preflight);
-  const std::string& path = target->path;
+  std::string& path = target->path;
+  if (request.headers.contains("waggle-upload") && path.starts_with(kUploadedPrefix))
+    path.replace(0, kUploadedPrefix.size(), "/v1/");
   const Result<IdentityPtr> who = permissions()->authenticate(request);
 
   if (is_probe) {
@@ -189,7 +193,9 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
       return error_response(400, "a request with Waggle-Upload must have no body of its own");
     Result<std::string> body = uploads_.take(caller, request.header("waggle-upload"));
     if (!body) return error_response(body.error());
-    connection.set_body(*std::move(body));
+    if (!connection.set_body(*std::move(body)))
+      return error_response(
+          {Code::kOverloaded, "too many large requests in progress; retry later"});
   }
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);

@@ -27,6 +27,9 @@ export interface Request {
 // Node's errors that occur before anything is sent. Browsers do not reveal the cause.
 const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$|CERT/;
 
+const NO_UPLOAD = /^upload_incomplete|: unknown path/;
+const SLOW_MESSAGE = 250; // milliseconds; a quicker one holds up no other request
+
 const encoder = new TextEncoder();
 
 function parseAddress(address: string): URL {
@@ -107,14 +110,16 @@ export class Transport {
     signal: AbortSignal,
   ): AsyncGenerator<string> {
     const [reader, decoder] = [response.body?.getReader(), new TextDecoder()];
+    let messageSince = Infinity; // when the first piece of an unfinished message arrived
     while (reader) {
       const piece = await abortable(reader.read(), signal);
       if (piece.done) return;
       const text = decoder.decode(piece.value, { stream: true });
       // Each reply and event ends with a line break, so this one is too large to arrive at once.
       const endsInMessage = response.ok && !text.endsWith("\n");
-      if (endsInMessage) this.link.noteProgress();
       this.heardAt = performance.now();
+      messageSince = endsInMessage ? Math.min(messageSince, this.heardAt) : Infinity;
+      if (this.heardAt - messageSince >= SLOW_MESSAGE) this.link.noteProgress();
       onData?.(endsInMessage);
       yield text;
     }
@@ -134,12 +139,12 @@ export class Transport {
       ? undefined
       : await link.upload(body, (bytes) => ask(part, bytes), signal);
     try {
-      if (upload)
-        return await ask({ ...request, headers: { ...request.headers, "Waggle-Upload": upload } });
+      // A server of version 0.3.0 would ignore the header, but it refuses this path.
+      const headers = { ...request.headers, "Waggle-Upload": upload! };
+      if (upload) return await ask({ ...request, path: `parts/${request.path}`, headers });
     } catch (error) {
-      // A load balancer may have spread the parts over several servers.
-      if (!(error instanceof Unavailable && error.message.startsWith("upload_incomplete")))
-        throw error;
+      // A load balancer may have spread the requests over several servers.
+      if (!(error instanceof WaggleError && NO_UPLOAD.test(error.message))) throw error;
     }
     return link.measure(body.length, () => ask(request, text));
   }
@@ -185,7 +190,10 @@ export class Transport {
       response.status === 200
         ? reply && (fields.length === 0 || fields.some((name) => name in reply))
         : typeof reply?.code === "string" && typeof reply.text === "string";
-    if (!reply || !isOwn) throw this.foreignResponse(response);
+    if (!reply || !isOwn) {
+      const mayFilter = request.method === "POST" && [400, 403].includes(response.status);
+      throw this.foreignResponse(response, mayFilter && (await this.answers(signal)));
+    }
     // Its code is not_found, which must not be taken for an absent key or swarm.
     if (response.status === 404 && String(reply.text).startsWith("unknown path"))
       throw new Rejected(`${response.url}: ${reply.text}`);
@@ -195,11 +203,19 @@ export class Transport {
     return outcome;
   }
 
-  /** For a response that did not come from Waggle. At an address that has worked, it is an outage. */
-  private foreignResponse({ status, url, ok }: Response): WaggleError {
+  private answers(signal: AbortSignal): Promise<boolean> {
+    return this.exchange({ method: "GET", path: "whoami" }, signal).then(Boolean, () => false);
+  }
+
+  /**
+   * For a response that did not come from Waggle. At an address that has worked, it is an outage,
+   * unless the proxy has `filtered` only this request.
+   */
+  private foreignResponse({ status, url, ok }: Response, filtered = false): WaggleError {
     const text = `${url} answered with status ${status}, and not as Waggle does`;
     if (status === 429 || status === 503) return new Unavailable(text);
-    if (status === 413 || (status < 500 && !this.link.hasAnswered)) return new Rejected(text);
+    if (filtered || status === 413 || (status < 500 && !this.link.hasAnswered))
+      return new Rejected(text);
     return ok || status >= 500 ? new Timeout(text, { code: "unknown" }) : new Unavailable(text);
   }
 

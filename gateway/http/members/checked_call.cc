@@ -94,10 +94,6 @@ ReceivedCommand versions_in(const Json::Array& changes) {
   return command;
 }
 
-Response ok_response() {
-  return json_response(Json::object({{"ok", true}}));
-}
-
 Code code_of_result(const Json& result) {
   if (const Json* name = result.find("code"))
     for (int code = 0; code <= static_cast<int>(Code::kInternal); ++code)

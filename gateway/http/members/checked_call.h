@@ -44,7 +44,6 @@ struct StateAnswer {
 // The versions in the "changes" of an event. Skips what is not a change of a stored key.
 [[nodiscard]] ReceivedCommand versions_in(const Json::Array& changes);
 
-[[nodiscard]] Response ok_response();
 [[nodiscard]] Code code_of_result(const Json& result);
 [[nodiscard]] Reply member_reply(Reply answer, const WriteSubject& subject);
 

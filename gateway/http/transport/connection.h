@@ -50,8 +50,10 @@ class Connection {
   [[nodiscard]] const RequestHead& request() const { return parser_->head(); }
   [[nodiscard]] OrResponse<std::string> read_body();
   [[nodiscard]] bool has_unread_body() const { return !parser_->is_complete(); }
-  // Makes read_body() return this instead of the request's own body.
-  void set_body(std::string uploaded) { uploaded_body_ = std::move(uploaded); }
+  // Makes read_body() return this instead of the request's own body. False if there is no room.
+  [[nodiscard]] bool set_body(std::string uploaded) {
+    return hold_request(uploaded_body_.emplace(std::move(uploaded)).size());
+  }
   [[nodiscard]] bool wait_for_hangup(Millis timeout) const {
     return stream_.wait_for_hangup(timeout);
   }

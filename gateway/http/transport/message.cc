@@ -35,6 +35,10 @@ Response json_response(const Json& body, int status) {
   return {status, "application/json", body.dump() + '\n'};
 }
 
+Response ok_response() {
+  return json_response(Json::object({{"ok", true}}));
+}
+
 Response reply_response(Reply reply) {
   if (!reply.ok()) {
     reply.body.erase("code");

@@ -44,6 +44,7 @@ using OrResponse = std::expected<T, Response>;
 [[nodiscard]] int status_of(Code code);
 [[nodiscard]] Response event_stream_response(decltype(Response::stream) stream);
 [[nodiscard]] Response json_response(const Json& body, int status = 200);
+[[nodiscard]] Response ok_response();
 // A failed reply's body always has "code" and "text".
 [[nodiscard]] Response reply_response(Reply reply);
 [[nodiscard]] Response error_response(const Error& error);

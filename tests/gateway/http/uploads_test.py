@@ -11,7 +11,7 @@ class Uploads(HttpCase):
         self.call("/v1/parts", f"{upload} {offset}\n".encode() + data, status=status)
 
     def finish(self, upload: str, status: int = 200, body: bytes = b"") -> None:
-        self.call("/v1/put", body, {"Waggle-Upload": f"{upload} {len(BODY)}"}, status=status)
+        self.call("/v1/parts/put", body, {"Waggle-Upload": f"{upload} {len(BODY)}"}, status=status)
 
     def test_parts_may_repeat_and_come_in_any_order_and_are_used_once(self) -> None:
         self.serve_http("--memory")
