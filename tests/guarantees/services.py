@@ -18,7 +18,7 @@ CALL_TIMEOUT = "20s"
 def private_address(number):
     """A loopback address that no other test uses, so that its ports stay free during a restart."""
     pid = os.getpid()
-    return f"127.{64 * number + (pid >> 16)}.{pid >> 8 & 255}.{pid & 255}"
+    return f"127.{32 * number + (pid >> 16) % 32}.{pid >> 8 & 255}.{pid & 255}"
 
 
 class Coordinator:

@@ -74,6 +74,8 @@ export class Swarm {
   refusesMembers = false;
   /** `[status, body]`, with which the proxy answers every request itself. */
   ownAnswer = undefined;
+  /** The proxy refuses a body that contains this text. */
+  forbidden = undefined;
   /** How many requests found no coordinator since it was killed. */
   refusals = 0;
   #clients = [];
@@ -178,6 +180,7 @@ export class Swarm {
     if (this.latency) await sleep(this.latency);
     if (!this.directUrl || this.ownAnswer) this.refusals++;
     if (this.ownAnswer) return outgoing.writeHead(this.ownAnswer[0]).end(this.ownAnswer[1]);
+    if (this.forbidden && body?.includes(this.forbidden)) return outgoing.writeHead(403).end();
     if (this.offline || this.#trapped || !this.directUrl || body === undefined)
       return outgoing.destroy();
     const { method, url } = incoming;

@@ -24,6 +24,9 @@ await scenario("an agent that is restarted after a crash keeps its name", (swarm
     await second.close();
     child.kill("SIGKILL");
     await until(async () => (await streams()).includes("waggle_http_streams 0"));
+    const observer = await swarm.agent("ada", { observer: true });
+    assert.equal(observer.id, "ada~2");
+    await observer.close();
     const restarted = await swarm.agent("ada");
     assert.equal(restarted.id, "ada");
     await client.messageSend("ada", "next job");
@@ -79,6 +82,25 @@ await scenario("a proxy's answers at an address that has worked are an outage", 
     await ada.put("round", round);
     await until(() => copy.get("round") === round);
   }
+});
+
+await scenario("a proxy that refuses one call does not hold up the others", async (swarm) => {
+  swarm.forbidden = "DROP TABLE";
+  for (const caller of [await swarm.agent("ada"), swarm.client()]) {
+    await caller.put("plan", "north");
+    await assert.rejects(caller.put("plan", "DROP TABLE"), waggle.Rejected);
+    await caller.put("plan", "south");
+  }
+});
+
+await scenario("an overdue answer does not pass a write of its key", async (swarm) => {
+  const ada = await swarm.agent("ada", { onStateRequest: () => ({ plan: "offered" }) });
+  const delayed = swarm.delay("put");
+  const written = ada.put("plan", "older");
+  await delayed;
+  const direct = swarm.client({ url: swarm.directUrl });
+  await Promise.all([direct.sync(["plan"], { timeout: PATIENCE }), written]);
+  assert.equal(await direct.get("plan"), "offered");
 });
 
 await scenario("a saved copy opens without the server, and catches up later", async (swarm) => {

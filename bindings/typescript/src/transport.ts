@@ -28,6 +28,7 @@ export interface Request {
 const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$|CERT/;
 
 const NO_UPLOAD = /^upload_incomplete|: unknown path/;
+const PROBE_LIFETIME = 2_000;
 const SLOW_MESSAGE = 250; // milliseconds; a quicker one holds up no other request
 
 const encoder = new TextEncoder();
@@ -61,6 +62,7 @@ export function outcomeOf(status: number, reply: JsonObject): JsonObject | Waggl
 export class Transport {
   /** When the server last sent anything, by performance.now(). */
   heardAt = -Infinity;
+  private probedAt = -Infinity; // see isFiltered()
   private readonly address: URL;
 
   constructor(
@@ -127,8 +129,10 @@ export class Transport {
 
   /** Sends the body ahead in parts, unless the link can take it at once. */
   private async transfer(request: Request, signal: AbortSignal): Promise<JsonObject> {
-    const ask = async (one: Request, body?: BodyInit) =>
-      this.readReply(await this.send(one, signal, body), one, signal);
+    const ask = async (one: Request, body?: BodyInit) => {
+      const sentAt = performance.now();
+      return this.readReply(await this.send(one, signal, body), one, signal, sentAt);
+    };
     if (request.body === undefined) return ask(request);
     const { link } = this;
     const { body: data, onData } = request;
@@ -178,6 +182,7 @@ export class Transport {
     response: Response,
     request: Request,
     signal: AbortSignal,
+    sentAt = 0,
   ): Promise<JsonObject> {
     let text = "";
     try {
@@ -192,7 +197,7 @@ export class Transport {
         : typeof reply?.code === "string" && typeof reply.text === "string";
     if (!reply || !isOwn) {
       const mayFilter = request.method === "POST" && [400, 403].includes(response.status);
-      throw this.foreignResponse(response, mayFilter && (await this.answers(signal)));
+      throw this.foreignResponse(response, mayFilter && (await this.isFiltered(sentAt, signal)));
     }
     // Its code is not_found, which must not be taken for an absent key or swarm.
     if (response.status === 404 && String(reply.text).startsWith("unknown path"))
@@ -203,8 +208,13 @@ export class Transport {
     return outcome;
   }
 
-  private answers(signal: AbortSignal): Promise<boolean> {
-    return this.exchange({ method: "GET", path: "whoami" }, signal).then(Boolean, () => false);
+  /** A proxy has refused a request. True if Waggle answered both just before it and after it. */
+  private async isFiltered(sentAt: number, signal: AbortSignal): Promise<boolean> {
+    const wasUp = this.probedAt < sentAt && sentAt - this.probedAt < PROBE_LIFETIME;
+    const probe = this.exchange({ method: "GET", path: "whoami" }, signal);
+    const isUp = await probe.then(Boolean, () => false);
+    this.probedAt = isUp ? performance.now() : -Infinity;
+    return wasUp && isUp;
   }
 
   /**

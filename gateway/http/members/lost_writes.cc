@@ -59,17 +59,21 @@ Result<Json> check_rejoin(const Caller& caller, const std::vector<AcknowledgedWr
   const auto client =
       RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
   if (!client) return std::unexpected(client.error());
-  // A swarm that a restore has lost entirely has no revisions, unlike a deleted one.
-  const auto found = (*client)->query(GetQuery{}, caller.options.timeout_millis);
-  if (!found && found.error().code == Code::kNotFound && (*client)->welcome().head)
-    return failed(Code::kStale, fmt::format("swarm '{}' was deleted", caller.options.swarm));
   Json::Array lost;
   for (const AcknowledgedWrite& write : writes)
     if (!is_in_history(write.at, (*client)->welcome()))
       lost.push_back(Json::object({{"incarnation", to_hex(write.incarnation.value())},
                                    {"seq", write.seq.value()},
                                    {"revision", write.at.revision.value()}}));
-  if (lost.empty()) return Json();
+  // Lost writes show a restore, even one to a time when the swarm was deleted.
+  if (lost.empty()) {
+    const auto found = (*client)->query(GetQuery{}, caller.options.timeout_millis);
+    if (found || found.error().code == Code::kDenied) return Json();
+    if (found.error().code != Code::kNotFound) return std::unexpected(found.error());
+    // A swarm that a restore has lost entirely has no revisions, unlike a deleted one.
+    if (!(*client)->welcome().head) return Json();
+    return failed(Code::kStale, fmt::format("swarm '{}' was deleted", caller.options.swarm));
+  }
   const std::string text = fmt::format(
       "the coordinator's store was rolled back and lost {} of this agent's last {} acknowledged "
       "writes",

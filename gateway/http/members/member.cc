@@ -16,8 +16,8 @@ namespace {
 
 constexpr std::size_t kMemberTasksMax = 4'096;
 constexpr Millis kLastWritesTime{2'000};
-// A live client whose stream breaks sends a request within this time.
-constexpr Millis kReturnTime{1'000};
+// A live client whose stream breaks sends a request within this time, also over a slow link.
+constexpr Millis kReturnTime{4'000};
 
 // Its prefix differs from a token's, so that people can tell them apart.
 std::string new_member_secret() {

@@ -102,7 +102,7 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
   for (unsigned number = 1;; ++number) {
     const Result<AgentId> id = instance_of(*name, number);
     if (!id) return std::unexpected(id.error());
-    if (!await_vacancy(caller, *id) && !options.exact_id) continue;
+    if (!await_vacancy(caller, *id, options) && !options.exact_id) continue;
     if (caller.is_gone(Millis{0})) break;
     Result<std::shared_ptr<Member>> member = add(caller, *id, options);
     if (!member && !options.exact_id && cli::is_id_in_use(member.error().text)) continue;
@@ -117,12 +117,15 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
   return failed(Code::kUnavailable, "the request was interrupted");
 }
 
-bool MemberHost::await_vacancy(const Caller& caller, const AgentId& id) {
+bool MemberHost::await_vacancy(const Caller& caller, const AgentId& id,
+                               const MemberOptions& options) {
   std::unique_lock lock(mutex_);
   const auto found = names_.find({caller.swarm(), id});
   if (found == names_.end()) return true;
   const std::shared_ptr<Member> holder = found->second;
   lock.unlock();
+  // An observer is no successor of a member.
+  if (options.observer && !holder->options().observer) return false;
   while (!holder->state().ended) {
     if (!holder->expire_if_disconnected() || caller.is_gone(Millis{0})) return false;
     pause_for(kVacancyCheck);

@@ -37,7 +37,8 @@ class MemberHost {
   class Wakeups;
 
   // Returns false if a member of this host keeps the id.
-  [[nodiscard]] bool await_vacancy(const Caller& caller, const AgentId& id);
+  [[nodiscard]] bool await_vacancy(const Caller& caller, const AgentId& id,
+                                   const MemberOptions& options);
   Result<std::shared_ptr<Member>> add(const Caller& caller, const AgentId& id,
                                       const MemberOptions& options);
   void run(const std::stop_token& stop);

@@ -130,7 +130,12 @@ std::optional<Response> MemberRoutes::serve(Connection& connection, const Caller
   const auto held = member.hold();
   // The last request of a program that has died can be read after its stream has closed.
   if (!caller.is_gone(Millis{0})) member.note_request();
-  if (operation != nullptr) return serve_operation(connection, caller, member, *operation, target);
+  if (operation != nullptr) {
+    Response response = serve_operation(connection, caller, member, *operation, target);
+    // Its stream may have closed during a long wait.
+    if (!caller.is_gone(Millis{0})) member.note_request();
+    return response;
+  }
   if (path == "/v1/members/answer") return serve_answer(connection, member, target);
   // Reading the body keeps the connection open.
   const OrResponse<std::string> body = connection.read_body();

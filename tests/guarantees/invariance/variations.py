@@ -70,13 +70,17 @@ def front_ends(seed):
 
 
 def links(seed):
-    """The agents are behind slow links, which are cut at random. The script goes on at once."""
+    """The agents are behind slow links, which are cut at random. The script goes on at once.
+
+    No cut coincides with a departure, because without its goodbye an agent has crashed instead.
+    """
     draw, (setup, steps) = random.Random(seed), draw_script(seed)
     setup = replace(setup, actors=tuple(replace(actor, proxied=actor.name != CLIENT)
                                         for actor in setup.actors))
     return setup, steps, Variation(
         draw.choice([REPLICAS["full"], Replica(subscription=SUBSCRIPTION)]), slow_links=True,
-        cuts=tuple(step.number for step in steps if draw.random() < 0.12))
+        cuts=tuple(step.number for step in steps
+                   if draw.random() < 0.12 and step.calls[0]["op"] not in ("leave", "go_offline")))
 
 
 def of_common_script(vary):
