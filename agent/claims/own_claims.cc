@@ -319,12 +319,12 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
   // It may be the answer to an earlier sending, whose time is over: a later one tells.
   const bool maybe_over = asking.request.wait_millis <= 0 && !asking.sent.empty() &&
                           sent + Millis{result.ttl_millis} <= now;
-  // The answer has waited for the replica, perhaps for longer than the grant lasts.
+  // The answer has waited for the replica, perhaps for too long to renew the grant in time.
   const Instant lasts_until =
       asking.request.wait_millis > 0
           ? arrived + Millis{std::min(result.ttl_millis, limits::kUnconfirmedClaimMillis)}
           : sent + Millis{result.ttl_millis};
-  const bool outlasted = arrived < now && lasts_until <= now;
+  const bool outlasted = arrived < now && lasts_until - now <= now - arrived;
   const bool of_before = result.token < asking.granted || maybe_over || outlasted;
   if (takes && (place_lost || (result.code == Code::kCommitted && of_before))) {
     asking.request.wait_millis = std::max<std::int64_t>(left.count, 0);
@@ -399,7 +399,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
         own->second.since = std::max(own->second.since, result.revision);
         own->second.lasts_until = sent + Millis{result.ttl_millis};
         if (own->second.renews)
-          own->second.renew_at = arrived + Millis{(own->second.lasts_until - arrived).count / 3};
+          own->second.renew_at = std::max(arrived, sent + Millis{result.ttl_millis / 3});
         break;
       case ClaimVerb::kRelease:
       case ClaimVerb::kHandover:

@@ -212,7 +212,8 @@ int ClaimedRun::attend() {
     (void)poll(wait, ended_fd_ >= 0 && !code ? 2 : 1,
                static_cast<int>(std::max<std::int64_t>(left.count(), 0)));
     if (const std::optional<int> result = reap_children(child_)) code = code_of(*result);
-    if (!lost_ && watchdog.fired()) lose("it expired while this process was suspended");
+    if (!lost_ && watchdog.fired())
+      lose("it expired while this process was suspended or waited for a slow link");
     if (code && !others_live()) return *code;
     if (const int signal = signals.take(); signal != 0) {
       passed_ = signal;

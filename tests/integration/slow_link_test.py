@@ -119,6 +119,31 @@ class Steady(SlowLink):
         self.assertEqual(self.json("sync", "k")["answered"], ["robot"])
         self.assertTrue(robot.wait_for("claim_renewed", id="renew")["ok"])
 
+    def test_a_waiting_worker_gets_a_large_task(self):
+        robot = self.robot()
+        robot.wait_for("caught_up")
+        robot.send({"op": "task_claim", "id": "take", "wait": "1m"})
+        robot.wait_for("claim_waits")
+        body = record("body", 150_000)["base64"]
+        self.attached_agent("boss").ask(op="task_add", title="map", body=body)
+        self.assertTrue(robot.wait_for("claimed", id="take")["ok"])
+        self.assertLess(self.link.passed, 4.5 * len(body))
+
+    def test_a_claim_that_is_granted_behind_a_download_is_kept(self):
+        self.store(record("map", SIZE))
+        robot = self.robot()
+        robot.wait_for("progress")
+        self.assertTrue(robot.ask(op="claim", pattern="dock", ttl="3s")["ok"])
+        self.assertTrue(robot.ask(op="claim_renew", pattern="dock")["ok"])
+        self.assert_never_lost(robot)
+
+    def test_joining_counts_as_progress_for_an_agent_whose_input_has_ended(self):
+        self.link.delay = 0.75
+        robot = self.robot()
+        robot.send({"op": "put", "id": "k", "key": "k", "value": "x"})
+        robot.close_input()
+        self.assertTrue(robot.wait_for("settled", id="k")["ok"])
+
     def test_the_default_timeout_measures_silence_and_a_given_one_does_not(self):
         value = random.Random(1).randbytes(SIZE)
         far = ("--coordinator", self.far)

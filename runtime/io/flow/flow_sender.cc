@@ -44,11 +44,9 @@ Outgoing classify(const Message& message, Frame frame) {
   const bool numbered =
       is_one_of<Submit, SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(
           message);
-  // The notice that a claim was revoked must follow its grant.
-  const auto* result = get_if<ClaimResult>(&message);
-  const bool ordered = numbered || (result != nullptr && !result->request);
-  if (small) return {std::move(frame), ordered ? Lane::kOrdered : Lane::kControl};
-  const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult>(message);
+  if (small) return {std::move(frame), numbered ? Lane::kOrdered : Lane::kControl};
+  // A grant is repeated until the replica has caught up, so it must not go before the chunks.
+  const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult, ClaimResult>(message);
   return {std::move(frame), bulk ? Lane::kBulk : Lane::kOrdered, subject_of(message)};
 }
 
