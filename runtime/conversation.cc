@@ -18,6 +18,8 @@ namespace {
 
 constexpr std::int64_t kResendMillis = 250;
 constexpr std::int64_t kResendMillisMax = 2'000;
+// In timeouts. On a slow link, reconnecting after a cut takes longer than one.
+constexpr std::int64_t kTransferPatience = 3;
 constexpr std::int64_t kStopMillis = 100;
 constexpr std::int64_t kGreetingMillis = 2'000;
 
@@ -38,7 +40,7 @@ void Conversation::follow_transfers(TransferOptions options, Millis timeout) {
 bool Conversation::note_transfer(Instant& deadline) {
   const std::optional<SlowTransfer> transfer = port_->take_transfer();
   if (!transfer) return false;
-  if (measures_silence()) deadline = std::max(deadline, in(silence_max_.count));
+  if (measures_silence()) deadline = std::max(deadline, in(kTransferPatience * silence_max_.count));
   if (on_progress_) {
     on_progress_(transfer->received, transfer->total);
     progress_reported_ = true;
@@ -178,14 +180,11 @@ Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
   if (!asking.for_others)
     delay = std::max(delay, std::min(patience_after(answer_took_, {}).count, half_of_the_rest()));
   Instant waits_since = Instant::never();
-  bool was_transferring = false;  // so a new session may resume
-  SessionId asked_in;             // the session of the newest sending
+  SessionId asked_in;  // the session of the newest sending
   SessionId replaced;  // a session that had one sending without an answer when a later one came
   while (true) {
     if (!session_) {
       if (Status joined = join(deadline); !joined) return joined;
-      if (std::exchange(was_transferring, false))
-        deadline = std::max(deadline, in(silence_max_.count));
       waits_since = Instant::never();
     }
     // Sent without time for its answer, a write that is refused now would be unknown.
@@ -220,7 +219,6 @@ Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
       if (!message) continue;
       if (*message == nullptr) {
         if (note_transfer(deadline)) {
-          was_transferring = true;
           delay = kResendMillis;
           // A request that waits for others is repeated to keep its place.
           if (!asking.for_others) again = std::min(deadline, in(kResendMillisMax));
@@ -239,7 +237,6 @@ Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
           if (asking.unheard > 0) --asking.unheard;
         }
         if (gone->session != session_) continue;
-        if (was_transferring) deadline = std::max(deadline, in(silence_max_.count));
         session_ = {};
         if (asking.sendings == asking.answers + 1) --asking.sendings;
       } else if (const auto* refusal = get_if<Refused>(message->get())) {

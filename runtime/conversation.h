@@ -37,7 +37,7 @@ class Conversation {
   Conversation(const Conversation&) = delete;
   Conversation& operator=(const Conversation&) = delete;
 
-  // If the options say so, a deadline moves to `timeout` after the last progress.
+  // If the options say so, each progress of a transfer moves the deadline.
   void follow_transfers(TransferOptions options, Millis timeout);
   [[nodiscard]] bool measures_silence() const { return silence_max_.count > 0; }
 

@@ -29,6 +29,7 @@ const NOT_SENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$|C
 
 const NO_UPLOAD = /^upload_incomplete|: unknown path/;
 const PROBE_LIFETIME = 2_000;
+const UPLOAD_ATTEMPTS = 2;
 const SLOW_MESSAGE = 250; // milliseconds; a quicker one holds up no other request
 
 const encoder = new TextEncoder();
@@ -139,16 +140,17 @@ export class Transport {
     const text = typeof data === "string" ? data : toJson(data);
     const body = encoder.encode(text);
     const part: Request = { method: "POST", path: "parts", fields: ["ok"], onData };
-    const upload = link.hasRoomFor(body.length)
-      ? undefined
-      : await link.upload(body, (bytes) => ask(part, bytes), signal);
-    try {
-      // A server of version 0.3.0 would ignore the header, but it refuses this path.
-      const headers = { ...request.headers, "Waggle-Upload": upload! };
-      if (upload) return await ask({ ...request, path: `parts/${request.path}`, headers });
-    } catch (error) {
-      // A load balancer may have spread the requests over several servers.
-      if (!(error instanceof WaggleError && NO_UPLOAD.test(error.message))) throw error;
+    for (let attempt = 0; attempt < UPLOAD_ATTEMPTS && !link.hasRoomFor(body.length); attempt++) {
+      const upload = await link.upload(body, (bytes) => ask(part, bytes), signal);
+      if (!upload) break;
+      try {
+        // A server of version 0.3.0 would ignore the header, but it refuses this path.
+        const headers = { ...request.headers, "Waggle-Upload": upload };
+        return await ask({ ...request, path: `parts/${request.path}`, headers });
+      } catch (error) {
+        // The server has restarted, or a load balancer spreads the requests over several.
+        if (!(error instanceof WaggleError && NO_UPLOAD.test(error.message))) throw error;
+      }
     }
     return link.measure(body.length, () => ask(request, text));
   }

@@ -19,6 +19,8 @@ namespace {
 constexpr std::size_t kOwnEventsMax = 1'024;
 // A second hello would replace the session that the first one is opening.
 constexpr Millis kHelloPatience{3'000};
+constexpr Millis kSlowJoin{500};
+constexpr Millis kSlowHandshake{2'000};
 
 std::vector<Endpoint> seeds_of(const ZmqAgentTransport::Options& options) {
   std::vector<Endpoint> seeds = options.other_nodes;
@@ -84,7 +86,8 @@ ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& o
       options_(options),
       locator_(seeds_of(options)),
       probes_(context, options.keys, options.explain),
-      flow_id_(random_seed()) {}
+      flow_id_(random_seed()),
+      opened_at_(monotonic_now()) {}
 
 ZmqAgentTransport::~ZmqAgentTransport() {
   hang_up();
@@ -220,8 +223,12 @@ void ZmqAgentTransport::give_message(Result<MessagePtr> message, bool broadcast,
   }
   const auto* welcome = get_if<Welcome>(message->get());
   const bool answers_hello = welcome != nullptr || holds_alternative<Refused>(**message);
-  if (answers_hello && hello_sent_at_ != Instant::never())
-    locator_.note_round_trip(monotonic_now() - std::exchange(hello_sent_at_, Instant::never()));
+  if (answers_hello && hello_sent_at_ != Instant::never()) {
+    const Millis took = monotonic_now() - std::exchange(hello_sent_at_, Instant::never());
+    locator_.note_round_trip(took);
+    // Joining takes several such round trips.
+    if (welcome != nullptr && took >= kSlowJoin) events.emplace_back(SlowTransfer{});
+  }
   if (welcome != nullptr && welcome->session && (welcome->features & kFeatureSlowLinks) != 0) {
     flow_.open(welcome->session, flow_id_, std::exchange(upload_was_cut_, false));
     flush_flow();
@@ -376,6 +383,9 @@ void ZmqAgentTransport::flush_flow() {
 
 void ZmqAgentTransport::flush_hello() {
   if (hello_ == nullptr || !dealer_.is_open() || (dealer_.events() & ZMQ_POLLOUT) == 0) return;
+  // A first handshake that took long is the start of a slow join.
+  if (counters_.frames_out == 0 && monotonic_now() - opened_at_ >= kSlowHandshake)
+    own_.emplace_back(SlowTransfer{});
   send_hello({std::exchange(hello_, nullptr)});
 }
 

@@ -142,6 +142,7 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   Instant hello_sent_at_ = Instant::never();  // on this connection, until it is answered
   Flow flow_;
   const std::uint64_t flow_id_;
+  const Instant opened_at_;
   bool flow_blocked_ = false;    // by a full or lost connection
   bool upload_was_cut_ = false;  // by the end of the previous session
   std::deque<Event> own_;
