@@ -96,7 +96,8 @@ void SessionLink::send_hello() {
   hello.swarm = options.swarm;
   hello.agent = options.agent;
   hello.role = options.role;
-  hello.cursor = replica_.cursor();
+  // Even without a state, the epoch shows that it returns, so that a deleted swarm stays deleted.
+  hello.cursor = replica_.holds_state() ? replica_.cursor() : Cursor{epoch(), {}};
   hello.token = token_;
   hello.user = options.user;
   hello.device = options.device;

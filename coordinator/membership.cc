@@ -122,7 +122,7 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
   }
   // An agent that was away during the deletion ends as the attached ones did.
   if (const SwarmRow* row = swarms_.row_of(hello.swarm);
-      row != nullptr && row->deleted && hello.cursor.epoch && hello.cursor.revision < row->head)
+      row != nullptr && row->deleted && hello.cursor.epoch && hello.cursor.revision <= row->head)
     return step_.refuse_hello(
         peer, Code::kNotFound,
         fmt::format("swarm '{}' was deleted; to create it again, write to it or start an agent "

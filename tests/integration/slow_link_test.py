@@ -219,6 +219,17 @@ class Cut(SlowLink):
     def test_a_subscription_keeps_its_updates(self):
         self.check_load_resumes("--subscribe", "tile/*")
 
+    def test_an_agent_that_is_cut_in_its_first_catch_up_leaves_a_deleted_swarm_deleted(self):
+        self.store(record("map", SIZE))
+        robot = self.robot()
+        robot.wait_for("progress")
+        self.link.refusing = True
+        self.link.cut()
+        self.out("swarm", "rm", "default", "--yes", "--force")
+        self.link.refusing = False
+        self.assertIn("was deleted", robot.wait_for("link", state="ended")["text"])
+        self.assertEqual(self.json("status")["swarms"], [])
+
     def test_a_command_resumes(self):
         self.store(record("map", SIZE))
         with subprocess.Popen([program.PROGRAM, "state", "get", "map", "--coordinator", self.far],
