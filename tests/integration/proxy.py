@@ -135,6 +135,9 @@ class Proxy:
         except OSError:
             data = b""
         if not data:
+            if self.rate and pipe.held:  # what was sent before the end still arrives
+                time.sleep(0.001)
+                return
             self._drop(pipe, False)
             return
         if source not in self._silent:
