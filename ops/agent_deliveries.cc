@@ -197,6 +197,7 @@ void AgentExecutor::on(const LinkChanged& link) {
   if (link.current) mark_caught_up();
   if (link_ == Link::kLost) mark_offline(link.text);
   if (link_ == Link::kAttached) {
+    if (!caught_up_) last_transfer_ = Clock::now();  // the first catch-up begins
     if (offline_reason_) notice("connected to " + options_.coordinator);
     offline_reason_.reset();
     scheduler_.set_offline(std::nullopt);
