@@ -53,7 +53,7 @@ def commands(files: list[Path]) -> Iterator[Command]:
     if python := written_in("python"):
         yield ["flake8", "--max-line-length=100", *python]
     if typed := written_in("python", tests=False):
-        yield ["env", "MYPYPATH=tests/cluster",  # for the cluster demo and benchmarks
+        yield ["env", "MYPYPATH=tests/cluster:tests/integration",  # for demos and benchmarks
                "mypy", "--strict", "--follow-imports=silent", "--scripts-are-modules",
                "--cache-dir=build/mypy", *typed]
     if web := written_in("web"):

@@ -99,8 +99,9 @@ class Swarm:
                                        stderr=subprocess.DEVNULL)
         watchdog = threading.Timer(RUN_SECONDS_MAX, process.kill)
         watchdog.start()
-        for step in (process.wait, process.kill, watchdog.cancel):
-            self._cleanup.callback(step)
+        self._cleanup.callback(process.wait)
+        self._cleanup.callback(process.kill)
+        self._cleanup.callback(watchdog.cancel)
         return process
 
 
@@ -203,8 +204,8 @@ def main() -> None:
 
         for name, runs in transfers.items():
             (tcp_time, tcp_bytes), (seconds, _), (_, cut_bytes) = (result() for result in runs)
-            print(f"{name}: {seconds:.1f} s, {seconds / tcp_time:.2f} times TCP's {tcp_time:.1f} s; "
-                  f"cut every 10 s, {cut_bytes / tcp_bytes:.2f} times its bytes", flush=True)
+            print(f"{name}: {seconds:.1f} s, {seconds / tcp_time:.2f} times TCP's {tcp_time:.1f} s;"
+                  f" cut every 10 s, {cut_bytes / tcp_bytes:.2f} times its bytes", flush=True)
         for name, result in rounds.items():
             seconds, lost = result()
             print(f"{name}: round during an upload: {seconds:.1f} s, {lost:.0f} claims lost")

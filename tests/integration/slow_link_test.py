@@ -147,7 +147,8 @@ class Steady(SlowLink):
     def test_the_default_timeout_measures_silence_and_a_given_one_does_not(self):
         value = random.Random(1).randbytes(SIZE)
         far = ("--coordinator", self.far)
-        put = self.waggle("state", "put", "map", "--file", "-", "--type", "bytes", *far, input=value)
+        put = self.waggle("state", "put", "map", "--file", "-", "--type", "bytes", *far,
+                          input=value)
         self.assertEqual(put.returncode, 0, put.stderr)
         self.assertEqual(self.waggle("state", "get", "map", *far).bytes, value)
         self.assertLess(self.link.passed, 2.2 * SIZE)

@@ -328,6 +328,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         try:
             self._session.expedite(ticket)
             async with asyncio.timeout(None) as limit:
+                timer: asyncio.TimerHandle
+
                 def check_patience() -> None:
                     nonlocal timer
                     if (more := self._more_patience()) > 0:
