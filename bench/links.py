@@ -1,5 +1,8 @@
 """Measures catch-up, uploads and rounds over poor links, beside plain TCP on the same links."""
 
+# The module `namespaces` has no annotations.
+# mypy: allow-untyped-calls
+
 import argparse
 import base64
 import concurrent.futures

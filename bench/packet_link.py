@@ -4,6 +4,9 @@ The kernel's TCP runs at both ends, so it meets the delay and the losses as on a
 `tc netem`, this needs no kernel module besides TUN, and it can cut connections.
 """
 
+# The module `namespaces` has no annotations.
+# mypy: allow-untyped-calls
+
 import collections
 import contextlib
 import fcntl
