@@ -288,7 +288,7 @@ std::string CoordinatorRuntime::Parts::offer_snapshots() {
 }
 
 void CoordinatorRuntime::Parts::measure() {
-  const ZmqCoordinatorTransport::Counters seen = transport->counters();
+  const ZmqCoordinatorTransport::Counters& seen = transport->counters();
   const ConnectionGuard::Counters connections = transport->connections();
   std::vector<NamedCount> counters = {
       {"transport_frames_in", seen.frames_in},

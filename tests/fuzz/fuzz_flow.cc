@@ -19,6 +19,7 @@ constexpr std::size_t kQueueBytes = 50'000;
 // A step is a byte that chooses the peer and the action, and a string.
 void try_input(const std::uint8_t* data, std::size_t size) {
   int error = 0;
+  PeerFlows::Counters counters;
   PeerFlows flows(
       {kQueueBytes, 2 * kQueueBytes},
       {.write =
@@ -27,7 +28,8 @@ void try_input(const std::uint8_t* data, std::size_t size) {
              return error;
            },
        .on_disconnected = [](const PeerId&) {},
-       .on_overflow = [](const PeerId&) {}});
+       .on_overflow = [](const PeerId&) {}},
+      counters);
   ByteReader in("steps", {reinterpret_cast<const char*>(data), size});
   for (Instant now; !in.at_end() && !in.failed(); now = now + Millis{300}) {
     const std::uint8_t step = in.u8();
@@ -52,10 +54,10 @@ void try_input(const std::uint8_t* data, std::size_t size) {
       now = now + Millis{100 * action * action};
       flows.retry(now);
     }
-    WAGGLE_CHECK(flows.counters().bytes <= 4 * kQueueBytes && flows.counters().peers <= 4);
+    WAGGLE_CHECK(counters.bytes_queued <= 4 * kQueueBytes && counters.peers_queued <= 4);
   }
   for (int peer = 0; peer < 4; ++peer) flows.forget(PeerId(std::to_string(peer)));
-  WAGGLE_CHECK(flows.counters().bytes == 0 && flows.counters().peers == 0);
+  WAGGLE_CHECK(counters.bytes_queued == 0 && counters.peers_queued == 0);
 }
 
 testing::Seeds seeds() {

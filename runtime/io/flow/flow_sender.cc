@@ -85,6 +85,12 @@ void FlowSender::drop_queued() {
   queued_bytes_ = 0;
 }
 
+std::size_t FlowSender::queued_messages() const {
+  std::size_t count = 0;
+  for (const std::list<Queued>& lane : lanes_) count += lane.size();
+  return count;
+}
+
 std::size_t FlowSender::part_bytes() const {
   return session_ ? std::min(window_ / kPartsPerWindow, kPartBytesMax) : SIZE_MAX;
 }

@@ -57,6 +57,7 @@ class FlowSender {
 
   [[nodiscard]] SessionId session() const { return session_; }  // 0: not open
   [[nodiscard]] std::size_t queued_bytes() const { return queued_bytes_; }
+  [[nodiscard]] std::size_t queued_messages() const;
   // True while messages are queued, or a mark is not answered.
   [[nodiscard]] bool busy() const { return queued_bytes_ > 0 || !marks_.empty(); }
   // True if a message of this size would leave within about one more window.

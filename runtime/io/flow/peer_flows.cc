@@ -84,7 +84,7 @@ void PeerFlows::flush(const PeerId& peer, Entry& entry, Instant now) {
   int error = 0;
   sender.flush(now, [&](const Frame& frame) { return (error = hooks_.write(peer, frame)) == 0; });
   if (error != 0 && error != EAGAIN) {
-    ++counters_.dropped;
+    counters_.dropped += sender.queued_messages();
     sender = {};
     hooks_.on_disconnected(peer);
   }
@@ -109,15 +109,16 @@ void PeerFlows::retry(Instant now) {
 void PeerFlows::recount(Entry& entry) {
   const std::size_t queued = entry.flow.sender.queued_bytes();
   const std::size_t received = entry.flow.receiver.bytes() + entry.flow.sender.held_block_bytes();
-  if (entry.queued_bytes > 0) --counters_.peers;
-  if (queued > 0) ++counters_.peers;
-  counters_.bytes += queued - std::exchange(entry.queued_bytes, queued);
+  if (entry.queued_bytes > 0) --counters_.peers_queued;
+  if (queued > 0) ++counters_.peers_queued;
+  counters_.bytes_queued += queued - std::exchange(entry.queued_bytes, queued);
   received_bytes_ += received - std::exchange(entry.received_bytes, received);
 }
 
 void PeerFlows::close(const PeerId& peer) {
   const auto found = entries_.find(peer);
   if (found == entries_.end()) return;
+  counters_.dropped += found->second.flow.sender.queued_messages();
   found->second.flow.sender = {};
   recount(found->second);
   if (found->second.received_bytes == 0) forget(peer);
@@ -126,6 +127,7 @@ void PeerFlows::close(const PeerId& peer) {
 void PeerFlows::forget(const PeerId& peer) {
   auto node = entries_.extract(peer);
   if (!node) return;
+  counters_.dropped += node.mapped().flow.sender.queued_messages();
   node.mapped().flow = {};
   recount(node.mapped());
   by_id_.erase(node.mapped().id);
@@ -139,7 +141,7 @@ void PeerFlows::enforce_limits(Instant now) {
         ->first;
   };
   const auto idle_time = [&](const Entry& entry) { return now - entry.used; };
-  if (counters_.bytes > limits_.all_bytes) {
+  if (counters_.bytes_queued > limits_.all_bytes) {
     const PeerId slowest = with_most(std::mem_fn(&Entry::queued_bytes));
     close(slowest);
     hooks_.on_overflow(slowest);

@@ -27,17 +27,19 @@ class PeerFlows {
     std::function<void(const PeerId&)> on_overflow;  // its queue has been dropped
   };
   struct Counters {
-    std::uint64_t queued = 0;   // messages that had to wait
-    std::uint64_t dropped = 0;  // messages
-    std::uint64_t peers = 0;    // with a queue now
-    std::uint64_t bytes = 0;    // queued now
+    std::uint64_t queued = 0;        // frames that had to wait for a slow peer
+    std::uint64_t dropped = 0;       // frames that nobody gets: peer lost, no channel, too large
+    std::uint64_t peers_queued = 0;  // now
+    std::uint64_t bytes_queued = 0;  // now
   };
   struct Arrival {
     std::optional<std::string> message;
     bool report_alive = false;  // at most once a second
   };
 
-  PeerFlows(Limits limits, Hooks hooks) : limits_(limits), hooks_(std::move(hooks)) {}
+  // Borrows the counters.
+  PeerFlows(Limits limits, Hooks hooks, Counters& counters)
+      : limits_(limits), hooks_(std::move(hooks)), counters_(counters) {}
 
   void send(const PeerId& peer, Outgoing message, Instant now);
   [[nodiscard]] Arrival receive(const PeerId& peer, const FlowFrame& frame, Instant now);
@@ -50,7 +52,6 @@ class PeerFlows {
   // Call it at next_retry().
   void retry(Instant now);
   [[nodiscard]] Instant next_retry() const { return next_retry_; }
-  [[nodiscard]] const Counters& counters() const { return counters_; }
 
  private:
   struct Entry {
@@ -75,7 +76,7 @@ class PeerFlows {
   std::size_t received_bytes_ = 0;
   Instant next_retry_ = Instant::never();
   Instant next_sweep_;
-  Counters counters_;
+  Counters& counters_;
 };
 
 }  // namespace waggle

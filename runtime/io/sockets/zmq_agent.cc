@@ -17,7 +17,7 @@ namespace waggle {
 namespace {
 
 constexpr std::size_t kOwnEventsMax = 1'024;
-// A second hello would replace the session that the first one is opening.
+// On a slow link, a second hello would replace the session that the first one is opening.
 constexpr Millis kHelloPatience{3'000};
 constexpr Millis kSlowJoin{500};
 constexpr Millis kSlowHandshake{2'000};
@@ -52,6 +52,7 @@ Status ZmqAgentTransport::dial() {
   }
   handshake_.close();
   connection_ = Connection::kNew;
+  down_since_ = monotonic_now();
   hello_sent_at_ = Instant::never();
   Result<Socket> dealer =
       Socket::open(context_, zmq::socket_type::dealer,
@@ -86,8 +87,7 @@ ZmqAgentTransport::ZmqAgentTransport(const ZmqContext& context, const Options& o
       options_(options),
       locator_(seeds_of(options)),
       probes_(context, options.keys, options.explain),
-      flow_id_(random_seed()),
-      opened_at_(monotonic_now()) {}
+      flow_id_(random_seed()) {}
 
 ZmqAgentTransport::~ZmqAgentTransport() {
   hang_up();
@@ -133,10 +133,10 @@ bool ZmqAgentTransport::has_work() {
   // Checked before each sleep, because any call on the socket can consume a disconnect's signal.
   const int events = dealer_.events();
   if ((events & ZMQ_POLLOUT) != 0) {
-    if (std::exchange(connection_, Connection::kUp) == Connection::kLost)
-      own_.emplace_back(ConnectionChanged{.up = true});
+    if (note_connected() == Connection::kLost) own_.emplace_back(ConnectionChanged{.up = true});
   } else if (connection_ == Connection::kUp) {
     connection_ = Connection::kLost;
+    down_since_ = monotonic_now();
     hello_sent_at_ = Instant::never();
     own_.emplace_back(ConnectionChanged{.up = false});
   }
@@ -146,6 +146,11 @@ bool ZmqAgentTransport::has_work() {
     if (locator_.next_probe() < planned) return true;
   }
   return !own_.empty() || (events & ZMQ_POLLIN) != 0;
+}
+
+ZmqAgentTransport::Connection ZmqAgentTransport::note_connected() {
+  if (connection_ != Connection::kUp) connecting_took_ = monotonic_now() - down_since_;
+  return std::exchange(connection_, Connection::kUp);
 }
 
 // Without a loop nobody says that a descriptor spoke, so every socket is looked at.
@@ -224,11 +229,13 @@ void ZmqAgentTransport::give_message(Result<MessagePtr> message, bool broadcast,
   const auto* welcome = get_if<Welcome>(message->get());
   const bool answers_hello = welcome != nullptr || holds_alternative<Refused>(**message);
   if (answers_hello && hello_sent_at_ != Instant::never()) {
-    const Millis took = monotonic_now() - std::exchange(hello_sent_at_, Instant::never());
+    const Millis took = monotonic_now() - hello_sent_at_;
     locator_.note_round_trip(took);
     // Joining takes several such round trips.
     if (welcome != nullptr && took >= kSlowJoin) events.emplace_back(SlowTransfer{});
   }
+  // NoSession answers what was sent before the hello.
+  if (!holds_alternative<NoSession>(**message)) hello_sent_at_ = Instant::never();
   if (welcome != nullptr && welcome->session && (welcome->features & kFeatureSlowLinks) != 0) {
     flow_.open(welcome->session, flow_id_, std::exchange(upload_was_cut_, false));
     flush_flow();
@@ -357,11 +364,12 @@ void ZmqAgentTransport::send_hello(const SendUp& up) {
   const auto& hello = get_as<Hello>(*up.message);
   hello_ = nullptr;  // this one is newer
   locator_.on_sent(hello, now);
-  if (hello_sent_at_ != Instant::never() && now - hello_sent_at_ < kHelloPatience) return;
+  const bool awaited = hello_sent_at_ != Instant::never() && now - hello_sent_at_ < kHelloPatience;
+  if (awaited && connecting_took_ >= kSlowJoin) return;
   upload_was_cut_ = upload_was_cut_ || flow_.sender.unfinished();
   flow_.sender = {};
   if (write(Frame(locator_.forwarded() ? encode_forwarded(hello) : encode(hello)))) {
-    connection_ = Connection::kUp;
+    note_connected();
     hello_sent_at_ = now;
   } else {
     hello_ = up.message;
@@ -384,7 +392,7 @@ void ZmqAgentTransport::flush_flow() {
 void ZmqAgentTransport::flush_hello() {
   if (hello_ == nullptr || !dealer_.is_open() || (dealer_.events() & ZMQ_POLLOUT) == 0) return;
   // A first handshake that took long is the start of a slow join.
-  if (counters_.frames_out == 0 && monotonic_now() - opened_at_ >= kSlowHandshake)
+  if (counters_.frames_out == 0 && monotonic_now() - down_since_ >= kSlowHandshake)
     own_.emplace_back(SlowTransfer{});
   send_hello({std::exchange(hello_, nullptr)});
 }

@@ -97,9 +97,12 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   [[nodiscard]] const Counters& counters() const { return counters_; }
 
  private:
+  enum class Connection : std::uint8_t { kNew, kUp, kLost };  // a full queue also counts as lost
+
   ZmqAgentTransport(const ZmqContext& context, const Options& options);
 
   [[nodiscard]] Status dial();
+  Connection note_connected();  // returns the earlier state
   [[nodiscard]] bool worth_a_look(const Socket& socket) const;
   void take_from(Socket& socket, FrameInbox& inbox);
   void give_from(FrameInbox& inbox, bool broadcast, std::vector<Event>& events, std::size_t max);
@@ -128,8 +131,9 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   NodeProbes probes_;
   Instant next_outage_report_;
   Socket dealer_;
-  enum class Connection : std::uint8_t { kNew, kUp, kLost };  // a full queue also counts as lost
   Connection connection_ = Connection::kNew;
+  Instant down_since_;
+  Millis connecting_took_;
   HandshakeWatch handshake_;  // of dealer_, and closed after it
   FrameInbox answers_;
   Socket sub_;
@@ -142,7 +146,6 @@ class ZmqAgentTransport final : public Transport, public PollSource {
   Instant hello_sent_at_ = Instant::never();  // on this connection, until it is answered
   Flow flow_;
   const std::uint64_t flow_id_;
-  const Instant opened_at_;
   bool flow_blocked_ = false;    // by a full or lost connection
   bool upload_was_cut_ = false;  // by the end of the previous session
   std::deque<Event> own_;

@@ -42,22 +42,13 @@ ZmqCoordinatorTransport::ZmqCoordinatorTransport(const ZmqContext& context, cons
              {.write = [this](const PeerId& peer,
                               const Frame& frame) { return send_frame(peer, frame); },
               .on_disconnected = [this](const PeerId& peer) { disconnected_.insert(peer); },
-              .on_overflow = [this](const PeerId& peer) { lose(peer); }}) {
+              .on_overflow = [this](const PeerId& peer) { lose(peer); }},
+             counters_) {
   if (endpoint_.kind == Endpoint::Kind::kTcp) endpoint_.port = router_.bound_port();
 }
 
 ZmqCoordinatorTransport::~ZmqCoordinatorTransport() {
   attach(nullptr);
-}
-
-ZmqCoordinatorTransport::Counters ZmqCoordinatorTransport::counters() const {
-  Counters all = counters_;
-  const PeerFlows::Counters& flows = flows_.counters();
-  all.queued = flows.queued;
-  all.dropped += flows.dropped;
-  all.peers_queued = flows.peers;
-  all.bytes_queued = flows.bytes;
-  return all;
 }
 
 void ZmqCoordinatorTransport::attach(FdWatch* watch) {

@@ -116,7 +116,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     return std::min(next_retry_, flows_.next_retry());
   }
 
-  struct Counters {
+  struct Counters : PeerFlows::Counters {
     std::uint64_t frames_in = 0;
     std::uint64_t bytes_in = 0;
     std::uint64_t frames_out = 0;  // to one peer
@@ -131,13 +131,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
     std::uint64_t subscriptions = 0;
     std::uint64_t ignored = 0;     // frames of peers over their limits, thrown away unread
     std::uint64_t overflowed = 0;  // frames of peers that had too many waiting
-    std::uint64_t queued = 0;      // frames that had to wait for a slow peer
-    std::uint64_t dropped = 0;     // frames that nobody gets: peer lost, no channel, too large
     std::uint64_t peers_lost = 0;
-    std::uint64_t peers_queued = 0;  // now
-    std::uint64_t bytes_queued = 0;  // now
   };
-  [[nodiscard]] Counters counters() const;
+  [[nodiscard]] const Counters& counters() const { return counters_; }
   [[nodiscard]] ConnectionGuard::Counters connections() const { return guard_->counters(); }
   // The swarms whose broadcast socket cannot be opened, and why.
   [[nodiscard]] const std::map<SwarmId, std::string>& channel_errors() const {
@@ -212,6 +208,7 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   std::deque<Event> own_;  // Subscribed, ChannelOpened, ChannelFailed, PeerLost, Malformed
   std::unordered_map<PeerId, Inbox> inboxes_;
   std::deque<PeerId> in_line_;  // whose inbox it is the turn of; of some that was cleared too
+  Counters counters_;
   PeerFlows flows_;
   std::unordered_set<PeerId> disconnected_;      // not yet reported as lost
   std::unordered_set<PeerId> lost_;              // reported, and not heard of since
@@ -221,7 +218,6 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   MessagePtr encoded_message_;
   Frame encoded_frame_;
   bool encoded_fits_ = false;
-  Counters counters_;
 };
 
 }  // namespace waggle

@@ -218,10 +218,12 @@ struct Peers {
   bool completed = false;
   int error = 0;
   std::vector<PeerId> overflowed;
+  PeerFlows::Counters counters;
   PeerFlows flows{{.peer_bytes = 60'000, .all_bytes = 100'000},
                   {.write = [this](const PeerId&, const Frame&) { return error; },
                    .on_disconnected = [](const PeerId&) {},
-                   .on_overflow = [this](const PeerId& peer) { overflowed.push_back(peer); }}};
+                   .on_overflow = [this](const PeerId& peer) { overflowed.push_back(peer); }},
+                  counters};
 };
 
 BOOST_FIXTURE_TEST_CASE(unfinished_uploads_are_bounded_and_the_longest_silent_goes, Peers) {
@@ -238,8 +240,8 @@ BOOST_FIXTURE_TEST_CASE(a_full_queue_ends_only_a_peer_without_flow_control, Peer
   for (const char* peer : {"old", "new"})
     for (char n = 0; n < 3; ++n) flows.send(PeerId(peer), {Frame(std::string(25'000, n))}, now);
   BOOST_TEST((overflowed == std::vector{PeerId("old")}));
-  BOOST_TEST(flows.counters().bytes == 50'000U);
-  BOOST_TEST(flows.counters().peers == 1U);
+  BOOST_TEST(counters.bytes_queued == 50'000U);
+  BOOST_TEST(counters.peers_queued == 1U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
