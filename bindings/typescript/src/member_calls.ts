@@ -22,7 +22,7 @@ import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
 import { ReceivedVersions } from "./received_versions.js";
-import { unknownOutcome } from "./retry.js";
+import { failureTimer, unknownOutcome } from "./retry.js";
 import type { Subscriptions } from "./subscriptions.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -251,7 +251,8 @@ export class MemberCalls implements Calls {
       const stays = name === "claim_release" && this.claims.beginRelease(args);
       if (stays || this.membership.withdraw(sent)) pending.inDoubt = true;
     };
-    for (let failures = 1, failingSince; ; failures++) {
+    const noteFailure = failureTimer(this.connection.timeout);
+    for (let failures = 1; ; failures++) {
       try {
         return await this.attempt(call, limit.signal, giveUp);
       } catch (error) {
@@ -261,8 +262,7 @@ export class MemberCalls implements Calls {
         if (name.startsWith("realtime_")) throw error; // a retry would come too late
         pending.inDoubt ||= error instanceof Timeout;
         pending.lastError = error;
-        failingSince ??= performance.now();
-        pending.keepsFailing = performance.now() - failingSince >= this.connection.timeout;
+        pending.keepsFailing = noteFailure();
         await backOff(failures, limit.signal);
         limit.signal.throwIfAborted();
         if (!reads && !waits && this.lastNumber !== pending.number)

@@ -20,6 +20,7 @@ import { type JsonObject, sizeOf } from "./json.js";
 import { POLL_INTERVAL } from "./long_requests.js";
 import { MemberStream } from "./member_stream.js";
 import { type Call, Outbox } from "./outbox.js";
+import { failureTimer } from "./retry.js";
 import { outcomeOf, type Request, type Transport } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 
@@ -167,7 +168,8 @@ export class Membership {
   /** Returns after one request has succeeded. */
   private async persist(): Promise<void> {
     const { closed, servers } = this.connection;
-    for (let failures = 1, triedSince = performance.now(), failingSince; ; failures++) {
+    const noteFailure = failureTimer(this.connection.timeout);
+    for (let failures = 1, triedSince = performance.now(); ; failures++) {
       closed.throwIfAborted();
       try {
         await this.step();
@@ -178,8 +180,7 @@ export class Membership {
         if (closed.aborted || !isTemporary(error)) throw error;
         this.trouble = error;
       }
-      failingSince ??= performance.now();
-      this.keepsFailing = performance.now() - failingSince >= this.connection.timeout;
+      this.keepsFailing = noteFailure();
       // Only the server that may have got a request recognizes its repeat.
       const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
       if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)

@@ -4,6 +4,15 @@ import { backOff, Scope } from "./cancellation.js";
 import { Denied, isTemporary, Timeout, Unavailable, type WaggleError } from "./errors.js";
 import type { JsonObject } from "./json.js";
 
+/** Call the result after each failure. It returns true once they have lasted for `timeout`. */
+export function failureTimer(timeout: number): () => boolean {
+  let since: number | undefined;
+  return () => {
+    since ??= performance.now();
+    return performance.now() - since >= timeout;
+  };
+}
+
 export interface RetryPolicy {
   /** Milliseconds for all attempts together. */
   timeout: number;
@@ -30,7 +39,7 @@ export async function retry<T>(
   const expired = () => new Timeout(`no answer within ${policy.timeout} ms${refusal}`);
   const limit = new Scope(signal).abortAfter(policy.timeout, expired, policy.extension);
   let inDoubt = false;
-  let failingSince: number | undefined;
+  const noteFailure = failureTimer(policy.timeout);
   try {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
@@ -46,8 +55,7 @@ export async function retry<T>(
         inDoubt ||= error instanceof Timeout && policy.repeat !== "harmless";
         if (inDoubt && policy.repeat === "never") throw unknownOutcome(error.message);
         // The transfers of attempts that keep failing must not extend the time for ever.
-        failingSince ??= performance.now();
-        if (performance.now() - failingSince >= policy.timeout) limit.abort(expired());
+        if (noteFailure()) limit.abort(expired());
         await backOff(failures, limit.signal);
         if (signal.aborted || !limit.signal.aborted) continue;
         if (inDoubt) throw unknownOutcome(error.message);
