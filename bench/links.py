@@ -187,7 +187,7 @@ def main() -> None:
     profiles = (Profile("64 kbit/s", 8000, options.delay / 1000),
                 Profile("1 Mbit/s, 2% loss", 125_000, 0.05, 0.02))
     namespaces.enter()
-    # The runs mostly wait, so many share a core.
+    # The emulated link limits each run, not the CPU, so many run in parallel.
     with concurrent.futures.ProcessPoolExecutor(12 * (os.cpu_count() or 1)) as pool:
         def start(measure: Callable[[Run], tuple[float, float]], profile: Profile,
                   *load: Any) -> Callable[[], list[float]]:
