@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdarg>
 #include <filesystem>
+#include <future>
 #include <iterator>
 #include <memory>
 #include <system_error>
@@ -11,6 +12,7 @@
 #include <utility>
 
 #include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
@@ -29,6 +31,7 @@ namespace {
 constexpr std::string_view kMeta = "meta";
 // How long a write waits for a flush or compaction after one has run out of space.
 constexpr std::chrono::seconds kStallAfterErrorMax{10};
+constexpr std::chrono::milliseconds kStallPoll{10};
 
 // The output parameter of DB::Open().
 #if ROCKSDB_MAJOR >= 10
@@ -423,17 +426,33 @@ rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) cons
 
 rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
                                        rocksdb::WriteBatch& batch) {
-  // Does nothing unless an error has stopped the database. If that persists, the write reports it.
-  (void)db_->Resume();
+  if (!stopping_error().ok()) resume();  // if the error persists, the write reports it
   rocksdb::Status status = db_->Write(options, &batch);
   if (!status.IsIncomplete()) return status;
   // Once a compaction has failed, RocksDB refuses a stalled write instead of holding it.
   const auto deadline = std::chrono::steady_clock::now() + kStallAfterErrorMax;
   while (status.IsIncomplete() && std::chrono::steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    std::this_thread::sleep_for(kStallPoll);
     status = db_->Write(options, &batch);
   }
   return status;
+}
+
+rocksdb::Status RocksdbDatabase::stopping_error() {
+  if (!manifest_->saw_error()) return {};
+  // The default family is empty, so this flushes nothing.
+  return db_->Flush(rocksdb::FlushOptions(), db_->DefaultColumnFamily());
+}
+
+// REQUIRES: an error has stopped the database. Otherwise RocksDB 7.8, once it has resumed, flushes
+// everything again and waits for a compaction that a full disk may fail for ever.
+void RocksdbDatabase::resume() {
+  const std::future<void> resumed = std::async(std::launch::async, [this] { (void)db_->Resume(); });
+  // RocksDB 7.8 can lose its request for a flush that was queued before the error.
+  while (resumed.wait_for(kStallAfterErrorMax) == std::future_status::timeout)
+    if (property(rocksdb::DB::Properties::kNumRunningFlushes) == 0 &&
+        property(rocksdb::DB::Properties::kNumRunningCompactions) == 0)
+      rocksdb::CancelAllBackgroundWork(db_.get());
 }
 
 Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,
@@ -476,7 +495,13 @@ Status RocksdbDatabase::compact() {
 }
 
 Status RocksdbDatabase::flush() {
-  const rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), handles_);
+  rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), handles_);
+  // Once it has resumed, RocksDB 7.8 only starts the flush.
+  while (status.ok() && manifest_->saw_error() &&
+         property(rocksdb::DB::Properties::kNumImmutableMemTable) > 0) {
+    std::this_thread::sleep_for(kStallPoll);
+    status = stopping_error();
+  }
   if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
   return {};
 }

@@ -112,6 +112,9 @@ class RocksdbDatabase {
   RocksdbDatabase(std::string path, const DatabaseKind& kind, const StoreKeyPtr& key);
   [[nodiscard]] rocksdb::Status open_database(const DatabaseOptions& options, Recovery recovery,
                                               Access access);
+  // The error for which RocksDB refuses writes, if any.
+  [[nodiscard]] rocksdb::Status stopping_error();
+  void resume();
   [[nodiscard]] Status check_families() const;
   [[nodiscard]] Status check_blob_files();
   [[nodiscard]] Status check_meta();

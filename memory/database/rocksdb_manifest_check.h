@@ -35,6 +35,8 @@ class ManifestCheck final : public rocksdb::EventListener {
   [[nodiscard]] std::string damage() const;
   // Brings CHECK up to date. One that can't be written stays behind, thus safe.
   void note();
+  // True once RocksDB has reported a background error.
+  [[nodiscard]] bool saw_error() const { return failed_; }
 
   void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;

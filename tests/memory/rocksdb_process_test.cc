@@ -1,11 +1,19 @@
 // What only another process can show: a lock that is held, a kill, a limit of the system.
 
+#include <chrono>
 #include <cstdint>
+#include <future>
+#include <memory>
 #include <string>
+#include <thread>
+#include <utility>
 
 #include <boost/test/unit_test.hpp>
+#include <rocksdb/env.h>
+#include <rocksdb/version.h>
 #include <sys/mount.h>
 
+#include "memory/database/rocksdb_database.h"
 #include "memory/rocksdb_store.h"
 #include "tests/memory/child.h"
 #include "tests/memory/rows.h"
@@ -53,6 +61,44 @@ class SmallDisk {
  private:
   std::string path_;
   bool mounted_ = false;
+};
+
+struct DatabaseOnSmallDisk {
+  // False if no disk can be mounted.
+  bool open() {
+    if (!mounted.mounted()) return false;
+    const DatabaseOptions options{std::size_t{256} << 10, 64, nullptr};
+    if (std::exchange(database, nullptr) == nullptr)
+      BOOST_REQUIRE(RocksdbDatabase::make(disk + "/db", coordinator_database(), options));
+    database = RocksdbDatabase::open(disk + "/db", coordinator_database(), options,
+                                     RocksdbDatabase::Recovery::kStrict)
+                   .value();
+    return true;
+  }
+  rocksdb::Status put(std::string_view family, std::size_t bytes) {
+    rocksdb::WriteBatch batch;
+    ++keys;
+    BOOST_REQUIRE(
+        batch.Put(database->family(family), std::to_string(keys), testing::noise(bytes, keys))
+            .ok());
+    return database->write({}, batch);
+  }
+  [[nodiscard]] std::size_t rows(std::string_view family) const {
+    std::size_t count = 0;
+    BOOST_REQUIRE(database->scan(family, {}, {}, [&](std::string_view, std::string_view) {
+      ++count;
+      return Status();
+    }));
+    return count;
+  }
+  void fill_disk() const { write_file(disk + "/ballast", std::string(std::size_t{32} << 20, 'x')); }
+  void empty_disk() const { fs::remove(disk + "/ballast"); }
+
+  const Scratch scratch;
+  const std::string disk = scratch.root() + "/disk";
+  const SmallDisk mounted{disk, "size=32m"};
+  std::unique_ptr<RocksdbDatabase> database;
+  std::uint64_t keys = 0;
 };
 
 // Commits until the disk is full. Returns the last acknowledged revision.
@@ -165,6 +211,43 @@ BOOST_AUTO_TEST_CASE(a_commit_works_once_there_is_space_for_a_flush_that_failed)
     BOOST_TEST(store->compact().has_value());
   }
   BOOST_TEST(head_of(*open_store(options), bytes) == 2U);
+}
+
+BOOST_FIXTURE_TEST_CASE(writes_after_a_recovery_do_not_flush, DatabaseOnSmallDisk) {
+  if (!open()) return;
+  BOOST_REQUIRE(put("state", 200'000).ok());
+  fill_disk();
+  BOOST_REQUIRE(!database->flush());
+  empty_disk();
+  BOOST_REQUIRE(put("state", 10).ok());
+  const std::uint64_t flushed = database->file_bytes();
+  for (int n = 0; n < 3; ++n) BOOST_REQUIRE(put("claims", 10).ok());
+  BOOST_TEST(database->file_bytes() == flushed);
+  BOOST_REQUIRE(database->flush().has_value());
+  BOOST_TEST(database->file_bytes() > flushed);
+}
+
+// RocksDB 9 recovers from this. Version 7.8 would wait for ever, so there the write fails.
+BOOST_FIXTURE_TEST_CASE(a_write_ends_if_the_disk_was_full_while_a_flush_waited,
+                        DatabaseOnSmallDisk) {
+  if (!open()) return;
+  std::promise<void> release;
+  std::future<void> released = release.get_future();
+  const auto occupy = [](void* until) { static_cast<std::future<void>*>(until)->wait(); };
+  rocksdb::Env::Default()->Schedule(occupy, &released, rocksdb::Env::HIGH);
+  // The second write queues the flush of the buffer that the first has filled.
+  BOOST_CHECK(put("state", 300'000).ok() && put("state", 10).ok());
+  fill_disk();
+  BOOST_CHECK(!put("receipts", 2'000'000).ok());
+  release.set_value();
+  while (database->property(rocksdb::DB::Properties::kBackgroundErrors) == 0)
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  empty_disk();
+  const bool written = put("claims", 10).ok();
+  BOOST_TEST((written || ROCKSDB_MAJOR < 9));
+  BOOST_REQUIRE(open());
+  BOOST_TEST(rows("state") == 2U);
+  BOOST_TEST(rows("claims") == (written ? 1U : 0U));
 }
 
 BOOST_AUTO_TEST_CASE(a_read_only_file_system_is_refused) {
