@@ -23,6 +23,7 @@ namespace waggle::coord {
 namespace {
 
 constexpr Millis kEndedWaitKept{15'000};
+constexpr std::size_t kReturnedClaimsKept = 1'024;
 
 std::string fingerprint_of(const Session& session) {
   return session.who == nullptr ? std::string() : session.who->key;
@@ -134,6 +135,9 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
     return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
   if (request.verb == ClaimVerb::kTake) {
     if (const EndedWait* ended = find_ended_wait(session, request)) return ended->result;
+    if (returned_.contains({session.process, request.request}))
+      return claim_refusal(Code::kConflict, Reason::kNone,
+                           "this request was already granted, and its claim has been returned");
     return is_task_key(request.pattern) ? delegate_->take(session, request)
                                         : take(session, request);
   }
@@ -328,6 +332,7 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
         fmt::format("cannot hand over the claim: '{}' is too old to hold this claim "
                     "on files; upgrade it",
                     request.to.value()));
+  note_returned(renewed);
   delegate_->on_claim_dropped(renewed);
   checkpoint_order_.erase(renewed.token);
   renewed.holder = {to->agent, to->process};
@@ -413,6 +418,7 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
         {claim_key(claim.pattern), ledger_.system_record(std::nullopt, std::move(metadata))}};
   }
   const bool failure = how == ClaimEnd::kLost || how == ClaimEnd::kRevoked;
+  if (!failure) note_returned(claim);
   if (task) delegate_->on_claim_ending(claim, failure ? why : "", changes);
   commit_with_parts(std::move(changes), listed_claims(claim),
                     [&](const Claim& part) { return ended_record(part, why); });
@@ -479,6 +485,16 @@ void ClaimService::drop(const Claim& claim) {
   checkpoint_order_.erase(claim.token);
   if (!claim.stopping) step_.count("claims_ended");
   table_.end(claim.pattern);
+}
+
+// An agent returns a grant that it does not expect, but a client has stopped listening.
+void ClaimService::note_returned(const Claim& claim) {
+  const TakeId take{claim.holder.process, claim.asked};
+  if (claim.of_session || !claim.asked || !returned_.insert(take).second) return;
+  returned_order_.push_back(take);
+  if (returned_order_.size() <= kReturnedClaimsKept) return;
+  returned_.erase(returned_order_.front());
+  returned_order_.pop_front();
 }
 
 void ClaimService::await_renewal(const std::string& pattern, std::int64_t ttl_millis) {

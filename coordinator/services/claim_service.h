@@ -8,7 +8,9 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
@@ -72,6 +74,8 @@ class ClaimService final : public SwarmService {
                                     const std::optional<Register>& checkpoint = {});
   // Forgets a claim whose end the caller commits.
   void drop(const Claim& claim);
+  // Its holder is done with the claim, so a late repeat of its request must not take another.
+  void note_returned(const Claim& claim);
   void notify_waiter(const WaitingClaim& waiting, ClaimResult result);
 
   void restore() override;
@@ -85,6 +89,7 @@ class ClaimService final : public SwarmService {
 
  private:
   enum class ClaimEnd { kReleased, kLeft, kLost, kRevoked };
+  using TakeId = std::pair<Incarnation, RequestId>;
   struct EndedWait {
     Claimant claimant;
     ClaimResult result;
@@ -128,6 +133,9 @@ class ClaimService final : public SwarmService {
   // A repeat can cross the timeout of its wait. Queued again, it could get a claim that its sender
   // no longer expects.
   std::deque<EndedWait> ended_waits_;  // the oldest first
+  // See note_returned(). A repeat does not outlive its session, so these are not stored.
+  std::set<TakeId> returned_;
+  std::deque<TakeId> returned_order_;
 };
 
 }  // namespace waggle::coord

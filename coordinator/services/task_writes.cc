@@ -189,6 +189,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     changes.push_back(claims_.ended_record(claim, "the attempt failed"));
   }
   ledger_.commit(std::move(changes), author, *permit);
+  claims_.note_returned(claim);
   claims_.drop(claim);
   Outcome outcome = ledger_.committed();
   if (ended_.bytes() > ended_bytes_max()) evict_ended();

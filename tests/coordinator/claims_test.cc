@@ -164,6 +164,26 @@ BOOST_AUTO_TEST_CASE(who_waits_does_not_wait_for_an_earlier_process_of_its_own) 
   BOOST_TEST(place.held("k*").has_value());
 }
 
+BOOST_AUTO_TEST_CASE(a_late_repeat_of_a_take_is_granted_only_after_an_expiry) {
+  Place place;
+  place.enter("heir");
+  place.enter("~client", 1, Role::kClient);
+  (void)place.take("~client", "k", 0, 7);
+  place.wait_with(Place::kTtl + 200, {"~client", "heir"});
+  BOOST_REQUIRE(!place.held("k").has_value());
+  const ClaimResult again = place.take("~client", "k", 0, 7);
+  BOOST_REQUIRE(again.code == Code::kCommitted);
+  (void)place.tell("~client", ClaimVerb::kRelease, "k", again.token);
+  BOOST_TEST((place.take("~client", "k", 0, 7).code == Code::kConflict));
+  BOOST_TEST(!place.held("k").has_value());
+
+  const FenceToken token = place.take("~client", "k", 60'000, 8).token;
+  BOOST_REQUIRE(place.tell("~client", ClaimVerb::kHandover, "k", token, {}, "heir").code ==
+                Code::kCommitted);
+  const ClaimResult late = place.take("~client", "k", 60'000, 8);
+  BOOST_TEST((late.code == Code::kConflict && late.place == 0));
+}
+
 BOOST_AUTO_TEST_CASE(waiting_ends_in_its_time_and_with_its_session) {
   Place place;
   for (const char* agent : {"a", "b", "c"}) place.enter(agent);
