@@ -61,6 +61,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setFeatures(from.features);
   to.setLevel(number_of(from.level));
   to.setRevisionBase(from.revision_base.value());
+  to.setPublicThrough(from.public_through.value());
   to.setLongestRoundMillis(from.longest_round_millis);
   write_list(from.tree_merges, [&](unsigned size) { return to.initTreeMerges(size); }, write);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
@@ -85,7 +86,8 @@ Welcome read(wire::Welcome::Reader from) {
           .level = read_enum<Level>(from.getLevel()),
           .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration"),
           .revision_base = read_revision(from.getRevisionBase()),
-          .tree_merges = read_tree_merges(from.getTreeMerges())};
+          .tree_merges = read_tree_merges(from.getTreeMerges()),
+          .public_through = read_revision(from.getPublicThrough())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

@@ -99,6 +99,7 @@ struct SwarmRow {
   lastToken @11 :UInt64;  # of a claim
   deleted @12 :Bool;
   headSamples @13 :List(HeadSample);
+  publicThrough @14 :UInt64;
 }
 
 struct HeadSample {

@@ -199,6 +199,7 @@ std::string encode_stored(const SwarmRow& row) {
     to.setLastConflict(row.last_conflict.value());
     to.setLastToken(row.last_token.value());
     to.setDeleted(row.deleted);
+    to.setPublicThrough(row.public_through.value());
     codec::write_list(
         row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
         write_head_sample);
@@ -223,7 +224,8 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
         .last_token = FenceToken(codec::read_number(from.getLastToken(), "token")),
         .deleted = from.getDeleted(),
         .head_samples = codec::read_list(from.getHeadSamples(), kHeadSamplesMax, "head samples",
-                                         read_head_sample)};
+                                         read_head_sample),
+        .public_through = codec::read_revision(from.getPublicThrough())};
   });
 }
 

@@ -292,6 +292,7 @@ struct Welcome {
   longestRoundMillis @15 :Int64;
   treeMerges @16 :List(Pair);
   revisionBase @17 :UInt64;
+  publicThrough @18 :UInt64;
 }
 
 struct Refused {

@@ -321,6 +321,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
       row != nullptr ? revision_base_of(step_.store(), *row) : step_.store().revision_base;
   welcome.lineage = announced_lineage(row, welcome.revision_base);
   welcome.view = session.rights->view();
+  if (row != nullptr && welcome.view != 0) welcome.public_through = row->public_through;
   if (swarm != nullptr) {
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
     welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
@@ -505,6 +506,7 @@ void Membership::on_access_changed(const AccessChanged& changed) {
   access_.set_rules(changed.rules);
   std::set<SwarmId> affected;
   for (auto& [id, swarm] : swarms_) {
+    swarm->note_if_public();
     if (!swarm->filter.refresh()) continue;
     affected.insert(id);
     swarm->notify(&SwarmService::on_access_changed);

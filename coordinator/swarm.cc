@@ -46,7 +46,12 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
   writes.add_handler(mail);
 }
 
+void Swarm::note_if_public() {
+  if (filter.public_rights()->everything(Act::kRead)) ledger.mark_public();
+}
+
 void Swarm::finish_group() {
+  note_if_public();
   publisher.publish(ledger.finish_group());
   notify(&SwarmService::flush);
   members.store();

@@ -40,6 +40,8 @@ struct Swarm {
   }
   // Stores and broadcasts what the current group changed.
   void finish_group();
+  // Keeps SwarmRow::public_through up to date.
+  void note_if_public();
 
   std::vector<SwarmService*> services;  // in the order in which hooks run
 

@@ -1,6 +1,7 @@
 #include "protocol/bound_cursor.h"
 
 #include <algorithm>
+#include <cstdint>
 
 #include "protocol/messages/session.h"
 
@@ -8,22 +9,27 @@ namespace waggle {
 namespace {
 
 // It is its own inverse. The complement lets the view 0, of all keys, change the epoch too.
-Epoch combine_with_view(Epoch epoch, const Welcome& reader) {
-  return Epoch(epoch.value() ^ ~reader.view);
+Epoch combine_with_view(Epoch epoch, std::uint64_t view) {
+  return Epoch(epoch.value() ^ ~view);
 }
 
 }  // namespace
 
 Cursor bind_to_rules(const Cursor& cursor, const Welcome& reader) {
   if (reader.view == 0 && !reader.private_keys) return cursor;
-  return {combine_with_view(cursor.epoch, reader), cursor.revision};
+  return {combine_with_view(cursor.epoch, reader.view), cursor.revision};
 }
 
 Cursor unbind_from_rules(const Cursor& cursor, const Welcome& reader) {
-  const Epoch epoch = combine_with_view(cursor.epoch, reader);
+  const Epoch epoch = combine_with_view(cursor.epoch, reader.view);
   const bool is_known =
       epoch == reader.epoch || std::ranges::count(reader.lineage, epoch, &EpochEnd::epoch) > 0;
   return is_known ? Cursor{epoch, cursor.revision} : cursor;
+}
+
+Cursor bind_if_older_than_rules(const Cursor& cursor, const Welcome& reader) {
+  if (!cursor.revision || cursor.revision > reader.public_through) return cursor;
+  return {combine_with_view(cursor.epoch, 0), cursor.revision};
 }
 
 }  // namespace waggle

@@ -87,6 +87,7 @@ struct SwarmRow {
   // The row only keeps revisions and tokens from being reused. Storing it drops the receipts.
   bool deleted = false;
   std::vector<HeadSample> head_samples = {};  // oldest first; see coordinator/services/retention.h
+  Revision public_through = {};  // the last head at which everybody could read every key
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records
@@ -142,7 +143,7 @@ struct WriterRow {
   std::int64_t used_wall_millis = 0;
   bool gone = false;                       // delete the row and its outcomes
   std::vector<RefusedWrite> refused = {};  // oldest first
-  bool retired = false;  // its agent has all results; kept in case a copy of the outbox returns
+  bool retired = false;   // its agent has all results; kept in case a copy of the outbox returns
   Seq last_refused = {};  // all later writes have committed or were parked
   friend bool operator==(const WriterRow&, const WriterRow&) = default;
 };

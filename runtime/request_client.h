@@ -133,7 +133,8 @@ class RequestClient {
   [[nodiscard]] Result<Delta> delta(const Cursor& since, const std::string& prefix,
                                     bool or_snapshot, std::int64_t timeout_millis);
   // EPOCH@REV, a short prefix of the epoch, @REV or REV of the present epoch.
-  [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text) const;
+  // A cursor that `resumes` a copy gets an unknown epoch if it predates the access rules.
+  [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text, bool resumes = false) const;
   // Errors: kStale for a state that this client has not heard of.
   [[nodiscard]] Status check_known(const Cursor& cursor) const;
   // Sends the packet that `make` builds for the next sequence number. Returns the reply's payload.

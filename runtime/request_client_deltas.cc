@@ -99,7 +99,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   return delta;
 }
 
-Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
+Result<Cursor> RequestClient::parse_cursor(const std::string& text, bool resumes) const {
   const Welcome& welcome = parts_->talk.welcome();
   const std::size_t at = text.find('@');
   const std::string epoch = at == std::string::npos ? std::string() : text.substr(0, at);
@@ -133,6 +133,7 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text) const {
   if (found.size() > 1) return refuse("the epoch prefix is ambiguous");
   if (found.size() == 1) {
     cursor.epoch = found.front();
+    if (resumes) cursor = bind_if_older_than_rules(cursor, welcome);
   } else if (epoch.size() == 16) {
     // Otherwise it is of another coordinator, a lost history or other rules, and gets a reset.
     cursor = unbind_from_rules({Epoch(parse_hex_id(epoch).value_or(0)), cursor.revision}, welcome);

@@ -49,7 +49,7 @@ class Tail {
     reader_ = (*client)->welcome();
     std::optional<Cursor> since;
     if (!line_.follow.cursor.empty()) {
-      const auto cursor = (*client)->parse_cursor(line_.follow.cursor);
+      const auto cursor = (*client)->parse_cursor(line_.follow.cursor, /*resumes=*/true);
       if (!cursor) return fail_usage("--from: " + cursor.error().text, line_.json);
       since = *cursor;
     }

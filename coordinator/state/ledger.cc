@@ -303,6 +303,11 @@ void Ledger::set_channel(const std::string& channel) {
   if (std::exchange(state_.row().channel, channel) != channel) row_dirty_ = true;
 }
 
+void Ledger::mark_public() {
+  if (std::exchange(state_.row().public_through, head()) != head() && step_.writable())
+    row_dirty_ = true;
+}
+
 void Ledger::mark_deleted() {
   state_.row().deleted = true;
   state_.row().channel.clear();

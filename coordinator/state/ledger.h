@@ -117,6 +117,8 @@ class Ledger {
   [[nodiscard]] std::vector<HeadSample>& head_samples() { return state_.row().head_samples; }
   // Marks the row as that of a deleted swarm. The state must have been cleared.
   void mark_deleted();
+  // Records that everybody may read every key at the current head.
+  void mark_public();
   void mark_dirty() { row_dirty_ = true; }
 
   // Outcomes at the current head.

@@ -144,7 +144,7 @@ void observe_changes(Observed& observed, const RequestClient::Delta& delta,
 
 Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
-  const auto since = executor.client().parse_cursor(arguments.text("since"));
+  const auto since = executor.client().parse_cursor(arguments.text("since"), /*resumes=*/true);
   if (!since) return std::unexpected(since.error());
   const auto delta =
       executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),

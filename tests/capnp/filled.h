@@ -25,7 +25,7 @@ inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
 inline constexpr int kFields<Hello> = 11;
 template <>
-inline constexpr int kFields<Welcome> = 18;
+inline constexpr int kFields<Welcome> = 19;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -197,7 +197,7 @@ inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 12;
+inline constexpr int kFields<SwarmRow> = 13;
 template <>
 inline constexpr int kFields<WriterRow> = 10;
 template <>

@@ -72,7 +72,8 @@ class ChangeStream {
     std::optional<std::uint64_t> view = take_view(id);
     // An id without a view was sent to a reader of every key. A plain `since` may be any cursor.
     if (!view && !last_event_id.empty()) view = 0;
-    const Result<Cursor> since = owes_synced_ ? (*client)->parse_cursor(id) : head;
+    const Result<Cursor> since =
+        owes_synced_ ? (*client)->parse_cursor(id, /*resumes=*/!view) : head;
     if (!since) return std::unexpected(since.error());
     reader_.cursor = *since;
     reader_.view = view && since->revision ? *view : (*client)->welcome().view;

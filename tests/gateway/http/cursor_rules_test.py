@@ -90,5 +90,32 @@ class CursorRules(HttpCase):
                          [("reset", None), ("change", "b"), ("cursor", None)])
 
 
+class FirstRules(HttpCase):
+    def test_a_cursor_from_before_the_first_rules_starts_over(self) -> None:
+        self.serve_http("--data", "store")
+        for key in "ab":
+            self.put(key)
+        cursor = self.call("/v1/changes", {"since": 0})["to"]
+        self.server.signal(signal.SIGTERM)
+        self.server.wait()
+        (self.directory / "rules.toml").write_text(RULES % "a")
+        self.serve_http("--data", "store", "--access-rules", "rules.toml")
+
+        self.call("/v1/changes", {"since": cursor}, status=410)
+        delta = self.json("delta", "--since", cursor, "--or-snapshot")
+        self.assertEqual((delta["snapshot"], [one["key"] for one in delta["changes"]]),
+                         (True, ["a"]))
+        self.assertEqual(self.json("delta", "--since", delta["to"])["changes"], [])
+        self.assertIn('"reset"', self.out("tail", "--json", "--from", cursor, "--count", "1"))
+        self.assertEqual(self.call("/v1/get", {"key": "a", "at": cursor})["value"], "x")
+
+        boss = self.attached_agent("boss")
+        self.assertEqual(boss.ask(op="changes", since=cursor)["result"]["changes"], [])
+        boss.send({"op": "put", "key": "a", "value": "new"})
+        boss.wait_for("settled")
+        listed = self.call("/v1/list")["cursor"]
+        self.assertEqual(self.call("/v1/changes", {"since": listed})["changes"], [])
+
+
 if __name__ == "__main__":
     program.main()
