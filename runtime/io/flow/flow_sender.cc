@@ -39,11 +39,11 @@ Outgoing classify(const Message& message, Frame frame) {
   const auto* claim = get_if<ClaimRequest>(&message);
   if (holds_alternative<AgentHeartbeat>(message) || (claim != nullptr && !claim->checkpoint))
     return {std::move(frame), Lane::kControl};
+  if (holds_alternative<Submit>(message)) return {std::move(frame), Lane::kOrdered, 0, true};
   const bool small = frame.size() <= kControlBytesMax;
   // These are numbered, so one that overtakes another is sent in vain.
   const bool numbered =
-      is_one_of<Submit, SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(
-          message);
+      is_one_of<SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(message);
   if (small) return {std::move(frame), numbered ? Lane::kOrdered : Lane::kControl};
   // A grant is repeated until the replica has caught up, so it must not go before the chunks.
   const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult, ClaimResult>(message);
@@ -68,6 +68,12 @@ bool FlowSender::is_repeat(const Outgoing& message) const {
                                 : other.frame.bytes() == message.frame.bytes();
   };
   const std::list<Queued>& lane = lanes_[std::to_underlying(message.lane)];
+  if (message.sequenced) {
+    if (!lane.empty()) return is_same(lane.back().message);
+    for (const Mark& mark : marks_ | std::views::reverse)
+      if (mark.completed.sequenced) return is_same(mark.completed);
+    return false;
+  }
   return std::ranges::any_of(lane | std::views::take(kRepeatsLookedFor), is_same,
                              &Queued::message) ||
          std::ranges::any_of(marks_, is_same, &Mark::completed);

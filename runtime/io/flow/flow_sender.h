@@ -29,6 +29,7 @@ struct Outgoing {
   Frame frame;
   Lane lane = Lane::kOrdered;
   std::uint64_t subject = 0;  // if not 0, another message with it would only repeat this one
+  bool sequenced = false;     // an earlier copy is in vain if it arrives before its predecessor
 };
 // `frame` is the encoded message.
 [[nodiscard]] Outgoing classify(const Message& message, Frame frame);

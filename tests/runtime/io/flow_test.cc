@@ -146,6 +146,18 @@ BOOST_AUTO_TEST_CASE(a_repeat_is_dropped_until_the_first_has_arrived) {
   BOOST_TEST(wire.sides[1].received.size() == 2U);
 }
 
+BOOST_AUTO_TEST_CASE(writes_that_are_sent_again_after_a_gap_all_follow_the_missing_one) {
+  Wire wire(8'000, 600);
+  for (const char batch : {'2', '3', '3', '1', '2', '3'}) {
+    wire.sides[0].flow.sender.push({Frame(std::string(20'000, batch)), Lane::kOrdered, 0, true});
+    wire.step();
+  }
+  wire.until_received(6, 30'000);
+  std::string order;
+  for (const std::string& batch : wire.sides[1].received) order += batch.front();
+  BOOST_TEST(order == "23123");
+}
+
 BOOST_AUTO_TEST_CASE(a_cut_message_resumes_although_its_header_has_changed) {
   Prng random(2);
   for (const std::string& value : {noise(random, 1'000'000), std::string(1'000'000, 'x')}) {
