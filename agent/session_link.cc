@@ -404,6 +404,12 @@ bool SessionLink::handle(const HeartbeatAck& ack) {
   // During a slow transfer, broadcasts are late rather than lost.
   if (acks_behind_ < 2 || step_.after_transfers({}) > step_.now()) return true;
   step_.count("broadcast_legs_lost");
+  // One large update may be crossing a slow link, where a new session would take long.
+  if (on_channel_ && supports(kFeatureSlowLinks)) {
+    acks_behind_ = 0;
+    leave_channel();
+    return true;
+  }
   rejoin(Code::kUnavailable, "broadcasts stopped arriving");
   return false;
 }

@@ -673,7 +673,7 @@ BOOST_AUTO_TEST_CASE(an_absurd_heartbeat_interval_does_no_harm) {
   BOOST_TEST((bench.up<Hello>() == nullptr));
 }
 
-BOOST_AUTO_TEST_CASE(two_acks_with_the_broadcast_leg_behind_make_the_agent_join_anew) {
+BOOST_AUTO_TEST_CASE(an_agent_that_misses_broadcasts_asks_for_the_relay_and_then_rejoins) {
   Bench bench;
   bench.attach();
   const auto ack = [&](std::uint64_t number, std::uint64_t broadcast) {
@@ -690,6 +690,12 @@ BOOST_AUTO_TEST_CASE(two_acks_with_the_broadcast_leg_behind_make_the_agent_join_
   BOOST_TEST((bench.core.link() == Link::kAttached));
   ack(5, 50);
   BOOST_TEST(bench.counter("broadcast_legs_lost") == 1u);
+  BOOST_TEST(bench.sent<LeaveChannel>());
+  BOOST_TEST((bench.up<RelayRequest>() != nullptr && bench.up<Hello>() == nullptr));
+  // The relay brings nothing either.
+  ack(6, 50);
+  BOOST_TEST((bench.core.link() == Link::kAttached));
+  ack(7, 50);
   BOOST_TEST((bench.core.link() == Link::kLost));
   BOOST_TEST(bench.sent<LeaveChannel>());
   BOOST_REQUIRE(bench.up<Hello>() != nullptr);
@@ -707,7 +713,7 @@ BOOST_AUTO_TEST_CASE(two_acks_with_the_broadcast_leg_behind_make_the_agent_join_
   // The new leg begins without the debts of the old one.
   bench.receive(HeartbeatAck{SessionId(2), 1, Revision(5), BroadcastNo(50)});
   bench.receive(HeartbeatAck{SessionId(2), 2, Revision(5), BroadcastNo(50)});
-  BOOST_TEST(bench.counter("broadcast_legs_lost") == 1u);
+  BOOST_TEST(bench.counter("broadcast_legs_lost") == 2u);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
