@@ -25,6 +25,10 @@ constexpr std::size_t kAcknowledgedKept = 1'024;
 constexpr std::size_t kUnstoredWritesMax = 1'024;
 // Bounds the bytes in flight. One write may always be sent.
 constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
+// A batch commits only once all of it has arrived, and then a full replica downloads it again. On a
+// slow link, small batches let that overlap with the upload of the next ones.
+constexpr std::size_t kBatchBytes = std::size_t{32} << 10;
+static_assert(kBatchBytes <= limits::kSubmitBytes);
 constexpr std::uint64_t kWindowAfterRefusal = 4;
 static_assert(8 * kWindowBytes < limits::kPeerInboxBytes, "resent windows must fit too");
 
@@ -126,7 +130,7 @@ void Submitter::submit() {
   // Only the first batch is repeated, because a slow link may still be carrying the rest. If more
   // was lost, the coordinator reports a gap.
   if (std::exchange(timed_out_, false) && sent_ > before) {
-    const std::vector<Pending*> batch = outbox_.to_send(before, in_flight(), limits::kSubmitBytes);
+    const std::vector<Pending*> batch = outbox_.to_send(before, in_flight(), kBatchBytes);
     send_batch(batch, SendOrder::kIfIdle);
     if (!batch.empty()) probe_after_ = outbox_.place_of(*batch.back());
   } else if (probe_after_ && before >= *probe_after_) {
@@ -136,8 +140,7 @@ void Submitter::submit() {
   // A small outbox cannot fill the window, so its bytes are not added up.
   std::size_t bytes = outbox_.bytes() < kWindowBytes ? 0 : outbox_.bytes_between(before, sent_);
   while (bytes < kWindowBytes && in_flight() < window_) {
-    const std::vector<Pending*> batch =
-        outbox_.to_send(sent_, window_ - in_flight(), limits::kSubmitBytes);
+    const std::vector<Pending*> batch = outbox_.to_send(sent_, window_ - in_flight(), kBatchBytes);
     if (batch.empty()) break;
     for (const Pending* pending : batch) bytes += pending->bytes;
     send_batch(batch);
