@@ -48,10 +48,9 @@ Outbox restore_outbox(Step& step, const AgentState& stored) {
   return outbox;
 }
 
-std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const Outbox& outbox,
-                                        const AgentState& stored) {
+std::unique_ptr<Follower> make_follower(const Follower::Parts& parts, const AgentState& stored) {
   const HeldState held{stored.cursor, stored.view, stored.scope, stored.level};
-  if (parts.step.options().interval) return make_interval_follower(parts, held, outbox);
+  if (parts.step.options().interval) return make_interval_follower(parts, held);
   if (parts.step.options().partial) return std::make_unique<PartialFollower>(parts, held);
   return std::make_unique<FullFollower>(parts, held);
 }
@@ -105,7 +104,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       outbox(restore_outbox(step, stored)),
       ephemeral_keys(Writer{step.options().agent, step.process(), {}}),
       link(step, replica, outbox, stored.identity.token),
-      follower(make_follower({step, link, replica, ephemeral_keys}, outbox, stored)),
+      follower(make_follower({step, link, replica, ephemeral_keys, outbox}, stored)),
       replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
       received(step, link, *follower, view),

@@ -129,6 +129,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   chunk.complete = scan.complete;
   if (request.measure && !scan.complete) chunk.remaining = state.bytes_since(scan.to, visible);
   chunk.changes = std::move(scan.changes);
+  if (request.holds && !request.base) omit_own_values(session, chunk.changes);
   step_.choose_packing(chunk.changes);
   if (chunk.complete) {
     chunk.applied = swarm->ledger.writers().through(session.agent);

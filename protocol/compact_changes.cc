@@ -79,7 +79,7 @@ void read_compact_value(ByteReader& in, Record& record) {
 bool is_bare(const Record& record) {
   // Stops compiling when Record gains a field, which the short encodings would otherwise lose.
   const auto& [value, version, time, hlc, writer, metadata, content, receipt, receipts, ephemeral,
-               choice, signature, merge_state, prepared, others_until] = record;
+               as_put, choice, signature, merge_state, prepared, others_until] = record;
   const auto words = std::bit_cast<std::array<std::uint64_t, 4>>(receipt);  // avoids a memcmp call
   return metadata.empty() && (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 &&
          !ephemeral && !choice && !signature && !merge_state;

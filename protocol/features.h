@@ -46,7 +46,8 @@ inline constexpr std::uint64_t kFeatureIncompleteAnswers = std::uint64_t{1} << 5
 inline constexpr std::uint64_t kFeatureBases = std::uint64_t{1} << 54;  // Entry::base
 // Only in a Hello, and not part of kFeatures: the agent's outbox is in a data directory.
 inline constexpr std::uint64_t kFeatureStoredOutbox = std::uint64_t{1} << 55;
-// Flow control (runtime/io/flow/), compact chunks with values of any size, and resumed batches.
+// Flow control (runtime/io/flow/), compact chunks with values of any size, resumed batches, and
+// changes that leave out the reader's own values.
 inline constexpr std::uint64_t kFeatureSlowLinks = std::uint64_t{1} << 56;
 // Set operations without elements, and edits that change nothing.
 inline constexpr std::uint64_t kFeatureEmptyWrites = std::uint64_t{1} << 57;

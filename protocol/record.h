@@ -54,6 +54,9 @@ struct Record {
   // Of an ephemeral key: never on disk, and `version` counts the ephemeral changes of its
   // coordinator's start, not commits.
   bool ephemeral = false;
+  // The value is exactly what `writer` has put. Only the coordinator has it, and not on disk, so
+  // operator== ignores it.
+  bool as_put = false;
   std::shared_ptr<const Choice> choice = {};  // null: the commit chose between nothing
   // Of a register as its writer put it; null: it did not sign, or what stands was made of several.
   std::shared_ptr<const Signature> signature = {};
@@ -80,7 +83,8 @@ using RecordPtr = std::shared_ptr<const Record>;
 [[nodiscard]] std::optional<std::string> delta_between(const Record& from, const Record& to,
                                                        Packing packing = Packing::kAuto);
 
-// How a value came from the one of version `from`: crdt/value_delta.h.
+// How a value came from the one of version `from`: crdt/value_delta.h. From version 0 it has no
+// bytes, and stands for the value of the reader's own put, which is still in its outbox.
 struct Delta {
   Revision from;
   std::string bytes;

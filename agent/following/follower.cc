@@ -21,6 +21,7 @@ Follower::Follower(const Parts& parts, std::uint64_t stored_view)
       link_(parts.link),
       replica_(parts.replica),
       ephemeral_(parts.ephemeral),
+      outbox_(parts.outbox),
       held_view_(stored_view) {}
 
 void Follower::catch_up(RequestId request) {

@@ -15,6 +15,7 @@
 #include "agent/following/replica.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
+#include "agent/writing/outbox.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
@@ -36,6 +37,7 @@ class Follower : public Component {
     SessionLink& link;
     Replica& replica;
     EphemeralCopy& ephemeral;
+    const Outbox& outbox;
   };
   // When the outbox may be sent.
   enum class Sending : std::uint8_t { kAsWritten, kNow, kNotYet };
@@ -148,6 +150,7 @@ class Follower : public Component {
   SessionLink& link_;
   Replica& replica_;
   EphemeralCopy& ephemeral_;
+  const Outbox& outbox_;
 
  private:
   std::uint64_t held_view_;  // see Welcome::view

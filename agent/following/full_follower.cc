@@ -32,6 +32,22 @@ bool ends_at(Revision to, const std::vector<Change>& changes) {
   return std::ranges::all_of(changes, [&](const Change& one) { return one.record->version <= to; });
 }
 
+// As completed(), but also for a value that the agent has put itself.
+Result<Change> with_value(const Change& change, const Record* held, const Outbox& outbox) {
+  if (!change.delta || change.delta->from) return completed(change, held);
+  const Writer& writer = change.record->writer;
+  const Pending* const write = outbox.find(writer.incarnation, writer.seq);
+  if (write == nullptr) return failed(Code::kStale, "the write is no longer in the outbox");
+  for (const Entry& entry : write->mutation.entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put == nullptr || entry.key != change.key) continue;
+    auto whole = std::make_shared<Record>(*change.record);
+    whole->value = Register{put->content, put->bytes};
+    if (content_hash(*whole->value) == whole->content) return Change{change.key, std::move(whole)};
+  }
+  return failed(Code::kStale, "the write has committed another value");
+}
+
 }  // namespace
 
 FullFollower::FullFollower(const Parts& parts, const HeldState& stored)
@@ -142,7 +158,7 @@ bool FullFollower::apply_update(const StateUpdate& update) {
       change.changes.push_back(one);
       continue;
     }
-    Result<Change> whole = completed(one, replica_.find(one.key).get());
+    Result<Change> whole = with_value(one, replica_.find(one.key).get(), outbox_);
     if (!whole) {
       on_missing_base(whole.error());
       return false;
@@ -339,7 +355,7 @@ bool FullFollower::stage(const DeltaChunk& chunk) {
   std::vector<Change> whole;
   whole.reserve(chunk.changes.size());
   for (const Change& change : chunk.changes) {
-    Result<Change> one = completed(change, staged_or_held(change.key).get());
+    Result<Change> one = with_value(change, staged_or_held(change.key).get(), outbox_);
     if (!one) {
       on_missing_base(one.error());
       return false;

@@ -17,8 +17,8 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
  public:
   using Sending = Follower::Sending;
 
-  IntervalFollower(const Follower::Parts& parts, const HeldState& stored, const Outbox& outbox)
-      : Kind(parts, stored), outbox_(outbox), schedule_(*parts.step.options().interval) {
+  IntervalFollower(const Follower::Parts& parts, const HeldState& stored)
+      : Kind(parts, stored), schedule_(*parts.step.options().interval) {
     step_.add_filter(*this);
   }
 
@@ -48,6 +48,7 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
 
  private:
   using Kind::link_;
+  using Kind::outbox_;
   using Kind::step_;
 
   // Returns false if there was nothing to do.
@@ -84,7 +85,6 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
     return true;
   }
 
-  const Outbox& outbox_;
   IntervalSchedule schedule_;
   bool push_begun_ = false;
 };
@@ -92,10 +92,10 @@ class IntervalFollower final : public Kind, private DeliveryFilter {
 }  // namespace
 
 std::unique_ptr<Follower> make_interval_follower(const Follower::Parts& parts,
-                                                 const HeldState& stored, const Outbox& outbox) {
+                                                 const HeldState& stored) {
   if (parts.step.options().partial)
-    return std::make_unique<IntervalFollower<PartialFollower>>(parts, stored, outbox);
-  return std::make_unique<IntervalFollower<FullFollower>>(parts, stored, outbox);
+    return std::make_unique<IntervalFollower<PartialFollower>>(parts, stored);
+  return std::make_unique<IntervalFollower<FullFollower>>(parts, stored);
 }
 
 }  // namespace waggle::agent_core

@@ -6,12 +6,10 @@
 #include <memory>
 
 #include "agent/following/follower.h"
-#include "agent/writing/outbox.h"
 
 namespace waggle::agent_core {
 
 [[nodiscard]] std::unique_ptr<Follower> make_interval_follower(const Follower::Parts& parts,
-                                                               const HeldState& stored,
-                                                               const Outbox& outbox);
+                                                               const HeldState& stored);
 
 }  // namespace waggle::agent_core

@@ -13,6 +13,7 @@
 #include "coordinator/state/signed_record.h"
 #include "protocol/actor.h"
 #include "protocol/counter_shares.h"
+#include "protocol/keyspace.h"
 #include "protocol/revision_bump.h"
 #include "protocol/shape.h"
 #include "resolver/apply.h"
@@ -368,6 +369,9 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
   }
   note_other_writers(item.current.get(), item.verdict, author, *record);
+  record->as_put = std::holds_alternative<PutOp>(item.entry->op) && !item.verdict.merged &&
+                   register_in(record.get()) != nullptr &&
+                   keyspace_of(item.entry->key.value()) == nullptr;
   if (item.verdict.rule.empty()) return record;
   if (item.current && !author.wrote(item.current->writer))
     record->choice = choice_over(item.current.get(), item.verdict.rule);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string_view>
 #include <unordered_map>
 
@@ -15,6 +16,7 @@ namespace waggle::coord {
 namespace {
 
 constexpr Millis kResubscribeDelay{250};
+constexpr std::size_t kLongFormBytes = 256;  // that a change takes beyond the compact form
 
 // The net changes of consecutive commits, which must outlive this object.
 class NetChanges {
@@ -91,6 +93,26 @@ std::vector<Applied> applied_in(std::span<const Commit> commits) {
 
 }  // namespace
 
+void omit_own_values(const Session& member, std::vector<Change>& changes) {
+  if (member.role != Role::kMember || (member.features & kFeatureSlowLinks) == 0) return;
+  const auto is_own = [&](const Change& change) {
+    const Writer& by = change.record->writer;
+    return change.record->as_put && by.agent == member.agent &&
+           (by.incarnation == member.process ||
+            std::ranges::count(member.resumed, by.incarnation) > 0);
+  };
+  std::size_t saved = 0;
+  for (const Change& change : changes)
+    if (is_own(change)) saved += size_of(*change.record->value);
+  if (saved < changes.size() * kLongFormBytes) return;
+  for (Change& change : changes) {
+    if (!is_own(change)) continue;
+    auto header = std::make_shared<Record>(*change.record);
+    header->value.reset();
+    change = {change.key, std::move(header), {}, std::make_shared<const Delta>()};
+  }
+}
+
 Publisher::Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter)
     : step_(step), ledger_(ledger), filter_(filter) {
   ledger_.set_audience([this] { return !relay_all_.empty() || has_followers(); });
@@ -124,7 +146,18 @@ void Publisher::on_session_ended(const Session& ended, const Session* /*successo
 
 void Publisher::send_to_all(const MessagePtr& message) {
   step_.emit(Broadcast{ledger_.id(), message});
-  for (const auto& [session, peer] : relay_all_) step_.send(peer, message);
+  const auto* update = get_if<StateUpdate>(message.get());
+  for (const auto& [id, peer] : relay_all_) {
+    const Session* const session = update != nullptr ? step_.sessions().by_id(id) : nullptr;
+    if (session == nullptr ||
+        std::ranges::count(update->applied, session->agent, &Applied::agent) == 0) {
+      step_.send(peer, message);
+      continue;
+    }
+    StateUpdate for_writer = *update;
+    omit_own_values(*session, for_writer.changes);
+    step_.send(peer, make_message(std::move(for_writer)));
+  }
   if (!holds_alternative<StateRequest>(*message)) return;
   for (const auto& [session, peer] : relay_rounds_) step_.send(peer, message);
 }

@@ -17,6 +17,10 @@
 
 namespace waggle::coord {
 
+// Leaves out the values that the member has put itself, if that saves bytes; see Delta. Otherwise
+// it would download all that it uploads. REQUIRES: they are newer than its replica.
+void omit_own_values(const Session& member, std::vector<Change>& changes);
+
 class Publisher final : public SwarmService {
  public:
   Publisher(StepContext& step, Ledger& ledger, const ReadFilter& filter);

@@ -155,6 +155,31 @@ BOOST_AUTO_TEST_CASE(a_delta_in_a_pull_that_does_not_fit_begins_the_pull_again_w
   }
 }
 
+BOOST_AUTO_TEST_CASE(an_own_value_comes_from_the_outbox_unless_another_was_committed) {
+  for (const char committed : {'a', 'b'}) {
+    BoundsBench bench;
+    bench.attach(1, {{Key("k"), held(1, 'z')}});
+    bench.write(1, PutOp{ContentType::kText, large('a')}, "k");
+    const Mutation own = bench.core.outbox().first_unanswered()->mutation;
+    bench.hear(BoundsBench::update(2, 2, {}));
+    let_it_pull(bench);
+    auto header = std::make_shared<Record>(*held(2, committed));
+    header->value.reset();
+    header->writer = {BoundsBench::options().agent, own.incarnation, own.seq};
+    DeltaChunk chunk = bench.chunk(1, 2, true);
+    chunk.changes = {{Key("k"), std::move(header), {}, std::make_shared<const Delta>()}};
+    bench.receive(std::move(chunk));
+    if (committed == 'a') {
+      BOOST_TEST(register_of(bench.core.replica().find(Key("k")).get())->bytes == large('a'));
+    } else {
+      BOOST_TEST(bench.cursor() == 1u);
+      const auto* again = bench.up<DeltaRequest>();
+      BOOST_REQUIRE(again != nullptr);
+      BOOST_TEST((again->cursor.revision == Revision(1) && !again->holds));
+    }
+  }
+}
+
 // A chunk is staged: the next one may come as a delta to it.
 BOOST_AUTO_TEST_CASE(a_later_chunk_of_a_snapshot_may_be_a_delta_to_an_earlier_one) {
   BoundsBench bench;

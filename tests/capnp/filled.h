@@ -159,7 +159,7 @@ inline constexpr int kFields<Writer> = 3;
 template <>
 inline constexpr int kFields<Dot> = 3;
 template <>
-inline constexpr int kFields<Record> = 15;
+inline constexpr int kFields<Record> = 16;
 template <>
 inline constexpr int kFields<Change> = 0;
 template <>
@@ -592,7 +592,7 @@ class Filler {
   static void repair(SyncRequest& request) { request.all = false; }
   static void repair(WriterRow& row) { row.gone = false; }
   static void repair(Record& record) {
-    record.ephemeral = false;
+    record.ephemeral = record.as_put = false;
     record.others_until = Record().others_until;
   }
   void repair(EphemeralUpdate& update) { make_ephemeral(update.changes); }

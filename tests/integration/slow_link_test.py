@@ -81,6 +81,20 @@ class Steady(SlowLink):
         self.assertLess(self.link.passed, 1.15 * SIZE)
         self.assert_never_lost(robot)
 
+    def test_a_full_replica_does_not_download_its_own_writes(self):
+        self.link.delay = 0.15
+        robot = self.robot()
+        self.until(lambda: self.json("status", "--counters")["counters"].get("sessions_relayed"),
+                   "the agent asks for the relay")
+        records = [record(f"scan/{n}", SIZE // 6) for n in range(6)]
+        robot.send(*({"op": "put", **one} for one in records))
+        for _ in records:
+            self.assertTrue(robot.wait_for("settled")["ok"])
+        robot.ask(op="delta")
+        self.assertLess(self.link.passed, 1.25 * SIZE)
+        for one in records:
+            self.assert_holds(robot, one)
+
     def test_an_answer_does_not_overtake_a_write_of_its_key(self):
         robot = self.robot("--partial")
         robot.wait_for("caught_up")
