@@ -21,6 +21,11 @@ export class SlowLink {
     return link;
   }
 
+  /** Refuses new connections. */
+  close() {
+    return once(this.#server.close(), "close");
+  }
+
   /** Ends the connections that are open now. */
   cut() {
     for (const socket of this.#sockets) socket.destroy();

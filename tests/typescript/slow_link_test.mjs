@@ -75,6 +75,26 @@ describe("on a slow link", { concurrency: true }, () => {
     assertSentOnce(link.up);
   });
 
+  slowScenario("an upload starts again after a restart has lost its parts", async (given) => {
+    const { swarm, link, slow } = given;
+    link.port = new URL(swarm.url).port; // which outlasts the restart
+    const value = "x".repeat(3 * RATE);
+    const written = swarm.client(slow).put("large", value);
+    await until(() => link.up.bytes > 1.5 * RATE);
+    await swarm.restart();
+    await written;
+    assert.equal(await swarm.client().get("large"), value);
+  });
+
+  slowScenario("a slow server is kept while the other addresses refuse", async (given) => {
+    given.link.delay = 1_500;
+    const down = await SlowLink.open(given.swarm.directUrl, RATE, 0);
+    await down.close();
+    const client = given.swarm.client({ ...given.slow, url: [given.link.url, down.url] });
+    await client.put("plan", "north");
+    assert.equal(await given.direct.get("plan"), "north");
+  });
+
   slowScenario("a client's listing arrives", async ({ swarm, link, direct, slow }) => {
     await direct.put("large", LARGE);
     assert.deepEqual(await swarm.client(slow).getAll(), { large: LARGE });

@@ -86,8 +86,8 @@ export class Servers {
       await pause(this.silenceMax - this.patience, scope.signal);
       if (scope.signal.aborted) return false;
       const others = this.all.filter((one) => one !== server);
-      await Promise.any(others.map((one) => ask(one, LONGEST_PROBE_INTERVAL))).catch(ignore);
-      return server.heardAt < start;
+      const answer = Promise.any(others.map((one) => ask(one, LONGEST_PROBE_INTERVAL)));
+      return (await answer.then(Boolean, () => false)) && server.heardAt < start;
     };
     const isSilent = await Promise.race([ask(server).then(ignore, ignore), isOvertaken()]);
     scope.abort(null);
