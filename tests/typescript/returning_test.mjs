@@ -1,9 +1,10 @@
 // Programs that come back: after a crash, a deletion, or the answers of a proxy.
 
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { PATIENCE, scenario, until, withProgram } from "./fixture.mjs";
+import { PATIENCE, scenario, take, until, withProgram } from "./fixture.mjs";
 
 const PROXY_ANSWERS = [
   [404, "<h1>Not Found</h1>"],
@@ -52,6 +53,24 @@ await scenario("an agent ends when its swarm is deleted", async (swarm) => {
   assert.match(swarm.errors.pop().message, /was deleted/);
   await assert.rejects(ada.get("plan"), waggle.Stale);
   await assert.rejects(client.listRecords(), waggle.NotFound);
+});
+
+await scenario("an agent reports its lost writes after a restore to a deletion", async (swarm) => {
+  const [file, store] = [`${swarm.directory}/saved`, `${swarm.directory}/store`];
+  const client = swarm.client();
+  await client.put("plan", "north");
+  await client.swarmDelete({ yes: true, force: true });
+  swarm.run("snapshot", "save", file, "--store", store);
+  const ada = await swarm.agent("ada");
+  const losses = ada.events("writes_lost");
+  const { revision } = await ada.put("plan", "south");
+  await swarm.kill();
+  rmSync(store, { recursive: true });
+  swarm.run("snapshot", "restore", file, "--store", store);
+  await swarm.serve();
+  const [{ writes }] = await take(losses, 1);
+  assert.deepEqual([writes.length, writes[0].revision], [1, revision]);
+  assert.equal(await ada.get("plan"), undefined);
 });
 
 await scenario("a wrong address is an error, and never an absent key", async (swarm) => {
