@@ -1,5 +1,9 @@
 // Writing, updates and catch-up.
 
+#include <algorithm>
+#include <map>
+#include <optional>
+
 #include "base/limits.h"
 #include "capnp/codec.h"
 #include "capnp/messages.h"
@@ -163,15 +167,26 @@ DeltaRequest read(wire::DeltaRequest::Reader from) {
 
 namespace {
 
-bool prefers_compact(const DeltaChunk& chunk) {
+// Writes them in the compact form, unless a delta or compression shortens a large value.
+void write_changes(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   constexpr std::size_t kSmallValueBytes = 256;
-  return chunk.compact && std::ranges::all_of(chunk.changes, [&](const Change& change) {
-           // An embedding gains nothing from the deltas and compression of the long form.
-           return !change.record || !change.record->value ||
-                  size_of(*change.record->value) < kSmallValueBytes ||
-                  tree::is_field(change.key, tree::Field::kVector) ||
-                  (chunk.compact_large && travels_whole(change));
-         });
+  std::map<const Change*, std::optional<Body>> tried;
+  const auto fits_compact = [&](const Change& change) {
+    // An embedding gains nothing from the deltas and compression of the long form.
+    return !change.record || !change.record->value ||
+           size_of(*change.record->value) < kSmallValueBytes ||
+           tree::is_field(change.key, tree::Field::kVector) ||
+           (from.compact_large && !(tried[&change] = small_body(change)));
+  };
+  if (from.compact && std::ranges::all_of(from.changes, fits_compact))
+    if (const auto compact = encode_compact(from.changes))
+      return to.setCompactChanges(data_of(*compact));
+  if (from.changes.empty()) return;
+  auto list = to.initChanges(static_cast<unsigned>(from.changes.size()));
+  for (unsigned at = 0; const Change& change : from.changes) {
+    const auto known = tried.find(&change);
+    known == tried.end() ? write(list[at++], change) : write(list[at++], change, known->second);
+  }
 }
 
 }  // namespace
@@ -187,10 +202,7 @@ void write(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   to.setComplete(from.complete);
   to.setReset(from.reset);
   write_text(to, from.text);
-  if (const auto compact = prefers_compact(from) ? encode_compact(from.changes) : std::nullopt)
-    to.setCompactChanges(data_of(*compact));
-  else
-    write_list(from.changes, [&](unsigned size) { return to.initChanges(size); }, write);
+  write_changes(to, from);
   write_list(from.applied, [&](unsigned size) { return to.initApplied(size); }, write);
   to.setCompact(from.compact);
   to.setCompactLarge(from.compact_large);

@@ -399,21 +399,6 @@ Record read_durable(wire::Record::Reader from) {
   return record;
 }
 
-namespace {
-
-// DO NOT CHANGE the numbers.
-enum class DeltaForm : std::uint8_t {
-  kDelta = 1,   // crdt/value_delta.h, against the value of version `from`
-  kPacked = 2,  // a register's content type and its packed bytes (base/packing.h); `from` is 0
-};
-
-struct Body {
-  DeltaForm form = DeltaForm::kDelta;
-  Revision from;
-  std::string bytes;
-};
-
-// A delta to what the reader holds, or packed bytes, where that is smaller. Nothing: as it is.
 std::optional<Body> small_body(const Change& change) {
   const Record& record = *change.record;
   if (change.delta) return Body{DeltaForm::kDelta, change.delta->from, change.delta->bytes};
@@ -426,6 +411,8 @@ std::optional<Body> small_body(const Change& change) {
     return Body{DeltaForm::kPacked, {}, *std::move(bytes)};
   return std::nullopt;
 }
+
+namespace {
 
 // `value`: with it, or without where it travels another way.
 void write_record(wire::Record::Builder to, const Record& record, bool value) {
@@ -479,15 +466,15 @@ Change read_delta(Key key, wire::Change::Delta::Reader from) {
 
 }  // namespace
 
-bool travels_whole(const Change& change) {
-  return !small_body(change);
+void write(wire::Change::Builder to, const Change& change) {
+  write(to, change, change.record ? small_body(change) : std::nullopt);
 }
 
-void write(wire::Change::Builder to, const Change& change) {
+void write(wire::Change::Builder to, const Change& change, const std::optional<Body>& body) {
   to.setKey(text_of(change.key));
   if (!change.record) {
     to.setAbsent();
-  } else if (const std::optional<Body> body = small_body(change)) {
+  } else if (body) {
     auto group = to.initDelta();
     write_record(group.initHeader(), *change.record, false);
     group.setFrom(body->from.value());

@@ -270,8 +270,20 @@ void write(wire::Record::Builder to, const Record& record);
 // One that a commit made: no ephemeral one.
 [[nodiscard]] Record read_durable(wire::Record::Reader from);
 void write(wire::Change::Builder to, const Change& change);
-// True if neither a delta nor compression makes its value smaller. REQUIRES: it has a record.
-[[nodiscard]] bool travels_whole(const Change& change);
+// DO NOT CHANGE the numbers.
+enum class DeltaForm : std::uint8_t {
+  kDelta = 1,   // crdt/value_delta.h, against the value of version `from`
+  kPacked = 2,  // a register's content type and its packed bytes (base/packing.h); `from` is 0
+};
+struct Body {
+  DeltaForm form = DeltaForm::kDelta;
+  Revision from;
+  std::string bytes;
+};
+// A delta to what the reader holds, or packed bytes, if that is smaller. REQUIRES: it has a record.
+[[nodiscard]] std::optional<Body> small_body(const Change& change);
+// `body` is the change's small_body().
+void write(wire::Change::Builder to, const Change& change, const std::optional<Body>& body);
 // With `absent` a change without a record is accepted.
 enum class Absent : std::uint8_t { kRefused, kAccepted };
 [[nodiscard]] Change read(wire::Change::Reader from, Absent absent);
