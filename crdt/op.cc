@@ -88,6 +88,10 @@ const Op& op_at_path(const Op& op) {
   return field != nullptr ? field->op->op : op;
 }
 
+bool is_removal(const Op& op) {
+  return std::holds_alternative<DeleteOp>(op_at_path(op));
+}
+
 const std::vector<std::string>& field_path(const Op& op) {
   static const std::vector<std::string> none;
   const auto* field = std::get_if<FieldOp>(&op);

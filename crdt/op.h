@@ -146,6 +146,8 @@ struct NestedOp {
 [[nodiscard]] bool moves_positions(const Op& op);
 // The operation on the field, or `op` itself if it is not a FieldOp.
 [[nodiscard]] const Op& op_at_path(const Op& op);
+// The removal of a key or field.
+[[nodiscard]] bool is_removal(const Op& op);
 // Empty if `op` is not a FieldOp.
 [[nodiscard]] const std::vector<std::string>& field_path(const Op& op);
 // What it counts for against the limits of a request: its content, with 16 bytes more for each

@@ -23,7 +23,7 @@ constexpr std::size_t kOwnCommitsKept = 4'096;
 constexpr std::size_t kFieldsKept = 256;
 constexpr std::size_t kEarlierStatesKept = 4;  // of a key, for reads that overlap
 
-bool is_removal(const Op& op) {
+bool removes_a_part(const Op& op) {
   const Op& inner = op_at_path(op);
   return is_one_of<SetRemoveOp, FlagOp>(inner) ||
          (&inner != &op && std::holds_alternative<DeleteOp>(inner));
@@ -275,7 +275,7 @@ void ReceivedVersions::note_commit(const Entry& entry, Revision at, Received& re
     // An edit that has passed the check of its base shows that the value is still the same one.
     const bool confirms = is_edit(entry.op) && entry.base.counted_at;
     if (path.empty() && is_edit(entry.op) && (confirms || !state->units_at)) state->units_at = at;
-    const bool removes = std::holds_alternative<DeleteOp>(op_at_path(entry.op));
+    const bool removes = is_removal(entry.op);
     if (!state->units_at || !(removes || (confirms && !path.empty()))) continue;
     std::erase_if(state->field_units_at,
                   [&](const auto& field) { return is_within(field.first, path); });
@@ -443,7 +443,7 @@ Revision ReceivedVersions::counted_at(const Entry& entry) const {
   if (view_.outbox().has_removal(entry.key))
     for (const Pending* write : view_.outbox().hoped_for(entry.key))
       if (const Op& op = entry_of(*write, entry.key).op;
-          std::holds_alternative<DeleteOp>(op_at_path(op)) && is_within(path, field_path(op)))
+          is_removal(op) && is_within(path, field_path(op)))
         return {};
   const auto found = keys_.find(entry.key);
   if (found == keys_.end() || !found->second.read_as) {
@@ -492,7 +492,7 @@ bool ReceivedVersions::is_current(const Received& received, const Record* held) 
 
 // Such a removal cannot refer to the received version, so the application knows more than that.
 bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
-  if (!is_removal(entry.op)) return false;
+  if (!removes_a_part(entry.op)) return false;
   const RecordPtr collection = received.collection.lock();
   if (!collection) return received.absent;
   const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};

@@ -17,10 +17,6 @@ bool is_conditional(const Mutation& mutation) {
   });
 }
 
-bool removes(const Entry& entry) {
-  return std::holds_alternative<DeleteOp>(op_at_path(entry.op));
-}
-
 std::size_t bytes_of(const Pending& pending) {
   return wire_size(pending.mutation) + pending.intent.patch.size();
 }
@@ -74,7 +70,7 @@ void Outbox::index(const Writes::value_type& write) {
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
     if (at != writes.end() && *at == &write) continue;
     writes.insert(at, &write);
-    if (removes(entry)) ++removals_[entry.key];
+    if (is_removal(entry.op)) ++removals_[entry.key];
   }
 }
 
@@ -86,7 +82,7 @@ void Outbox::unindex(const Writes::value_type& write) {
     const auto at = std::ranges::lower_bound(writes, write.first, {}, &Writes::value_type::first);
     if (at == writes.end() || *at != &write) continue;
     writes.erase(at);
-    if (removes(entry) && --removals_.at(entry.key) == 0) removals_.erase(entry.key);
+    if (is_removal(entry.op) && --removals_.at(entry.key) == 0) removals_.erase(entry.key);
     if (writes.empty()) by_key_.erase(found);
   }
 }

@@ -193,9 +193,8 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
       return error_response(400, "a request with Waggle-Upload must have no body of its own");
     Result<std::string> body = uploads_.take(caller, request.header("waggle-upload"));
     if (!body) return error_response(body.error());
-    if (!connection.set_body(*std::move(body)))
-      return error_response(
-          {Code::kOverloaded, "too many large requests in progress; retry later"});
+    if (const Status held = connection.set_body(*std::move(body)); !held)
+      return error_response(held.error());
   }
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);

@@ -44,23 +44,26 @@ Request block_request(std::vector<Command> blocks, Error error, const AgentId& a
           .refusal = std::move(error)};
 }
 
+std::vector<Command> blocks_for(std::string_view text) {
+  if (!text.contains("privacy")) return {};
+  std::vector<Command> blocks;
+  const std::vector<std::string> entities = values_named(text, "entity", limits::kEntitiesPerCall);
+  for (std::string& space : values_named(text, "space", kUnparsedSpacesMax))
+    if (auto block = presence::with_valid_names({std::move(space), entities}))
+      blocks.push_back(block_command(*std::move(block)));
+  return blocks;
+}
+
 }  // namespace
 
 Result<Request> refuse_call(std::string_view text, Error error, const AgentId& agent) {
-  std::vector<Command> blocks;
-  if (text.contains("privacy")) {
-    const std::vector<std::string> entities =
-        values_named(text, "entity", limits::kEntitiesPerCall);
-    for (std::string& space : values_named(text, "space", kUnparsedSpacesMax))
-      if (auto block = presence::with_valid_names({std::move(space), entities}))
-        blocks.push_back(block_command(*std::move(block)));
-  }
+  std::vector<Command> blocks = blocks_for(text);
   if (blocks.empty()) return std::unexpected(std::move(error));
   return block_request(std::move(blocks), std::move(error), agent);
 }
 
 std::optional<Json> unparsed_arguments(std::string_view text, const std::string& error) {
-  if (!refuse_call(text, {}, {})) return std::nullopt;
+  if (blocks_for(text).empty()) return std::nullopt;
   return Json::object({{std::string(kUnparsedCall), text}, {std::string(kConversionError), error}});
 }
 

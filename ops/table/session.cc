@@ -1,6 +1,6 @@
 // Operations on the agent itself.
 
-#include "base/parse_number.h"
+#include "base/ids.h"
 #include "ops/op_fields.h"
 #include "ops/table/rows.h"
 #include "protocol/calls/link.h"
@@ -31,7 +31,7 @@ Status build_refused(Request& request) {
   const Arguments& arguments = request.arguments;
   RefusedCommand command{{}, arguments.natural("number")};
   if (arguments.has("seq")) {
-    const auto incarnation = parse_number<std::uint64_t>(arguments.text("incarnation"), 16);
+    const auto incarnation = parse_hex_id(arguments.text("incarnation"));
     if (!incarnation) return wrong(R"("incarnation": expected that of the write's result)");
     command.keep = {Incarnation(*incarnation), Seq(arguments.natural("seq"))};
   }

@@ -75,7 +75,7 @@ class AgentBase(Operations[R]):
                                               group_keys)
         self.endpoint: str = self._connection["coordinator"]
         self.swarm: str = self._connection["swarm"]
-        self.timeout = seconds(DEFAULT_TIMEOUT if timeout is None else timeout)
+        self.timeout: float = self._connection["timeout_ms"] / 1000
         if any_instance and data:
             raise Rejected("any_instance excludes data, because a data directory belongs to one id")
         if any_instance and not id:

@@ -79,9 +79,8 @@ OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) 
     const std::int64_t before = std::ssize(input_);
     const Transfer read = stream_.read(input_, deadline.at());
     if (parser_->has_head()) deadline.note_progress(std::ssize(input_) - before);
-    if (!hold_request(input_.size() - static_cast<std::size_t>(before)))
-      return std::unexpected(
-          error_response({Code::kOverloaded, "too many large requests in progress; retry later"}));
+    if (const Status held = hold_request(input_.size() - static_cast<std::size_t>(before)); !held)
+      return std::unexpected(error_response(held.error()));
     if (read == Transfer::kClosed)
       return std::unexpected(error_response(400, "the request is incomplete"));
     if (read == Transfer::kTimedOut)
@@ -93,10 +92,12 @@ OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) 
   }
 }
 
-bool Connection::hold_request(std::size_t bytes) {
+Status Connection::hold_request(std::size_t bytes) {
   request_bytes_ += bytes;
   const std::uint64_t held = bytes_held_ += bytes;
-  return request_bytes_ <= kSmallRequestBytes || held <= kFullSizeBodies * settings_.body_bytes;
+  if (request_bytes_ > kSmallRequestBytes && held > kFullSizeBodies * settings_.body_bytes)
+    return failed(Code::kOverloaded, "too many large requests in progress; retry later");
+  return {};
 }
 
 void Connection::release_request() {

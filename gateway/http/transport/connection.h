@@ -50,8 +50,8 @@ class Connection {
   [[nodiscard]] const RequestHead& request() const { return parser_->head(); }
   [[nodiscard]] OrResponse<std::string> read_body();
   [[nodiscard]] bool has_unread_body() const { return !parser_->is_complete(); }
-  // Makes read_body() return this instead of the request's own body. False if there is no room.
-  [[nodiscard]] bool set_body(std::string uploaded) {
+  // Makes read_body() return this instead of the request's own body. Fails if there is no room.
+  [[nodiscard]] Status set_body(std::string uploaded) {
     return hold_request(uploaded_body_.emplace(std::move(uploaded)).size());
   }
   [[nodiscard]] bool wait_for_hangup(Millis timeout) const {
@@ -62,8 +62,8 @@ class Connection {
   // Returns true if the connection can take another request.
   [[nodiscard]] bool serve_one(Handler& handler, Millis idle_timeout);
   [[nodiscard]] OrResponse<void> read_until(bool (RequestParser::*reached)() const);
-  // Returns false if the request bodies of all connections together are too large.
-  [[nodiscard]] bool hold_request(std::size_t bytes);
+  // Fails if the request bodies of all connections together are too large.
+  [[nodiscard]] Status hold_request(std::size_t bytes);
   void release_request();
   [[nodiscard]] bool write(std::string_view bytes);
 
