@@ -124,7 +124,9 @@ bool FlowSender::flush(Instant now, const Write& write) {
       }
       queued_bytes_ -= size;
       lane.pop_front();
-      if (sent_ - marked_ >= part_bytes() && !write_mark({}, now, write)) return false;
+      // Light traffic needs few marks, and each costs two frames.
+      const std::size_t spacing = session_ && marks_.empty() ? window_ * 3 / 4 : part_bytes();
+      if (sent_ - marked_ >= spacing && !write_mark({}, now, write)) return false;
     }
   }
   const bool echo_needed = marks_.empty() && (awaits_blocks_ || queued_bytes_ > 0);
