@@ -25,8 +25,7 @@ constexpr std::size_t kAcknowledgedKept = 1'024;
 constexpr std::size_t kUnstoredWritesMax = 1'024;
 // Bounds the bytes in flight. One write may always be sent.
 constexpr std::size_t kWindowBytes = std::size_t{4} << 20;
-// A batch commits only once all of it has arrived, and then a full replica downloads it again. On a
-// slow link, small batches let that overlap with the upload of the next ones.
+// A batch commits only once all of it has arrived, which for this size takes 4 s at 64 kbit/s.
 constexpr std::size_t kBatchBytes = std::size_t{32} << 10;
 static_assert(kBatchBytes <= limits::kSubmitBytes);
 constexpr std::uint64_t kWindowAfterRefusal = 4;
