@@ -281,7 +281,7 @@ def claims(name):
         call("stop_waiting", caller="nobody"),
         call("refused_list"),
         call("refused_dismiss", "NotFound", number=1),
-        call("refused_keep", "NotFound", incarnation="1", seq=1),
+        call("refused_keep", "NotFound", incarnation="1" * 16, seq=1),
         boss("claim_list"),
     ]
 
