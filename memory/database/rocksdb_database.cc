@@ -448,7 +448,7 @@ rocksdb::Status RocksdbDatabase::stopping_error() {
 // everything again and waits for a compaction that a full disk may fail for ever.
 void RocksdbDatabase::resume() {
   const std::future<void> resumed = std::async(std::launch::async, [this] { (void)db_->Resume(); });
-  // RocksDB 7.8 can lose its request for a flush that was queued before the error.
+  // RocksDB can lose a flush that was scheduled before the error, and then waits for it.
   while (resumed.wait_for(kStallAfterErrorMax) == std::future_status::timeout)
     if (property(rocksdb::DB::Properties::kNumRunningFlushes) == 0 &&
         property(rocksdb::DB::Properties::kNumRunningCompactions) == 0)

@@ -10,7 +10,6 @@
 
 #include <boost/test/unit_test.hpp>
 #include <rocksdb/env.h>
-#include <rocksdb/version.h>
 #include <sys/mount.h>
 
 #include "memory/database/rocksdb_database.h"
@@ -227,7 +226,7 @@ BOOST_FIXTURE_TEST_CASE(writes_after_a_recovery_do_not_flush, DatabaseOnSmallDis
   BOOST_TEST(database->file_bytes() > flushed);
 }
 
-// RocksDB 9 recovers from this. Version 7.8 would wait for ever, so there the write fails.
+// RocksDB 7.8 and 9.10 lose that flush, and their recovery would wait for it for ever.
 BOOST_FIXTURE_TEST_CASE(a_write_ends_if_the_disk_was_full_while_a_flush_waited,
                         DatabaseOnSmallDisk) {
   if (!open()) return;
@@ -244,7 +243,6 @@ BOOST_FIXTURE_TEST_CASE(a_write_ends_if_the_disk_was_full_while_a_flush_waited,
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   empty_disk();
   const bool written = put("claims", 10).ok();
-  BOOST_TEST((written || ROCKSDB_MAJOR < 9));
   BOOST_REQUIRE(open());
   BOOST_TEST(rows("state") == 2U);
   BOOST_TEST(rows("claims") == (written ? 1U : 0U));
