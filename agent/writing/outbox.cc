@@ -1,6 +1,7 @@
 #include "agent/writing/outbox.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/limits.h"
@@ -203,6 +204,16 @@ void Outbox::drop_reflected_if(const std::function<bool(const Key&, Revision)>& 
       left_view_ = std::max(left_view_, write->first);
     return true;
   });
+}
+
+void Outbox::limit_decisions(Revision head) {
+  for (auto& [place, pending] : pending_)
+    if (pending.answered && pending.decided_at > head) decide(place, pending, head);
+  while (!kept_rows_.empty() && kept_rows_.rbegin()->first > head) {
+    auto row = kept_rows_.extract(std::prev(kept_rows_.end()));
+    row.key() = head;
+    kept_rows_.insert(std::move(row));
+  }
 }
 
 void Outbox::forget_decisions(std::vector<Row>& rows) {

@@ -120,6 +120,8 @@ class Outbox {
   void drop_reflected_if(const std::function<bool(const Key&, Revision)>& reached);
   // Revisions of another epoch mean nothing any more: whatever is answered leaves the overlay.
   void forget_decisions(std::vector<Row>& rows);
+  // An answered write that was decided after `head` counts as decided there.
+  void limit_decisions(Revision head);
 
   // Of the incarnations below, through which seq all have their results: what is confirmed.
   [[nodiscard]] std::vector<OwnThrough> confirmed() const;

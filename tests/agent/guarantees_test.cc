@@ -235,6 +235,19 @@ BOOST_AUTO_TEST_CASE(an_acknowledged_write_stays_on_disk_until_the_stored_replic
   BOOST_CHECK(app.stored().outbox.empty());
 }
 
+BOOST_AUTO_TEST_CASE(a_lost_write_leaves_the_view_of_an_agent_that_had_stored_no_state) {
+  Application app;
+  app.put("x");
+  app.settle(1, Code::kCommitted, 9);
+  AgentState stored;
+  stored.outbox = app.stored().outbox;
+  BoundsBench restarted(stored);
+  restarted.attach(3, {BoundsBench::change("x", 3, "restored")});
+  BOOST_CHECK_EQUAL(restarted.view("x"), "restored");
+  BOOST_CHECK(restarted.core.outbox().empty());
+  BOOST_CHECK_EQUAL(restarted.core.outbox().kept_rows(), 0U);
+}
+
 BOOST_AUTO_TEST_CASE(a_duplicate_stays_in_the_view_and_on_disk_until_the_replica_has_it) {
   Application app;
   app.put("x");
