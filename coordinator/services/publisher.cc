@@ -91,22 +91,27 @@ std::vector<Applied> applied_in(std::span<const Commit> commits) {
   return applied;
 }
 
+bool is_own_put(const Session& member, const Record& record) {
+  const Writer& by = record.writer;
+  return record.as_put && by.agent == member.agent &&
+         (by.incarnation == member.process ||
+          std::ranges::count(member.resumed, by.incarnation) > 0);
+}
+
+bool can_omit_own_values(const Session& member, const std::vector<Change>& changes) {
+  if (member.role != Role::kMember || (member.features & kFeatureSlowLinks) == 0) return false;
+  std::size_t saved = 0;
+  for (const Change& change : changes)
+    if (is_own_put(member, *change.record)) saved += size_of(*change.record->value);
+  return saved >= changes.size() * kLongFormBytes;
+}
+
 }  // namespace
 
 void omit_own_values(const Session& member, std::vector<Change>& changes) {
-  if (member.role != Role::kMember || (member.features & kFeatureSlowLinks) == 0) return;
-  const auto is_own = [&](const Change& change) {
-    const Writer& by = change.record->writer;
-    return change.record->as_put && by.agent == member.agent &&
-           (by.incarnation == member.process ||
-            std::ranges::count(member.resumed, by.incarnation) > 0);
-  };
-  std::size_t saved = 0;
-  for (const Change& change : changes)
-    if (is_own(change)) saved += size_of(*change.record->value);
-  if (saved < changes.size() * kLongFormBytes) return;
+  if (!can_omit_own_values(member, changes)) return;
   for (Change& change : changes) {
-    if (!is_own(change)) continue;
+    if (!is_own_put(member, *change.record)) continue;
     auto header = std::make_shared<Record>(*change.record);
     header->value.reset();
     change = {change.key, std::move(header), {}, std::make_shared<const Delta>()};
@@ -150,7 +155,8 @@ void Publisher::send_to_all(const MessagePtr& message) {
   for (const auto& [id, peer] : relay_all_) {
     const Session* const session = update != nullptr ? step_.sessions().by_id(id) : nullptr;
     if (session == nullptr ||
-        std::ranges::count(update->applied, session->agent, &Applied::agent) == 0) {
+        std::ranges::count(update->applied, session->agent, &Applied::agent) == 0 ||
+        !can_omit_own_values(*session, update->changes)) {
       step_.send(peer, message);
       continue;
     }
