@@ -2,6 +2,7 @@
 
 import contextlib
 import select
+import signal
 import socket
 import socketserver
 import ssl
@@ -33,14 +34,24 @@ class PoolerCase(MoveCase):
                 subprocess.Popen(server_command("pgbouncer", file), cwd="/", stderr=output))
         self.addCleanup(process.kill)
         wait_until(lambda: "process up" in log.read_text(), "PgBouncer to start")
+        self.last_pooler = (process, file)
         return port
+
+    def reconfigure_pooler(self, old: str, new: str) -> None:
+        process, file = self.last_pooler
+        file.write_text(file.read_text().replace(old, new))
+        process.send_signal(signal.SIGHUP)
 
 
 class Promotion(PoolerCase):
     replicas = 2
 
     def test_a_promoted_server_is_found_behind_its_pooler(self) -> None:
-        self.connect_through(*(self.pooler(server) for server in self.postgres.servers))
+        ports = [self.pooler(server) for server in self.postgres.servers]
+        self.connect_through(*ports[1:])
+        wait_until(lambda: "is read-only" in self.refused(5, "status", "--timeout", "100ms"),
+                   "the replicas to be refused")
+        self.connect_through(*ports)
         self.node("a")
         self.put("key", "before")
         self.postgres.fail_over()
@@ -62,17 +73,27 @@ class Pools(PoolerCase):
     def test_a_full_pool_is_named(self) -> None:
         self.connect_through(self.pooler(self.postgres.primary, "default_pool_size = 1"))
         node = self.node("a", "--http", "127.0.0.1:0")
-        node.wait_for_message("its pool is full (raise pool_size)")
+        node.wait_for_message("accepts connections but answers no query")
+        self.assertIn("its pool is full (raise pool_size)", node.messages)
         self.assertNotIn("replica", node.messages)
         wait_until(lambda: "failed health checks: cluster_database" in fetch(node, "/readyz")[1],
                    "the node to be unready without a connection for its lookups")
+        read = ("state", "get", "key", "--timeout", "2s")
+        wait_until(lambda: "slow to look up" in self.waggle(*read).stderr, "a client to be told")
+        self.reconfigure_pooler("default_pool_size = 1", "default_pool_size = 20")
+        self.put("key", "value")
+        wait_until(lambda: fetch(node, "/readyz")[0] == 200, "the node to be ready")
 
     def test_a_transaction_pooler_is_refused_before_anything_is_written(self) -> None:
         for settings in ("pool_mode = transaction", "pool_mode = statement"):
             self.connect_through(self.pooler(self.postgres.primary, settings))
-            self.assertIn("pool_mode = session", self.refusal(*self.join))
+            self.assertRegex(self.refusal(*self.join),
+                             "shares a server session between clients.*pool_mode = session")
             self.assertIn("pool_mode = session", self.refused(5, "drain", "a"))
         self.assertEqual(self.sql("SELECT to_regclass('waggle.cluster')"), "")
+        self.connect_through(self.pooler(self.postgres.primary, "pool_mode = session"))
+        self.node("a")
+        self.put("key", "value")
 
 
 def relay_in_full_records(client: ssl.SSLSocket, server: socket.socket) -> None:
