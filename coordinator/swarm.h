@@ -44,6 +44,9 @@ struct Swarm {
   void note_if_public();
 
   std::vector<SwarmService*> services;  // in the order in which hooks run
+  // SwarmMap maintains these two.
+  bool touched = false;
+  Instant wake = Instant::never();
 
   Ledger ledger;
   Members members;

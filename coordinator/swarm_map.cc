@@ -58,12 +58,23 @@ void SwarmMap::load(CoordinatorState recovered) {
 Swarm& SwarmMap::add(SwarmRow row) {
   std::unique_ptr<Swarm>& slot = swarms_[row.swarm];
   slot = std::make_unique<Swarm>(step_, access_, std::move(row));
-  return *slot;
+  wakes_.insert(slot->wake);
+  return touch(*slot);
 }
 
 Swarm* SwarmMap::find(const SwarmId& id) const {
   const auto found = swarms_.find(id);
-  return found == swarms_.end() ? nullptr : found->second.get();
+  return found == swarms_.end() ? nullptr : &touch(*found->second);
+}
+
+Swarm& SwarmMap::touch(Swarm& swarm) const {
+  if (!std::exchange(swarm.touched, true)) touched_.push_back(&swarm);
+  return swarm;
+}
+
+SwarmMap::Swarms::const_iterator SwarmMap::begin() const {
+  for (const auto& [id, swarm] : swarms_) touch(*swarm);
+  return swarms_.begin();
 }
 
 Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
@@ -166,6 +177,8 @@ void SwarmMap::retire(Swarm& swarm) {
   deleted_.emplace(
       id, DeletedSwarm{swarm.ledger.state().stored_row(), std::move(swarm.ledger.writers()),
                        swarm.ephemeral.keys().at()});
+  std::erase(touched_, &swarm);
+  wakes_.extract(swarm.wake);
   swarms_.erase(id);
   unused_.erase(id);
 }
@@ -184,15 +197,28 @@ void SwarmMap::sweep() {
       step_.rows().emplace_back(swarm.row);
 }
 
-Instant SwarmMap::next_wake() const {
+Instant SwarmMap::next_wake() {
+  for (Swarm* swarm : touched_) note_wake(*swarm);
+  return wakes_.empty() ? Instant::never() : *wakes_.begin();
+}
+
+void SwarmMap::note_wake(Swarm& swarm) {
   Instant wake = Instant::never();
-  for (const auto& [id, swarm] : swarms_)
-    for (const SwarmService* service : swarm->services) wake = std::min(wake, service->next_wake());
-  return wake;
+  for (const SwarmService* service : swarm.services) wake = std::min(wake, service->next_wake());
+  auto entry = wakes_.extract(std::exchange(swarm.wake, wake));
+  entry.value() = wake;
+  wakes_.insert(std::move(entry));
 }
 
 void SwarmMap::finish_group() {
-  for (const auto& [id, swarm] : swarms_) swarm->finish_group();
+  std::ranges::sort(touched_, {},
+                    [](Swarm* swarm) -> const SwarmId& { return swarm->ledger.id(); });
+  for (Swarm* swarm : touched_) {
+    swarm->finish_group();
+    note_wake(*swarm);
+    swarm->touched = false;
+  }
+  touched_.clear();
   if (step_.epoch_is_new())
     for (const auto& [id, swarm] : deleted_) step_.rows().emplace_back(swarm.row);
 }

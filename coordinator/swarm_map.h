@@ -2,11 +2,15 @@
 
 // The swarms of a coordinator, by id. A swarm is created by its first member or its first write.
 // A denied write creates nothing, and a swarm that was only observed ends with its last observer.
+//
+// Handing a swarm out marks it as touched. Only those swarms have work at the end of a group, so
+// idle ones cost nothing. Do not keep a pointer to a swarm from one group to the next.
 
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <set>
+#include <vector>
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/state/step_context.h"
@@ -16,12 +20,14 @@ namespace waggle::coord {
 
 class SwarmMap {
  public:
+  using Swarms = std::map<SwarmId, std::unique_ptr<Swarm>>;
+
   SwarmMap(StepContext& step, AccessControl& access) : step_(step), access_(access) {}
 
-  void load(CoordinatorState recovered);
+  void load(CoordinatorState recovered, RecordTables records);
 
-  [[nodiscard]] auto begin() const { return swarms_.begin(); }
-  [[nodiscard]] auto end() const { return swarms_.end(); }
+  [[nodiscard]] Swarms::const_iterator begin() const;
+  [[nodiscard]] Swarms::const_iterator end() const { return swarms_.end(); }
   [[nodiscard]] Swarm* find(const SwarmId& id) const;
   // Returns null if the swarm cannot be created; creation_error() then gives the reason. A new
   // swarm counts as unused until mark_used().
@@ -49,9 +55,9 @@ class SwarmMap {
   // Calls a hook on every service of every swarm.
   template <typename Hook, typename... Args>
   void notify(Hook hook, const Args&... args) const {
-    for (const auto& [id, swarm] : swarms_) swarm->notify(hook, args...);
+    for (const auto& [id, swarm] : *this) swarm->notify(hook, args...);
   }
-  [[nodiscard]] Instant next_wake() const;
+  [[nodiscard]] Instant next_wake();
   void sweep();
   void finish_group();
 
@@ -79,10 +85,14 @@ class SwarmMap {
   [[nodiscard]] Swarm* create(const SwarmId& id, const Rights& rights);
   void retire(Swarm& swarm);
   Swarm& add(SwarmRow row);
+  Swarm& touch(Swarm& swarm) const;
+  void note_wake(Swarm& swarm);
 
   StepContext& step_;
   AccessControl& access_;
-  std::map<SwarmId, std::unique_ptr<Swarm>> swarms_;
+  Swarms swarms_;
+  mutable std::vector<Swarm*> touched_;  // since the last group
+  std::multiset<Instant> wakes_;         // Swarm::wake of each swarm
   std::map<SwarmId, DeletedSwarm> deleted_;
   std::set<SwarmId> unused_;
 };

@@ -223,7 +223,6 @@ void Publisher::publish_range(std::span<const Commit> commits, std::vector<Chang
 void Publisher::send_heartbeat_if_due(Revision ephemeral_head) {
   if (step_.now() < next_wake()) return;
   next_heartbeat_ = step_.now() + Millis{step_.options().beat.interval_millis};
-  if (!has_followers()) return;
   Heartbeat heartbeat;
   heartbeat.epoch = step_.epoch(ledger_.id());
   heartbeat.head = ledger_.head();
@@ -245,7 +244,7 @@ void Publisher::sweep() {
 }
 
 Instant Publisher::next_wake() const {
-  return step_.sessions().size() > 0 ? next_heartbeat_ : Instant::never();
+  return has_followers() ? next_heartbeat_ : Instant::never();
 }
 
 }  // namespace waggle::coord

@@ -1,6 +1,5 @@
 #include "coordinator/state/sessions.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/hash.h"
@@ -34,6 +33,7 @@ Session& Sessions::open(Session session) {
     const auto holder = holders_.find({session.swarm, session.agent});
     if (holder != holders_.end()) close(SessionId(holder->second));
     holders_[{session.swarm, session.agent}] = session.id;
+    by_nonce_[session.nonce] = session.id;
   }
   by_peer_[session.peer] = session.id;
   return by_id_[session.id] = std::move(session);
@@ -47,6 +47,7 @@ void Sessions::close(SessionId id) {
     by_peer_.erase(peer);
   const auto holder = holders_.find({session.swarm, session.agent});
   if (holder != holders_.end() && holder->second == id) holders_.erase(holder);
+  by_nonce_.erase(session.nonce);
   if (session.role != Role::kClient) ended_.push_back(std::move(found->second));
   by_id_.erase(found);
 }
@@ -81,9 +82,9 @@ Session* Sessions::by_peer(const PeerId& peer) {
 }
 
 Session* Sessions::by_nonce(const SwarmId& swarm, Nonce nonce) {
-  for (auto& [id, session] : by_id_)
-    if (session.nonce == nonce && session.swarm == swarm) return &session;
-  return nullptr;
+  const auto found = by_nonce_.find(nonce);
+  Session* const session = found == by_nonce_.end() ? nullptr : by_id(found->second);
+  return session != nullptr && session->swarm == swarm ? session : nullptr;
 }
 
 Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
@@ -98,23 +99,15 @@ std::vector<SessionId> Sessions::expired(Instant now) const {
   return expired;
 }
 
-Instant Sessions::next_expiry() const {
-  Instant next = Instant::never();
-  for (const auto& [id, session] : by_id_)
-    next = std::min(next, session.heard + Millis{beat_.failed()});
-  return next;
-}
-
 void Sessions::refresh_all(Instant now) {
   for (auto& [id, session] : by_id_) session.heard = now;
 }
 
 std::vector<const Session*> Sessions::of_swarm(const SwarmId& swarm) const {
   std::vector<const Session*> sessions;
-  for (const auto& [id, session] : by_id_)
-    if (session.swarm == swarm && session.role != Role::kClient) sessions.push_back(&session);
-  std::sort(sessions.begin(), sessions.end(),
-            [](const Session* a, const Session* b) { return a->agent < b->agent; });
+  for (auto next = holders_.lower_bound({swarm, AgentId()});
+       next != holders_.end() && next->first.first == swarm; ++next)
+    sessions.push_back(&by_id_.at(next->second));
   return sessions;
 }
 

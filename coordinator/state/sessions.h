@@ -112,8 +112,6 @@ class Sessions {
   [[nodiscard]] std::vector<Session*> opened_by(const Identity& who);
   // Sessions whose lease is over.
   [[nodiscard]] std::vector<SessionId> expired(Instant now) const;
-  // When the next lease could end; never, if there is none.
-  [[nodiscard]] Instant next_expiry() const;
   // After the coordinator itself stood still: everybody gets a fresh interval.
   void refresh_all(Instant now);
 
@@ -131,6 +129,7 @@ class Sessions {
   std::map<SessionId, Session> by_id_;
   std::vector<Session> ended_;
   std::map<PeerId, SessionId> by_peer_;
+  std::map<Nonce, SessionId> by_nonce_;  // without clients, which receive no broadcasts
   std::map<std::pair<SwarmId, AgentId>, SessionId> holders_;
 };
 

@@ -59,6 +59,7 @@ void ZmqCoordinatorTransport::attach(FdWatch* watch) {
   };
   if (watch_ != nullptr) each_fd([this](int fd) { watch_->forget(fd); });
   watch_ = watch;
+  for (const auto& [fd, channel] : channel_fds_) awake_channels_.insert(fd);
   if (watch_ != nullptr) each_fd([this](int fd) { watch_->watch(fd); });
 }
 
@@ -69,14 +70,16 @@ bool ZmqCoordinatorTransport::has_work() {
     return socket.may_receive() && (socket.events() & ZMQ_POLLIN) != 0;
   };
   if (holds_a_message(router_)) return true;
-  return std::ranges::any_of(channels_,
-                             [&](auto& channel) { return holds_a_message(channel.second.socket); });
+  return std::ranges::any_of(
+      awake_channels_, [&](int fd) { return holds_a_message(channel_fds_.at(fd)->second.socket); });
 }
 
 void ZmqCoordinatorTransport::spoke(int fd) {
   if (router_.fd() == fd) router_.spoke();
-  for (auto& [swarm, channel] : channels_)
-    if (channel.socket.fd() == fd) channel.socket.spoke();
+  if (const auto channel = channel_fds_.find(fd); channel != channel_fds_.end()) {
+    channel->second->second.socket.spoke();
+    awake_channels_.insert(fd);
+  }
 }
 
 // Without a loop nobody says that a descriptor spoke, so every socket is looked at.

@@ -39,6 +39,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <unordered_set>
@@ -204,6 +205,9 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   Diversion diversion_;
 
   std::map<SwarmId, Channel> channels_;
+  // Channels by descriptor: all, and those that were used or signalled since they were last quiet.
+  std::map<int, std::map<SwarmId, Channel>::iterator> channel_fds_;
+  std::set<int> awake_channels_;
   std::map<SwarmId, std::string> channel_errors_;
   std::deque<Event> own_;  // Subscribed, ChannelOpened, ChannelFailed, PeerLost, Malformed
   std::unordered_map<PeerId, Inbox> inboxes_;

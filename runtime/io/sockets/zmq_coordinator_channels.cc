@@ -71,6 +71,7 @@ void ZmqCoordinatorTransport::broadcast(const Broadcast& send) {
     ++counters_.dropped;
     return;
   }
+  awake_channels_.insert(channel->second.socket.fd());
   // ZeroMQ limits a subscriber's queue in messages, which bounds the bytes only of small ones.
   const auto& unsent = channel->second.unsent_bytes;
   if (*unsent > options_.peer_queue_bytes) guard_->end_stalled(channel->second.socket.fd());
@@ -96,6 +97,8 @@ void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
     }
     channel_errors_.erase(send.swarm);
     channel.socket = std::move(*socket);
+    channel_fds_[channel.socket.fd()] = entry;
+    awake_channels_.insert(channel.socket.fd());
     const bool tcp = endpoint_.kind == Endpoint::Kind::kTcp;
     channel.text = channel_text(
         *channel_endpoint(endpoint_, send.swarm, tcp ? channel.socket.bound_port() : 0));
@@ -114,6 +117,8 @@ void ZmqCoordinatorTransport::close_channel(const SwarmId& swarm) {
     ::unlink(channel_endpoint(endpoint_, swarm, 0)->path.c_str());
   const int fd = channel->second.socket.fd();
   if (watch_ != nullptr) watch_->forget(fd);
+  channel_fds_.erase(fd);
+  awake_channels_.erase(fd);
   channels_.erase(channel);
   guard_->forget(fd);
 }
@@ -123,6 +128,7 @@ void ZmqCoordinatorTransport::shut_out(const SwarmId& swarm) {
     if ((!swarm.empty() && id != swarm) || channel.bind_again) continue;
     channel.bind_again = channel.socket.bound_endpoint();
     channel.bind_tries = 0;
+    awake_channels_.insert(channel.socket.fd());
     channel.socket.unbind(*channel.bind_again);
     next_retry_ = std::min(next_retry_, monotonic_now() + kRetryInterval);
   }
@@ -135,6 +141,7 @@ bool ZmqCoordinatorTransport::bind_again() {
   std::vector<SwarmId> moved;
   for (auto& [id, channel] : channels_) {
     if (!channel.bind_again) continue;
+    awake_channels_.insert(channel.socket.fd());
     const Result<Endpoint> endpoint = parse_listen(*channel.bind_again, true);
     if (endpoint && channel.socket.bind(*endpoint)) {
       channel.bind_again.reset();

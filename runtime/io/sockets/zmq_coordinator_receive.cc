@@ -43,13 +43,15 @@ void ZmqCoordinatorTransport::receive(std::vector<Event>& events, std::size_t ma
 }
 
 bool ZmqCoordinatorTransport::take_in() {
-  bool more = false;
-  for (auto& [swarm, channel] : channels_) {
+  std::erase_if(awake_channels_, [this](int fd) {
+    auto& [swarm, channel] = *channel_fds_.at(fd);
     if (worth_a_look(channel.socket)) take_channel(swarm, channel);
-    more = more || channel.socket.may_receive();
-  }
+    return !worth_a_look(channel.socket);
+  });
   if (worth_a_look(router_)) take_router();
-  return more || router_.may_receive();
+  return router_.may_receive() || std::ranges::any_of(awake_channels_, [this](int fd) {
+           return channel_fds_.at(fd)->second.socket.may_receive();
+         });
 }
 
 // False: nobody who is let in sent it. Asked for each frame, since a
