@@ -1,10 +1,13 @@
 // The program `waggle`.
 
+#include <cerrno>
 #include <csignal>
 #include <exception>
 #include <string>
 
+#include <dlfcn.h>
 #include <fcntl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "cli/commands/commands.h"
@@ -29,6 +32,16 @@ void end_on_signals_as_init() {
 }
 
 }  // namespace
+
+// libzmq aborts if a Unix socket's accept fails with EMFILE, but tolerates ENFILE. The connection
+// guard's reserve prevents the error only if the open file limit is large enough to hold it.
+extern "C" [[gnu::visibility("default")]] int accept4(int listener, sockaddr* address,
+                                                      socklen_t* length, int flags) {
+  static auto* const next = reinterpret_cast<decltype(&accept4)>(dlsym(RTLD_NEXT, "accept4"));
+  const int accepted = next(listener, address, length, flags);
+  if (accepted < 0 && errno == EMFILE) errno = ENFILE;
+  return accepted;
+}
 
 int main(int argc, char** argv) {
   open_standard_descriptors();

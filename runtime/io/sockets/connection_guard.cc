@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include <fcntl.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -23,7 +24,9 @@ constexpr int kWatched =
     ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_ACCEPT_FAILED | ZMQ_EVENT_DISCONNECTED | ZMQ_EVENT_CLOSED;
 constexpr int kEventsAtOnce = 4'096;
 constexpr std::size_t kSpeaking = 64;
-constexpr int kAtLeast = 64;              // connections that are ended when no descriptor is left
+constexpr int kAtLeast = 64;  // connections that are ended when no descriptor is left
+constexpr Millis kRefusalTime{2'000};
+constexpr int kRefusedMax = 64;
 constexpr Millis kHandshakeTime{11'000};  // a little more than libzmq gives them
 // What a peer has sent when its handshake is over, at least: greeting and READY, or with CURVE
 // greeting, HELLO and INITIATE (https://rfc.zeromq.org/spec/23/ and 26).
@@ -60,12 +63,13 @@ ConnectionGuard::~ConnectionGuard() {
   ::close(wake_);
 }
 
-Status ConnectionGuard::watch(Socket& socket) {
+Status ConnectionGuard::watch(Socket& socket, bool explains) {
   Result<Socket> events = socket.monitor(context_, kWatched, true);
   if (!events) return std::unexpected(std::move(events.error()));
   {
     const std::lock_guard lock(mutex_);
     added_.push_back({socket.fd(), std::move(*events)});
+    if (explains) explaining_ = socket.fd();
   }
   eventfd_write(wake_, 1);
   return {};
@@ -89,10 +93,12 @@ void ConnectionGuard::run() {
       const std::lock_guard lock(mutex_);
       if (over_) return;
       take_changes(monitors);
+      end_refused();
     }
     items.assign(1, {nullptr, wake_, ZMQ_POLLIN, 0});
     for (Monitor& monitor : monitors) items.push_back(monitor.events.poll_item());
-    check_zmq([&] { zmq::poll(items); });
+    const std::chrono::milliseconds timeout(has_refused_ ? kRefusalTime.count / 4 : -1);
+    check_zmq([&] { zmq::poll(items, timeout); });
     eventfd_t woken = 0;
     if (items[0].revents != 0) eventfd_read(wake_, &woken);
     for (std::size_t i = 0; i < monitors.size(); ++i)
@@ -125,7 +131,7 @@ void ConnectionGuard::take_events(Monitor& monitor) {
       accepted(monitor.socket, told->value);
     } else if (told->event == ZMQ_EVENT_ACCEPT_FAILED) {
       // Somebody else took the last ones.
-      if (told->value == EMFILE) make_room(first_kept_free() + kAtLeast);
+      if (told->value == EMFILE || told->value == ENFILE) make_room(first_kept_free() + kAtLeast);
     } else {
       // A socket that listens no more has lost all who came by it.
       ended(monitor.socket, told->event == ZMQ_EVENT_CLOSED ? -1 : told->value);
@@ -175,9 +181,29 @@ void ConnectionGuard::make_room(int newest) {
          newest - static_cast<std::int64_t>(ending_) >= most) {
     const auto found = least_known(newest);
     if (found == connections_.end() || found->second.ending) return;
-    ++counters_.refused;
-    shut_down(found->first, found->second);
+    refuse(found->first, found->second);
   }
+}
+
+void ConnectionGuard::refuse(int connection, Connection& entry) {
+  ++counters_.refused;
+  if (entry.socket != explaining_) return shut_down(connection, entry);
+  entry.ending = true;
+  ++ending_;
+  refused_.push_back({connection, entry.number, monotonic_now()});
+  end_refused();
+}
+
+void ConnectionGuard::end_refused() {
+  while (!refused_.empty() &&
+         (refused_.front().since + kRefusalTime < monotonic_now() ||
+          std::ssize(refused_) > std::min(kRefusedMax, first_kept_free() / 8))) {
+    const auto entry = connections_.find(refused_.front().connection);
+    if (entry != connections_.end() && entry->second.number == refused_.front().number)
+      static_cast<void>(::shutdown(entry->first, SHUT_RDWR));
+    refused_.pop_front();
+  }
+  has_refused_ = !refused_.empty();
 }
 
 // The oldest that says nothing, else the oldest that is still introducing itself, else the newest.
@@ -209,6 +235,14 @@ void ConnectionGuard::shut_down(int connection, Connection& entry) {
 
 // ---- from any thread ---------------------------------------------------------------------------
 
+bool ConnectionGuard::is_refused(int connection) const {
+  if (!has_refused_) return false;
+  const std::lock_guard lock(mutex_);
+  const auto entry = connections_.find(connection);
+  return entry != connections_.end() &&
+         std::ranges::count(refused_, entry->second.number, &Newcomer::number) > 0;
+}
+
 void ConnectionGuard::in_vain(int connection) {
   const std::lock_guard lock(mutex_);
   const auto found = connections_.find(connection);
@@ -232,6 +266,11 @@ ConnectionGuard::Counters ConnectionGuard::counters() const {
   const std::lock_guard lock(mutex_);
   Counters counters = counters_;
   counters.open = connections_.size() - ending_;
+  counters.descriptors_usable = first_kept_free();
+  const int lowest_free = fcntl(wake_, F_DUPFD_CLOEXEC, 0);
+  if (lowest_free >= 0) ::close(lowest_free);
+  counters.descriptors_used = std::max<std::uint64_t>(
+      counters.open, lowest_free >= 0 ? lowest_free : counters.descriptors_usable);
   return counters;
 }
 

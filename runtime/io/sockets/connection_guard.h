@@ -13,6 +13,9 @@
 // milliseconds, and who did is never ended for others. It also ends single connections, which
 // libzmq has no call for: the descriptor is shut down, and libzmq finds it closed.
 //
+// A client takes a connection that ends within the handshake for a matter of keys. So a few of the
+// refused connections stay open for a moment, in which the transport tells them the reason.
+//
 // Bound: libzmq waits when it accepted kUnseen connections of a socket that this has not seen. They
 // are counted in, so kReserve descriptors are left whatever comes; where the process may have too
 // few for that, half of them less kUnseen for each socket.
@@ -23,6 +26,7 @@
 // The guard has a thread. Its owner's thread calls watch() and forget(); the others are
 // thread-safe.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -58,18 +62,23 @@ class ConnectionGuard {
   ConnectionGuard& operator=(const ConnectionGuard&) = delete;
 
   // A socket that is bound. It is closed before this, and forgotten after that.
-  [[nodiscard]] Status watch(Socket& socket);
+  // `explains`: the owner answers its refused connections. That is true of at most one socket.
+  [[nodiscard]] Status watch(Socket& socket, bool explains = false);
   void forget(int socket_fd);
 
+  // True if the connection is open only to be told that there is no room for it.
+  [[nodiscard]] bool is_refused(int connection) const;
   // It did so; beyond kInVain it is ended.
   void in_vain(int connection);
   // Ends the socket's connections whose send buffer is full.
   void end_stalled(int socket_fd);
 
   struct Counters {
-    std::uint64_t open = 0;       // now
-    std::uint64_t refused = 0;    // ended for want of room
-    std::uint64_t unwelcome = 0;  // ended for what they did
+    std::uint64_t open = 0;                // now
+    std::uint64_t refused = 0;             // ended for want of room
+    std::uint64_t unwelcome = 0;           // ended for what they did
+    std::uint64_t descriptors_used = 0;    // by the whole process; a lower bound
+    std::uint64_t descriptors_usable = 0;  // before connections are refused
   };
   [[nodiscard]] Counters counters() const;
 
@@ -98,6 +107,8 @@ class ConnectionGuard {
   [[nodiscard]] int first_kept_free() const;
   void make_room(int newest);
   [[nodiscard]] std::unordered_map<int, Connection>::iterator least_known(int newest);
+  void refuse(int connection, Connection& entry);
+  void end_refused();
   void shut_down(int connection, Connection& entry);
 
   const ZmqContext& context_;
@@ -111,11 +122,14 @@ class ConnectionGuard {
   std::unordered_map<int, Connection> connections_;  // by descriptor
   std::deque<Newcomer> newcomers_;                   // in the order in which they came
   std::deque<Newcomer> speaking_;  // of these, which were seen to introduce themselves
+  std::deque<Newcomer> refused_;   // ending, but not shut down yet
+  int explaining_ = -1;            // the socket of those
   std::size_t sockets_ = 0;        // that are watched
   std::uint64_t next_number_ = 1;
   std::uint64_t ending_ = 0;  // of connections_
   Counters counters_;
 
+  std::atomic<bool> has_refused_ = false;  // spares is_refused() the mutex
   std::thread thread_;
 };
 

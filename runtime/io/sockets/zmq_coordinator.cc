@@ -22,7 +22,7 @@ Result<std::unique_ptr<ZmqCoordinatorTransport>> ZmqCoordinatorTransport::open(
     return std::unexpected(std::move(bound.error()));
   }
   auto guard = std::make_unique<ConnectionGuard>(context, options.key != nullptr);
-  if (Status watched = guard->watch(*router); !watched) {
+  if (Status watched = guard->watch(*router, /*explains=*/true); !watched) {
     router->close();
     return std::unexpected(std::move(watched.error()));
   }

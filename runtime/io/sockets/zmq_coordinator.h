@@ -46,6 +46,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "protocol/messages/session.h"
 #include "runtime/io/flow/peer_flows.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/host.h"
@@ -175,7 +176,8 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
                            std::vector<Event>& events);
   std::size_t give_flow_frame(const PeerId& peer, const Frame& frame, IdentityPtr who,
                               std::vector<Event>& events);
-  void refuse_forwarded(const PeerId& peer, const Frame& frame);
+  // Drops the frame, and answers it if it is a hello.
+  void refuse(const PeerId& peer, const Frame& frame, Refused refusal);
 
   void send_to(const SendTo& send);
   void send_notice(const PeerId& peer, const StateUpdate& update);

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "capnp/codec.h"
-#include "protocol/messages/session.h"
 #include "runtime/io/forwarding/link_header.h"
 #include "runtime/io/sockets/peer_names.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
@@ -32,18 +30,6 @@ bool ZmqCoordinatorTransport::take_forwarded(std::string_view routing_id, const 
     put(std::move(peer), std::move(frame), *std::move(sender));
   }
   return true;
-}
-
-// The forwarding node has admitted the key, so no failed handshake tells the client why it gets no
-// answer.
-void ZmqCoordinatorTransport::refuse_forwarded(const PeerId& peer, const Frame& frame) {
-  ++counters_.nobody;
-  const Result<Message> message = decode_from_agent(frame.bytes());
-  if (!message || !holds_alternative<Hello>(*message)) return;
-  send_to({peer, make_message(Refused{
-                     Code::kDenied, 0,
-                     "this key is not authorized on the node that owns the swarm; give every node "
-                     "the same authorized keys, then send them SIGHUP"})});
 }
 
 }  // namespace waggle

@@ -143,13 +143,25 @@ void ZmqCoordinatorTransport::give(std::vector<Event>& events, std::size_t max) 
 std::size_t ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox,
                                                 std::vector<Event>& events) {
   const Frame frame = inbox.frames.take();
+  if (guard_->is_refused(frame.connection())) {
+    refuse(peer, frame,
+           {Code::kOverloaded, 1'000,
+            "the coordinator has no room for more connections; raise its open file limit "
+            "(LimitNOFILE), or stop some agents"});
+    return 0;
+  }
   IdentityPtr who;
   if (inbox.forwarded) {
     who = inbox.forwarded->token;
     if (who == nullptr && options_.key != nullptr) {
       who = options_.admission->find(inbox.forwarded->user_id);
       if (who == nullptr) {
-        refuse_forwarded(peer, frame);
+        ++counters_.nobody;
+        // The forwarding node has admitted the key, so no failed handshake tells the client.
+        refuse(peer, frame,
+               {Code::kDenied, 0,
+                "this key is not authorized on the node that owns the swarm; give every node the "
+                "same authorized keys, then send them SIGHUP"});
         return 0;
       }
     }
@@ -158,6 +170,12 @@ std::size_t ZmqCoordinatorTransport::give_frame(const PeerId& peer, Inbox& inbox
   }
   return is_flow_frame(frame.bytes()) ? give_flow_frame(peer, frame, std::move(who), events)
                                       : give_message(peer, frame.bytes(), std::move(who), events);
+}
+
+void ZmqCoordinatorTransport::refuse(const PeerId& peer, const Frame& frame, Refused refusal) {
+  const Result<Message> message = decode_from_agent(frame.bytes());
+  if (message && holds_alternative<Hello>(*message))
+    send_to({peer, make_message(std::move(refusal))});
 }
 
 std::size_t ZmqCoordinatorTransport::give_message(const PeerId& peer, std::string_view bytes,
