@@ -21,7 +21,8 @@ constexpr std::size_t kGroupBytesMax = std::size_t{8} << 20;
 
 }  // namespace
 
-Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered)
+Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered,
+                         RecordTables records)
     : step_(std::make_unique<coord::StepContext>(std::move(options), recovered)),
       access_(std::make_unique<coord::AccessControl>(*step_)),
       limiter_(std::make_unique<coord::RateLimiter>(*step_)),
@@ -35,7 +36,7 @@ Coordinator::Coordinator(CoordinatorOptions options, CoordinatorState recovered)
           std::make_unique<coord::SwarmAdmin>(*step_, *access_, *swarms_, *rounds_, *membership_)),
       router_(std::make_unique<coord::Router>(*step_, *limiter_, *swarms_, *rounds_, *reads_,
                                               *membership_, *admin_)) {
-  swarms_->load(std::move(recovered));
+  swarms_->load(std::move(recovered), std::move(records));
 }
 
 Coordinator::~Coordinator() = default;

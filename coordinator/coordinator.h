@@ -38,7 +38,8 @@ class Router;
 
 class Coordinator final : public Core {
  public:
-  Coordinator(CoordinatorOptions options, CoordinatorState recovered);
+  // `records` holds those that the store has streamed instead of listing them in `recovered`.
+  Coordinator(CoordinatorOptions options, CoordinatorState recovered, RecordTables records = {});
   ~Coordinator() override;
 
   void step(const Event& event, const Now& now, Actions& actions) override;

@@ -21,15 +21,15 @@ bool may_create_swarm(const Rights& rights) {
 
 }  // namespace
 
-void SwarmMap::load(CoordinatorState recovered) {
+void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   for (SwarmRow& row : recovered.swarms) add(std::move(row));
   const auto swarm_of = [&](const SwarmId& id) -> Swarm& {
     Swarm* swarm = find(id);
     WAGGLE_CHECK(swarm != nullptr, "a stored row of swarm '" + id.value() + "', which has no row");
     return *swarm;
   };
-  for (RecordRow& row : recovered.records)
-    swarm_of(row.swarm).ledger.restore(row.key, std::exchange(row.record, nullptr));
+  for (const RecordRow& row : recovered.records) records[row.swarm].put(row.key, row.record);
+  for (auto& [id, table] : records) swarm_of(id).ledger.restore(std::move(table));
   for (RecordRow& row : recovered.earlier)
     swarm_of(row.swarm).ledger.restore_earlier(row.key, std::move(row.record));
   for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).ledger.writers().restore(row);

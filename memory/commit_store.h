@@ -13,6 +13,7 @@
 // Not thread-safe: one thread at a time. load() is called once, before the first commit.
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,8 @@ namespace waggle {
 
 struct HistoryRead;
 struct QueryResult;
+
+using RecordReceiver = std::function<void(const RecordRow&)>;
 
 // Everything a coordinator needs to go on. Empty vectors and a zero epoch: a new store.
 struct CoordinatorState {
@@ -67,7 +70,10 @@ enum class CommitResult : std::uint8_t {
 class CommitStore {
  public:
   virtual ~CommitStore() = default;
-  [[nodiscard]] virtual Result<CoordinatorState> load_coordinator() = 0;
+  // A store may pass the records to `receive`, in any order, instead of listing them. A list takes
+  // several times the memory of the coordinator's own table.
+  [[nodiscard]] virtual Result<CoordinatorState> load_coordinator(
+      const RecordReceiver& receive = nullptr) = 0;
   [[nodiscard]] virtual Result<AgentState> load_agent() = 0;
   [[nodiscard]] virtual CommitResult commit(const Batch& batch) = 0;
   // Why the last commit was not done, for people.

@@ -2,7 +2,7 @@
 
 namespace waggle {
 
-Result<CoordinatorState> MemoryStore::load_coordinator() {
+Result<CoordinatorState> MemoryStore::load_coordinator(const RecordReceiver& /*receive*/) {
   return table_.load_coordinator();
 }
 

@@ -18,7 +18,8 @@ class MemoryStore final : public CommitStore {
   // Goes on from what another store held.
   explicit MemoryStore(RowTable table) : table_(std::move(table)) {}
 
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override;
+  [[nodiscard]] Result<CoordinatorState> load_coordinator(
+      const RecordReceiver& receive = nullptr) override;
   [[nodiscard]] Result<AgentState> load_agent() override;
   [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override { return {}; }

@@ -35,7 +35,7 @@ class Store final : public RocksdbStore {
 
   [[nodiscard]] Status open();
 
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override;
+  [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver& receive) override;
   [[nodiscard]] Result<AgentState> load_agent() override;
   [[nodiscard]] CommitResult commit(const Batch& batch) override;
   [[nodiscard]] std::string failure() const override { return failure_; }
@@ -225,14 +225,14 @@ Status Store::open_marker() {
   return marker_.open(marker_file(), std::move(sync_first));
 }
 
-Result<CoordinatorState> Store::load_coordinator() {
+Result<CoordinatorState> Store::load_coordinator(const RecordReceiver& receive) {
   if (!coordinator())
     return failed(Code::kRejected, options_.path + ": is an agent's store, not a coordinator's");
   if (log_) {
     if (const Status opened = log_->open(); !opened) return std::unexpected(opened.error());
     log_bytes_ = log_->bytes();
   }
-  return load_coordinator_rows(*database_);
+  return load_coordinator_rows(*database_, receive);
 }
 
 Result<AgentState> Store::load_agent() {

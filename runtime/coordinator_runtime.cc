@@ -231,9 +231,12 @@ Status CoordinatorRuntime::Parts::start() {
   core.has_log = service.on_disk != nullptr;
   core.has_worker = true;
   core.bump_wall_millis = clock.now().wall_millis;
-  Result<CoordinatorState> state = service.store->load_coordinator();
+  RecordTables records;
+  Result<CoordinatorState> state = service.store->load_coordinator(
+      [&](const RecordRow& row) { records[row.swarm].put(row.key, row.record); });
   if (!state) return std::unexpected(std::move(state.error()));
-  service.core = std::make_unique<Coordinator>(std::move(core), std::move(*state));
+  service.core =
+      std::make_unique<Coordinator>(std::move(core), std::move(*state), std::move(records));
   epoch = service.core->epoch();
   recovered.clear();
   for (const SwarmId& id : service.core->swarms()) {

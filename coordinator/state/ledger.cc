@@ -40,9 +40,8 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
 }
 
-void Ledger::restore(const Key& key, const RecordPtr& record) {
-  state_.restore(key, record);
-  step_.clock() = HlcClock(std::max({step_.clock().last(), record->hlc, record->stamp()}));
+void Ledger::restore(RecordTable records) {
+  step_.clock() = HlcClock(std::max(step_.clock().last(), state_.restore(std::move(records))));
 }
 
 std::vector<AuxRow> Ledger::take_restored(AuxTable table) {

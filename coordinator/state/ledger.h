@@ -45,7 +45,7 @@ class Ledger {
 
   Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>& observers);
 
-  void restore(const Key& key, const RecordPtr& record);
+  void restore(RecordTable records);
   void restore_earlier(const Key& key, RecordPtr record) {
     state_.restore_earlier(key, std::move(record));
   }

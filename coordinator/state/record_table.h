@@ -103,4 +103,6 @@ class RecordTable {
   mutable std::shared_ptr<Record> last_record_;
 };
 
+using RecordTables = std::map<SwarmId, RecordTable>;
+
 }  // namespace waggle

@@ -1,5 +1,6 @@
 #include "coordinator/state/swarm_state.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -13,9 +14,15 @@ namespace waggle {
 
 SwarmState::SwarmState(SwarmRow row) : row_(std::move(row)) {}
 
-void SwarmState::restore(const Key& key, const RecordPtr& record) {
-  const RecordTable::Replaced replaced = replace(key, record);
-  WAGGLE_CHECK(!replaced.record, "two stored records of one key");
+Hlc SwarmState::restore(RecordTable records) {
+  records_ = std::move(records);
+  Hlc latest;
+  for (const auto& [key, slot] : records_.by_key()) {
+    const RecordPtr record = records_.record(slot);
+    place(key, *record);
+    latest = std::max({latest, record->hlc, record->stamp()});
+  }
+  return latest;
 }
 
 SwarmRow SwarmState::stored_row() const {

@@ -33,8 +33,8 @@ class SwarmState {
  public:
   explicit SwarmState(SwarmRow row);
 
-  // Recovery: a record as it was stored.
-  void restore(const Key& key, const RecordPtr& record);
+  // Recovery: the stored records. Returns their latest timestamp.
+  Hlc restore(RecordTable records);
   // Recovery: a record that was replaced since. Call in the order of versions.
   void restore_earlier(const Key& key, RecordPtr record) { earlier_.add(key, std::move(record)); }
 

@@ -1,5 +1,6 @@
 #include "memory/database/rocksdb_recovery.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <utility>
@@ -16,11 +17,13 @@
 namespace waggle::oplog {
 namespace {
 
-struct StateVisitor {
-  RocksdbDatabase::Visit stored;  // a row that neither the log nor an amendment changes
-  std::function<Status(std::string_view row_key, const RecordPtr&)> replayed;
-  std::function<void(std::string_view row_key, const RecordPtr&)> superseded;
-};
+// A scan in key order replays the log in parts. Each takes about this many samples' worth of
+// memory.
+constexpr std::size_t kReplayBytesPerSample = std::size_t{256} << 10;
+constexpr std::size_t kSamplesPerPart = 128;
+constexpr std::size_t kMaxParts = 8;  // each reads the whole log
+
+using VisitEntry = std::function<void(const SwarmId&, LogEntry&)>;
 
 RecordRow row_at(std::string_view row_key, const RecordPtr& record) {
   store_keys::StateAt at = store_keys::read_state(row_key).value();
@@ -52,13 +55,13 @@ class RecentVersions {
   std::size_t bytes_ = 0;
 };
 
-Status replay_swarm(const SwarmLog& log, LogReplay& replay) {
+Status read_log(const SwarmLog& log, const VisitEntry& visit) {
   const auto bounds = log.bounds();
   if (!bounds) return std::unexpected(bounds.error());
   if (!*bounds) return log.damaged("its bounds are missing");
   std::uint64_t end = (*bounds)->start.offset;
   Status read = log.read_after((*bounds)->start, [&](const LogPosition& position, LogEntry& entry) {
-    replay.add(log.swarm(), entry);
+    visit(log.swarm(), entry);
     end = position.offset;
     return true;
   });
@@ -72,7 +75,7 @@ std::string incoming_prefix(RocksdbDatabase& database, const rocksdb::Snapshot* 
   return database.meta(store_keys::kIncoming, at).value_or("");
 }
 
-Status replay_all(RocksdbDatabase& database, const rocksdb::Snapshot* at, LogReplay& replay) {
+Status read_logs(RocksdbDatabase& database, const rocksdb::Snapshot* at, const VisitEntry& visit) {
   if (!database.has_log()) return {};
   rocksdb::ReadOptions options;
   options.snapshot = at;
@@ -90,68 +93,118 @@ Status replay_all(RocksdbDatabase& database, const rocksdb::Snapshot* at, LogRep
     if (!first || !first->key.empty())
       return std::unexpected(database.damaged(
           kLogFamily, "'" + stored_rows::shown(key) + "' belongs to no operation log"));
-    if (Status read = replay_swarm(SwarmLog(database, first->swarm, at), replay); !read)
-      return read;
+    if (Status read = read_log(SwarmLog(database, first->swarm, at), visit); !read) return read;
     row->Seek(key + '\xff');
   }
   if (!row->status().ok()) return std::unexpected(database.read_error(kLogFamily, row->status()));
   return {};
 }
 
-// Merges the checkpoint, the log and the amendments in the order of their keys.
-Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
-                  const StateVisitor& visit) {
-  LogReplay replay;
-  if (Status read = replay_all(database, at, replay); !read) return read;
-  const std::vector<LogReplay::Item*> changed = replay.sorted_by_key();
-  AmendmentReader amendments;
-  if (Status read = amendments.load(database, at); !read) return read;
+// The key's current record, or null if it was removed. Releases the item.
+Result<RecordPtr> finish_item(RocksdbDatabase& database, const AmendmentReader& amendments,
+                              KeyReplay& item, RecordPtr base, RecentVersions* recent) {
+  const auto superseded = [&](const RecordPtr& old) {
+    if (recent != nullptr) recent->add(item.row_key(), old);
+  };
+  const Result<RecordPtr> record = item.finish(std::move(base), superseded);
+  item.release();
+  if (!record)
+    return std::unexpected(
+        database.bad_row(kLogFamily, stored_rows::bad_value(item.row_key(), record.error())));
+  return *record ? amendments.apply(item.row_key(), *record) : nullptr;
+}
 
+// Merges the checkpoint, the log and the amendments in the order of their keys. An empty end of the
+// range is no limit.
+Status scan_state_part(RocksdbDatabase& database, const rocksdb::Snapshot* at,
+                       const AmendmentReader& amendments, const store_keys::Range& range,
+                       const RocksdbDatabase::Visit& visit) {
+  LogReplay replay;
+  Status read = read_logs(database, at, [&](const SwarmId& swarm, LogEntry& entry) {
+    std::string key = store_keys::state(swarm, Key());
+    const std::size_t prefix = key.size();
+    std::erase_if(entry.ops, [&](const LoggedOp& op) {
+      key.replace(prefix, std::string::npos, op.key);
+      return key < range.begin || (!range.end.empty() && key >= range.end);
+    });
+    replay.add(swarm, entry);
+  });
+  if (!read) return read;
+  const std::vector<KeyReplay*> changed = replay.sorted_by_key();
   auto next = changed.begin();
   const auto emit_next = [&](RecordPtr base) -> Status {
-    const std::string& key = (*next)->row_key;
-    const KeyReplay steps = std::move((*next++)->steps);
-    const auto record =
-        steps.finish(std::move(base), [&](const RecordPtr& old) { visit.superseded(key, old); });
-    if (!record)
-      return std::unexpected(
-          database.bad_row(kLogFamily, stored_rows::bad_value(key, record.error())));
-    return *record ? visit.replayed(key, amendments.apply(key, *record)) : Status();
+    KeyReplay& item = **next++;
+    const auto record = finish_item(database, amendments, item, std::move(base), nullptr);
+    if (!record) return std::unexpected(record.error());
+    return *record ? visit(item.row_key(), encode_record(**record)) : Status();
   };
   const auto merge_row = [&](std::string_view key, std::string_view value) -> Status {
-    while (next != changed.end() && (*next)->row_key < key)
+    while (next != changed.end() && (*next)->row_key() < key)
       if (Status emitted = emit_next(nullptr); !emitted) return emitted;
-    const bool logged = next != changed.end() && (*next)->row_key == key;
-    if (!logged && !amendments.contains(key)) return visit.stored(key, value);
+    const bool logged = next != changed.end() && (*next)->row_key() == key;
+    if (!logged && !amendments.contains(key)) return visit(key, value);
     const Result<RecordRow> base = stored_rows::record(key, value);
     if (base && logged) return emit_next(base->record);
-    if (base) return visit.replayed(key, amendments.apply(key, base->record));
+    if (base) return visit(key, encode_record(*amendments.apply(key, base->record)));
     if (logged) ++next;
-    return visit.stored(key, value);  // the visitor reports the damage
+    return visit(key, value);  // the visitor reports the damage
   };
-  Status read = database.scan(kStateFamily, {}, {}, merge_row, at);
+  read = database.scan(kStateFamily, range.begin, range.end, merge_row, at);
   while (read && next != changed.end()) read = emit_next(nullptr);
+  return read;
+}
+
+Status scan_state(RocksdbDatabase& database, const rocksdb::Snapshot* at,
+                  const RocksdbDatabase::Visit& visit) {
+  std::vector<std::string> samples;
+  std::size_t bytes = 0;
+  Status read = read_logs(database, at, [&](const SwarmId& swarm, LogEntry& entry) {
+    for (const LoggedOp& op : entry.ops) {
+      bytes += 2 * sizeof(KeyReplay) + op.key.size() + op.image.size();
+      while (samples.size() < bytes / kReplayBytesPerSample)
+        samples.push_back(store_keys::state(swarm, Key(op.key)));
+    }
+  });
+  std::ranges::sort(samples);
+  AmendmentReader amendments;
+  if (read) read = amendments.load(database, at);
+  store_keys::Range part;
+  const std::size_t step = std::max(kSamplesPerPart, samples.size() / kMaxParts + 1);
+  for (std::size_t end = step; read; end += step) {
+    part.begin = std::exchange(part.end, end < samples.size() ? samples[end] : "");
+    if (part.end.empty()) return scan_state_part(database, at, amendments, part, visit);
+    if (part.begin != part.end) read = scan_state_part(database, at, amendments, part, visit);
+  }
   return read;
 }
 
 }  // namespace
 
-Status recover_records(RocksdbDatabase& database, CoordinatorState& state) {
+Status recover_records(RocksdbDatabase& database, const RecordReceiver& receive,
+                       std::vector<RecordRow>& earlier) {
+  LogReplay replay;
+  AmendmentReader amendments;
   RecentVersions recent;
-  const StateVisitor visit{
-      [&](std::string_view key, std::string_view value) -> Status {
-        Result<RecordRow> row = stored_rows::record(key, value);
-        if (!row) return std::unexpected(database.bad_row(kStateFamily, row.error()));
-        state.records.push_back(*std::move(row));
-        return {};
-      },
-      [&](std::string_view key, const RecordPtr& record) {
-        state.records.push_back(row_at(key, record));
-        return Status();
-      },
-      [&](std::string_view key, const RecordPtr& record) { recent.add(key, record); }};
-  Status read = scan_state(database, nullptr, visit);
-  recent.move_to(state.earlier);
+  const auto emit = [&](KeyReplay& item, RecordPtr base) -> Status {
+    const auto record = finish_item(database, amendments, item, std::move(base), &recent);
+    if (record && *record) receive(row_at(item.row_key(), *record));
+    return to_status(record);
+  };
+  const auto merge_row = [&](std::string_view key, std::string_view value) -> Status {
+    Result<RecordRow> row = stored_rows::record(key, value);
+    if (!row) return std::unexpected(database.bad_row(kStateFamily, row.error()));
+    const std::string& name = row->key.value();
+    if (KeyReplay* item = replay.find(key.substr(0, key.size() - name.size()), name))
+      return item->needs_base() ? emit(*item, std::move(row->record)) : Status();
+    row->record = amendments.apply(key, row->record);
+    receive(*row);
+    return {};
+  };
+  Status read = read_logs(database, nullptr, std::bind_front(&LogReplay::add, &replay));
+  if (read) read = amendments.load(database, nullptr);
+  if (read) read = database.scan(kStateFamily, {}, {}, merge_row);
+  if (read) read = replay.drain([&](KeyReplay& item) { return emit(item, nullptr); });
+  recent.move_to(earlier);
   return read;
 }
 
@@ -189,10 +242,7 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
     return database.scan(family, {}, {}, skip_amendments, at);
   }
   if (family != kStateFamily) return database.scan(family, {}, {}, visible, at);
-  const auto encode = [&](std::string_view key, const RecordPtr& record) {
-    return visible(key, encode_record(*record));
-  };
-  return scan_state(database, at, {visible, encode, [](std::string_view, const RecordPtr&) {}});
+  return scan_state(database, at, visible);
 }
 
 }  // namespace waggle::oplog

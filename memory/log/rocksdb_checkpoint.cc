@@ -51,8 +51,8 @@ Status Checkpoint::write_records(std::size_t budget, rocksdb::WriteBatch& batch)
   const std::uint64_t share = sorted_.size() * budget / (through_.offset - bounds_.start.offset);
   const std::size_t last = std::min<std::uint64_t>(sorted_.size(), written_ + share + 1);
   for (; written_ < last && batch.GetDataSize() < limit; ++written_) {
-    const std::string& row_key = sorted_[written_]->row_key;
-    const KeyReplay steps = std::move(sorted_[written_]->steps);
+    const KeyReplay steps = std::move(*sorted_[written_]);
+    const std::string_view row_key = steps.row_key();
     const Result<RecordPtr> base = steps.needs_base() ? log_.checkpointed(row_key) : RecordPtr();
     if (!base) return std::unexpected(base.error());
     const Result<RecordPtr> record = steps.finish(*base);

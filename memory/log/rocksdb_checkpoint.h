@@ -53,8 +53,9 @@ class Checkpoint {
   LogPosition through_;
   bool reading_ = true;
   LogReplay replay_;
-  std::vector<LogReplay::Item*> sorted_;  // RocksDB inserts ascending keys much faster
+  std::vector<KeyReplay*> sorted_;  // RocksDB inserts ascending keys much faster
   std::size_t written_ = 0;
+  std::uint64_t obsolete_bytes_ = 0;
 };
 
 }  // namespace waggle::oplog

@@ -39,7 +39,8 @@ Result<ImportSource> open_import_source(const std::string& path, const StoreKeyP
   if (const Status complete = check_complete(*store); !complete)
     return std::unexpected(complete.error());
   // Loading verifies the digests, so that no node is given a shard it cannot serve.
-  const Result<CoordinatorState> state = load_coordinator_rows(*store->database);
+  const Result<CoordinatorState> state =
+      load_coordinator_rows(*store->database, [](const RecordRow&) {});
   if (!state) return std::unexpected(state.error());
 
   ImportSource source;

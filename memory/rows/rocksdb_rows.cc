@@ -244,7 +244,8 @@ Result<RecoveredHeads> load_heads(RocksdbDatabase& database) {
   return recovered;
 }
 
-Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database) {
+Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
+                                               const RecordReceiver& receive) {
   const RowReader reader(database);
   CoordinatorState state;
   Result<StoreRow> store = load_store(database);
@@ -253,7 +254,12 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database) {
   Result<std::vector<SwarmRow>> swarms = load_swarms(database);
   if (!swarms) return std::unexpected(swarms.error());
   state.swarms = std::move(*swarms);
-  Status read = oplog::recover_records(database, state);
+  DigestCheck digests;
+  const auto add = [&](const RecordRow& row) {
+    digests.add(row);
+    receive ? receive(row) : state.records.push_back(row);
+  };
+  Status read = oplog::recover_records(database, add, state.earlier);
   if (read) read = reader.rows("writers", stored_rows::writer, state.writers);
   if (read) read = reader.rows("outcomes", stored_rows::outcomes, state.outcomes);
   if (read) read = reader.rows("conflicts", stored_rows::conflict, state.conflicts);
@@ -271,7 +277,7 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database) {
                 [](const ConflictRow& row) { return std::tie(row.swarm, row.id); });
   restore_order(state.history,
                 [](const HistoryRow& row) { return std::tie(row.swarm, row.key, row.version); });
-  if (Status whole = check_digests(state); !whole)
+  if (Status whole = digests.finish(state.swarms); !whole)
     return std::unexpected(database.damaged("state", whole.error().text));
   return state;
 }

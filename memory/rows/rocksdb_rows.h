@@ -28,7 +28,8 @@ void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::
 // What the marker is compared with: a coordinator's, an agent's.
 [[nodiscard]] Result<RecoveredHeads> load_heads(RocksdbDatabase& database);
 [[nodiscard]] Result<std::uint64_t> load_batch_count(RocksdbDatabase& database);
-[[nodiscard]] Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database);
+[[nodiscard]] Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
+                                                             const RecordReceiver& receive);
 [[nodiscard]] Result<AgentState> load_agent_rows(RocksdbDatabase& database);
 [[nodiscard]] Result<std::vector<ReceiptRow>> scan_receipts(RocksdbDatabase& database,
                                                             const ReceiptScan& scan);

@@ -22,8 +22,8 @@ std::map<SwarmId, bool> life_changes(const std::set<SwarmId>& live, const Batch&
 
 }  // namespace
 
-Result<CoordinatorState> ReplicatedStore::load_coordinator() {
-  Result<CoordinatorState> state = store_.load_coordinator();
+Result<CoordinatorState> ReplicatedStore::load_coordinator(const RecordReceiver& receive) {
+  Result<CoordinatorState> state = store_.load_coordinator(receive);
   if (!state) return state;
   for (const SwarmRow& row : state->swarms)
     if (!row.deleted) swarms_.insert(row.swarm);

@@ -31,7 +31,7 @@ class ReplicatedStore final : public CommitStore {
   }
 
   [[nodiscard]] Level level() const override { return Level::kDurable; }
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override;
+  [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver& receive) override;
   [[nodiscard]] Result<AgentState> load_agent() override { return store_.load_agent(); }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return store_.receipts(scan);

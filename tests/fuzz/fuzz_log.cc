@@ -89,7 +89,7 @@ void try_log(std::string_view bytes) {
   WAGGLE_CHECK(oplog::decode_entry(oplog::encode_entry(*entry)).has_value());
   oplog::LogReplay replay;
   replay.add(SwarmId("s"), *entry);
-  for (const auto* item : replay.sorted_by_key()) (void)item->steps.finish(kBase);
+  for (const auto* item : replay.sorted_by_key()) (void)item->finish(kBase);
 }
 
 void try_compact(std::string_view bytes) {

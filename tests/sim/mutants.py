@@ -50,7 +50,8 @@ MUTANTS = [
         ("coordinator/state/swarm_state.cc", "row_.floor = std::max(row_.floor, version);", ";")]),
     ("the clock is not recovered", "HLC not persisted", [
         ("coordinator/state/ledger.cc",
-         "std::max({step_.clock().last(), record->hlc, record->stamp()})", "Hlc{}")]),
+         "state_.restore(std::move(records))",
+         "(state_.restore(std::move(records)), Hlc())")]),
     ("a stamp from the future is believed", "HLC guard off", [
         ("coordinator/services/write_pipeline.cc",
          "HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())", "false")]),

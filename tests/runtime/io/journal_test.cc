@@ -15,7 +15,9 @@ BOOST_AUTO_TEST_SUITE(journal_test)
 
 class FakeStore final : public CommitStore {
  public:
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override { return CoordinatorState{}; }
+  [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver&) override {
+    return CoordinatorState{};
+  }
   [[nodiscard]] Result<AgentState> load_agent() override { return AgentState{}; }
   [[nodiscard]] CommitResult commit(const Batch& batch) override {
     if (throws) throw std::runtime_error("torn page");

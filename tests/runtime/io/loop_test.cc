@@ -115,7 +115,9 @@ class CountingCore final : public Core {
 
 class FakeStore final : public CommitStore {
  public:
-  [[nodiscard]] Result<CoordinatorState> load_coordinator() override { return CoordinatorState{}; }
+  [[nodiscard]] Result<CoordinatorState> load_coordinator(const RecordReceiver&) override {
+    return CoordinatorState{};
+  }
   [[nodiscard]] Result<AgentState> load_agent() override { return AgentState{}; }
   [[nodiscard]] CommitResult commit(const Batch& batch) override {
     rows += batch.rows.size();
