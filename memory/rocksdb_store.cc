@@ -15,6 +15,7 @@
 #include "memory/database/rocksdb_external.h"
 #include "memory/database/rocksdb_purge.h"
 #include "memory/database/store_directory.h"
+#include "memory/database/unsynced_mark.h"
 #include "memory/log/rocksdb_history.h"
 #include "memory/log/rocksdb_log_writer.h"
 #include "memory/rows/rocksdb_rows.h"
@@ -72,6 +73,8 @@ class Store final : public RocksdbStore {
   // False: an agent's directory is gone, and the store has stopped. A coordinator's runtime watches
   // its directory itself.
   [[nodiscard]] bool confirm_in_place();
+  // False: the store has stopped.
+  [[nodiscard]] bool update_unsynced_mark();
   void note_heads(const Batch& batch);
   void publish_heads();
   void close();
@@ -91,7 +94,8 @@ class Store final : public RocksdbStore {
   std::atomic<bool> commit_failed_ = false;
   Heads heads_;                       // as committed, synced or not
   std::optional<Epoch> ended_epoch_;  // see RocksdbStore::rolled_back(): must not go on
-  std::uint64_t batches_ = 0;         // of an agent: those that asked for a sync, ever
+  bool unsynced_mark_current_ = false;
+  std::uint64_t batches_ = 0;  // of an agent: those that asked for a sync, ever
 
   rocksdb::WriteBatch batch_;               // empty between commits; keeps its memory
   std::atomic<std::uint64_t> commits_ = 0;  // these are read from other threads too
@@ -194,8 +198,15 @@ Status Store::recover_heads() {
   heads_.epoch = recovered->epoch;
   for (const auto& [swarm, at] : recovered->swarms)
     if (!at.deleted) heads_.heads[swarm] = at.head;
-  if (database_->read_only() || rolled_back_.empty()) return {};
+  if (database_->read_only()) return {};
+  const UnsyncedMark mark = read_unsynced_mark(options_.path);
+  if (rolled_back_.empty() && (mark == UnsyncedMark::kOfAnotherBoot ||
+                               (mark == UnsyncedMark::kOfThisBoot && options_.accept_rollback)))
+    rolled_back_ = options_.path +
+                   ": was not closed, so the last commits under durability \"written\" may be lost";
+  if (rolled_back_.empty()) return {};
   ended_epoch_ = recovered->epoch;
+  if (!options_.accept_rollback) return {};  // the mark stays until the new epoch is written
   Heads ended = heads_;
   ended.ended = true;
   return HeadMarker::make(marker_file(), ended);
@@ -272,10 +283,19 @@ CommitResult Store::commit(const Batch& batch) {
     return CommitResult::kDone;
   }
   note_heads(batch);
+  if (!update_unsynced_mark()) return CommitResult::kUnknown;
   // A synced batch has synced all earlier ones. Where nothing is synced here, the marker's own
   // thread syncs the log before the marker.
   if (sync || !options_.sync) publish_heads();
   return CommitResult::kDone;
+}
+
+// After the first batch, which begins any new epoch, and before that batch is acknowledged.
+bool Store::update_unsynced_mark() {
+  if (options_.external || unsynced_mark_current_ || ended_epoch_ == heads_.epoch) return true;
+  const Status updated = set_unsynced_mark(options_.path, !options_.sync);
+  if (!updated) failure_ = updated.error().text;
+  return unsynced_mark_current_ = updated.has_value();
 }
 
 bool Store::confirm_in_place() {
@@ -341,6 +361,10 @@ void Store::close() {
   purges_.reset();
   // After a failed commit nothing may be synced behind its back; the marker has only what was.
   marker_.close();
+  // If the mark stays, the next boot only starts a needless epoch.
+  if (!options_.sync && unsynced_mark_current_ && failure_.empty() && marker_.failure().empty() &&
+      in_place() && database_->db().SyncWAL().ok())
+    (void)set_unsynced_mark(options_.path, false);
   database_.reset();
 }
 

@@ -5,6 +5,7 @@
 //
 //   LOCK.waggle   held (flock) by the process that has the store open; its pid
 //   HEAD          the marker: heads that were synced, beside the database
+//   UNSYNCED      only without `sync`, see database/unsynced_mark.h
 //   db/           the RocksDB database
 //
 // Safety: commit() returns kDone for a batch with `sync` only after the write-ahead log was synced.
@@ -52,10 +53,10 @@ struct RocksdbOptions {
 
 class RocksdbStore : public CommitStore {
  public:
-  // Why the store was opened only because of accept_rollback; empty: it was complete. Of a
-  // coordinator's store: revisions were given out that this store doesn't know, so the first batch
-  // must hold a StoreRow with a new epoch and SwarmRows with the old one in their lineage. Until
-  // then each opening needs accept_rollback again.
+  // Why commits are or may be missing; empty: it is complete. Of a coordinator's store: revisions
+  // were given out that this store doesn't know, so the first batch must hold a StoreRow with a new
+  // epoch and SwarmRows with the old one in their lineage. Until then each opening needs
+  // accept_rollback again. A power failure without `sync` needs none.
   [[nodiscard]] virtual std::string rolled_back() const = 0;
   // True when the disk was too full to open the store for writing: load() and receipts() work,
   // every commit is refused. Free space and open it again.

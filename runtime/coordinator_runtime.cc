@@ -206,7 +206,8 @@ Status CoordinatorRuntime::Parts::start() {
     service.store = std::move(*opened);
     if (const std::string lost = service.on_disk->rolled_back(); !lost.empty()) {
       core.new_epoch = true;
-      told = "rollback accepted, starting a new epoch: " + lost;
+      told = fmt::format("{}starting a new epoch: {}",
+                         options.accept_rollback ? "rollback accepted, " : "", lost);
     }
     if (service.on_disk->read_only()) {
       if (core.new_epoch)

@@ -171,5 +171,49 @@ class Rollback(program.Case):
         self.assertEqual(self.out("state", "get", "k"), "v")
 
 
+class PowerFailure(program.Case):
+    """Under durability "written". A copy of the store stands for what had reached the disk."""
+
+    def start_on(self, data, *arguments):
+        return self.serve("--data", data, *arguments,
+                          config='[coordinator]\ndurability = "written"\n')
+
+    def lose_a_write(self):
+        """Returns the epoch and the version of the write that is not in the directory `left`."""
+        server = self.start_on("store")
+        self.out("state", "put", "plan", "north")
+        shutil.copytree(self.directory / "store", self.directory / "left",
+                        ignore=shutil.ignore_patterns("*.sock"))
+        version = self.json("state", "put", "owner", "ada")["revision"]
+        server.end()
+        return server.ready["epoch"], version
+
+    def check_new_epoch(self, server, epoch, version):
+        self.assertNotEqual(server.ready["epoch"], epoch)
+        server.wait_for_message("starting a new epoch")
+        self.out("state", "put", "owner", "bob")
+        self.expect(4, "state", "put", "owner", "ada again", "--if-version", version)
+        server.end()
+        self.assertEqual(self.start_on("left").ready["epoch"], server.ready["epoch"])
+
+    def test_a_start_after_another_boot_begins_a_new_epoch(self):
+        lost = self.lose_a_write()
+        (self.directory / "left/UNSYNCED").write_text("an-earlier-boot")
+        self.check_new_epoch(self.start_on("left"), *lost)
+
+    def test_accepting_a_rollback_begins_a_new_epoch(self):
+        lost = self.lose_a_write()
+        self.check_new_epoch(self.start_on("left", "--accept-rollback"), *lost)
+
+    def test_a_killed_process_and_an_orderly_stop_keep_the_epoch(self):
+        epoch, _ = self.lose_a_write()
+        server = self.start_on("store")
+        self.assertEqual(server.ready["epoch"], epoch)
+        self.out("state", "put", "plan", "south")
+        server.signal(signal.SIGTERM)
+        self.assertEqual(server.wait(), 0)
+        self.assertEqual(self.start_on("store", "--accept-rollback").ready["epoch"], epoch)
+
+
 if __name__ == "__main__":
     program.main()
