@@ -162,7 +162,7 @@ Status Store::open_database() {
       return failed(Code::kCorrupt,
                     opened.error().text +
                         ", or put back any missing file; --accept-rollback does not help because "
-                        "the damage is not limited to the write-ahead log");
+                        "what remains is not the state of any one moment");
     rest->reset();
     if (coordinator()) {
       // Opening drops what can't be read, and the next opening would find nothing wrong: the marker

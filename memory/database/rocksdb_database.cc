@@ -75,9 +75,9 @@ rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::En
   settings.paranoid_checks = true;
   settings.wal_recovery_mode = strict ? rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords
                                       : rocksdb::WALRecoveryMode::kPointInTimeRecovery;
-  settings.track_and_verify_wals_in_manifest = strict;
+  settings.track_and_verify_wals_in_manifest = true;
   settings.db_write_buffer_size = 4 * options.write_buffer_bytes;
-  settings.max_total_wal_size = 4 * options.write_buffer_bytes;
+  settings.max_total_wal_size = options.write_buffer_bytes;
   settings.max_open_files = options.open_files_max;
   settings.max_file_opening_threads = 1;
   settings.max_background_jobs = 2;
@@ -93,7 +93,11 @@ rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::En
 
 rocksdb::ColumnFamilyOptions family_settings(const DatabaseOptions& options) {
   rocksdb::ColumnFamilyOptions settings;
-  settings.write_buffer_size = options.write_buffer_bytes;
+  // The limit of the write-ahead log comes first, and flushes all families together.
+  settings.write_buffer_size = 2 * options.write_buffer_bytes;
+  settings.target_file_size_base = options.write_buffer_bytes;
+  settings.max_compaction_bytes = settings.max_bytes_for_level_base =
+      4 * options.write_buffer_bytes;
   settings.compression = rocksdb::kLZ4Compression;
   settings.bottommost_compression = rocksdb::kZSTD;
   settings.level_compaction_dynamic_level_bytes = true;
