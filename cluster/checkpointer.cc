@@ -17,14 +17,12 @@ constexpr Millis kPurgeGrace{2'000};
 }  // namespace
 
 Checkpointer::Checkpointer(const DatabaseAddress& database, const ShardRow& row,
-                           std::int64_t min_log_bytes, Lease& lease, ShardCopy& copy,
-                           OnError on_error)
+                           std::int64_t min_log_bytes, Lease& lease, ShardCopy& copy)
     : database_(database),
       log_(database_, row.id),
       min_log_bytes_(min_log_bytes),
       lease_(lease),
       copy_(copy),
-      on_error_(std::move(on_error)),
       published_(row.checkpoint),
       thread_([this] { run(); }) {}
 
@@ -34,7 +32,8 @@ void Checkpointer::run() {
   while (sleep_for(done ? kCheckpointPoll : kCheckpointRetry, lease_.ended())) {
     done = step();
     database_.close();  // checkpoints are rare, and a pooler has few connections
-    if (!done && lease_.status()) on_error_(done.error());
+    lease_.failures().report("trimming the shard's log", done);
+    if (!done && done.error().code == Code::kCorrupt) lease_.end(done.error());
   }
 }
 

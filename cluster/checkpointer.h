@@ -5,7 +5,6 @@
 // before the previous one. After a purge it also deletes the entries that held the purged values.
 
 #include <cstdint>
-#include <functional>
 #include <stop_token>
 #include <thread>
 
@@ -17,11 +16,9 @@ namespace waggle::cluster {
 
 class Checkpointer {
  public:
-  using OnError = std::function<void(const Error&)>;
-
   // Borrows the lease and the copy. Runs until the lease ends, and the destructor waits for that.
   Checkpointer(const DatabaseAddress& database, const ShardRow& row, std::int64_t min_log_bytes,
-               Lease& lease, ShardCopy& copy, OnError on_error);
+               Lease& lease, ShardCopy& copy);
 
  private:
   void run();
@@ -34,7 +31,6 @@ class Checkpointer {
   const std::int64_t min_log_bytes_;
   Lease& lease_;
   ShardCopy& copy_;
-  const OnError on_error_;
   CheckpointInfo published_;
   PurgePacer purges_;
   std::int64_t trimmed_through_ = 0;  // in this term

@@ -12,6 +12,7 @@ namespace {
 constexpr std::int64_t kRenewalsPerLease = 5;
 constexpr Millis kFirstBackoff{10};
 constexpr Millis kGiveUpAfter{60'000};
+constexpr Millis kIdleCommitInterval{1'000};
 
 }  // namespace
 
@@ -32,11 +33,24 @@ void Lease::keep_renewing() {
   database_.abandon_on(ended());
   const Millis interval{duration_.count / kRenewalsPerLease};
   // Other confirmed writes renew the lease too.
-  while (sleep_for(interval - age(), ended())) {
+  for (Status committing; sleep_for(committing ? interval - age() : interval, ended());) {
     if (monotonic_now() - committed_at_.load() > kGiveUpAfter)
       end({Code::kUnknown, "the coordinator has stopped committing"});
-    if (age() >= interval) (void)beat(log_);
+    committing = check_committing();
+    failures_.report("renewing the shard's lease", committing);
+    if (committing && age() >= interval) (void)beat(log_);
   }
+}
+
+void Lease::set_serving(bool serving) {
+  committed_at_ = monotonic_now();
+  serving_ = serving;
+}
+
+Status Lease::check_committing() const {
+  if (!serving_ || monotonic_now() - committed_at_.load() <= duration_ + kIdleCommitInterval)
+    return {};
+  return failed(Code::kUnavailable, "the owner has stopped committing; check its disk");
 }
 
 Status Lease::confirm(const std::function<Status(Fence)>& write) {
@@ -62,16 +76,25 @@ Status Lease::confirm(const std::function<Status(Fence)>& write) {
   return status();
 }
 
-Status Lease::append(ShardLog& log, std::int64_t seq, std::string_view body) {
+Status Lease::commit(const std::function<Status(Fence)>& write) {
+  committed_at_ = Instant::never();
+  Status done = confirm([&](Fence held) {
+    Status attempt = write(held);
+    failures_.report("committing to the cluster's database", attempt);
+    return attempt;
+  });
   committed_at_ = monotonic_now();
-  Status appended = confirm([&](Fence held) { return log.append(held, seq, body); });
+  return done;
+}
+
+Status Lease::append(ShardLog& log, std::int64_t seq, std::string_view body) {
+  Status appended = commit([&](Fence held) { return log.append(held, seq, body); });
   if (appended) confirmed_seq_ = seq;
   return appended;
 }
 
 Status Lease::renew(ShardLog& log) {
-  committed_at_ = monotonic_now();
-  return beat(log);
+  return commit([&](Fence held) { return log.renew(held, confirmed_seq_); });
 }
 
 Status Lease::beat(ShardLog& log) {
@@ -108,6 +131,7 @@ Status Lease::check_current() const {
   const std::lock_guard lock(mutex_);
   if (!status_ || age() < duration_) return status_;
   if (!last_attempt_) return last_attempt_;
+  if (Status committing = check_committing(); !committing) return committing;
   return failed(Code::kUnavailable, "cannot use the database: it does not confirm writes");
 }
 

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <thread>
 
+#include "base/task_failures.h"
 #include "cluster/postgres/shard_log.h"
 
 namespace waggle::cluster {
@@ -28,10 +29,13 @@ class Lease {
   // since a row can be visible without being replicated. Fails only if the lease has ended:
   // with kDenied if this node was deposed, and with kUnknown after a minute without an answer.
   [[nodiscard]] Status confirm(const std::function<Status(Fence)>& write);
-  // The two kinds of commit. A serving shard commits at least once a second, so after the first
-  // one, a long silence ends the lease: a hung disk must not keep the shard on this node.
+  // The two kinds of commit. After the first one, a minute without another ends the lease.
   [[nodiscard]] Status append(ShardLog& log, std::int64_t seq, std::string_view body);
   [[nodiscard]] Status renew(ShardLog& log);
+
+  // A serving shard commits at least once a second. While it does not, as on a hung disk, the lease
+  // is not renewed, so that a standby can take over. Without one, the next commit renews it.
+  void set_serving(bool serving);
 
   // Stops renewing and fails all writes. The first reason is kept.
   void end(Error reason);
@@ -40,6 +44,8 @@ class Lease {
 
   [[nodiscard]] Fence fence() const { return fence_; }
   [[nodiscard]] std::stop_token ended() const { return ended_.get_token(); }
+  // Of the tasks that write to the database in this term.
+  [[nodiscard]] TaskFailures& failures() { return failures_; }
   // Why the lease ended, if it has.
   [[nodiscard]] Status status() const;
   // Also fails while no write has been confirmed for a whole lease period.
@@ -51,6 +57,8 @@ class Lease {
  private:
   void keep_renewing();
   [[nodiscard]] Status beat(ShardLog& log);
+  [[nodiscard]] Status commit(const std::function<Status(Fence)>& write);
+  [[nodiscard]] Status check_committing() const;
   [[nodiscard]] Millis age() const;
 
   const Fence fence_;
@@ -60,7 +68,9 @@ class Lease {
   std::atomic<std::int64_t> confirmed_seq_;
   std::atomic<Instant> confirmed_at_;
   std::atomic<Instant> exclusive_until_ = Instant{0};
-  std::atomic<Instant> committed_at_ = Instant::never();
+  std::atomic<Instant> committed_at_ = Instant::never();  // never while a commit is in the database
+  std::atomic<bool> serving_ = false;
+  TaskFailures failures_;
   std::stop_source ended_;
 
   mutable std::mutex mutex_;  // guards the next two

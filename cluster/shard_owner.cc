@@ -40,6 +40,7 @@ Status ShardOwner::bind_store() {
               .check_open = [this] { return lease_.check_current(); },
               .screen = std::bind_front(&ShardOwner::screen, this),
               .record_swarms = std::bind_front(&ShardOwner::record_swarms, this),
+              .failing_tasks = [this] { return lease_.failures().current(); },
               .counters = [this] { return counters(); }};
   return {};
 }
@@ -83,15 +84,12 @@ Status ShardOwner::serve() {
   if (Status announced = lease_.confirm(announce); !announced) return announced;
   node_.inform(fmt::format("shard {}: serving on {} in term {}, epoch {}", row_.id, address,
                            row_.term, to_hex(runtime_->epoch().value())));
-  checkpointer_.emplace(
-      node_.database, row_, node_.cluster.checkpoint_bytes, lease_, copy_,
-      [this](const Error& error) {
-        node_.alarm(fmt::format("shard {}: cannot trim the log: {}", row_.id, error.text));
-        if (error.code == Code::kCorrupt) lease_.end(error);
-      });
+  checkpointer_.emplace(node_.database, row_, node_.cluster.checkpoint_bytes, lease_, copy_);
   mover_.emplace(node_, row_.id, lease_, copy_, [this] { runtime_->stop(); });
   const std::stop_callback on_end(lease_.ended(), [this] { runtime_->stop(); });
+  lease_.set_serving(true);
   const Status ran = runtime_->run();
+  lease_.set_serving(false);
   return lease_.status() ? ran : lease_.status();
 }
 

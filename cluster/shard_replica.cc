@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/allocator.h"
 #include "cluster/catch_up.h"
 #include "cluster/postgres/catalog.h"
 #include "cluster/sleep.h"
@@ -49,6 +50,8 @@ Status ShardReplica::open_copy() {
                                 node_.store_key, node_.runtime.history);
   if (!opened) return std::unexpected(opened.error());
   copy_ = std::move(*opened);
+  if (const std::string damage = copy_->damage(); !damage.empty())
+    node_.alarm(fmt::format("shard {}: {}", shard_, damage));
   node_.copies->publish(shard_, copy_.get());
   return {};
 }
@@ -74,7 +77,11 @@ void ShardReplica::run(const std::stop_token& stop) {
       continue;
     }
     if (monotonic_now() >= failure_expires_) failure_.clear();
-    set_role(ShardRole::kStandby, failure_.empty() ? takeover_error_ : failure_);
+    std::string problem = failure_.empty() ? takeover_error_ : failure_;
+    copy_->retry_failed_work();
+    for (const auto& [task, cause] : copy_->failing_tasks())
+      problem = fmt::format("{} failed; retrying: {}", task, cause);
+    set_role(ShardRole::kStandby, std::move(problem));
     if (may_take_over(*row)) take_over(*row, stop);
     database_.await_notification(kFollowInterval);
   }
@@ -169,6 +176,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
   if (resumes && successor.empty()) successor = node_.cluster.node;
   owner->lease().release(successor);
   owner.reset();
+  (void)release_all_unused_memory();
 
   if (served)
     node_.inform(fmt::format("shard {}: stopped serving, next owner: {}", shard_,

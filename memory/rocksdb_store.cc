@@ -57,6 +57,7 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status checkpoint(const std::string& directory) override;
   [[nodiscard]] Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
                                                  const SnapshotSink& sink) override;
+  [[nodiscard]] TaskFailures::Causes failing_tasks() const override;
   [[nodiscard]] std::vector<NamedCount> statistics() const override;
 
  private:
@@ -90,7 +91,8 @@ class Store final : public RocksdbStore {
 
   std::string rolled_back_;
   std::string failure_;  // of a commit: nothing is committed any more
-  // The same for the marker's thread: RocksDB aborts when a log is synced after a failed write.
+  // The same for the marker's thread: RocksDB aborts when a log is synced after a failed write or
+  // sync. The next commit then fails too.
   std::atomic<bool> commit_failed_ = false;
   Heads heads_;                       // as committed, synced or not
   std::optional<Epoch> ended_epoch_;  // see RocksdbStore::rolled_back(): must not go on
@@ -232,7 +234,10 @@ Status Store::open_marker() {
   if (database_->read_only()) return {};
   HeadMarker::SyncFirst sync_first;
   if (!options_.sync)
-    sync_first = [this] { return !commit_failed_ && database_->db().SyncWAL().ok(); };
+    sync_first = [this] {
+      if (!commit_failed_ && !database_->db().SyncWAL().ok()) commit_failed_ = true;
+      return !commit_failed_;
+    };
   return marker_.open(marker_file(), std::move(sync_first));
 }
 
@@ -310,6 +315,8 @@ bool Store::write_batch(const Status& built, bool sync) {
   write.sync = sync;
   if (!built) {
     failure_ = built.error().text;
+  } else if (commit_failed_) {
+    failure_ = options_.path + ": the write-ahead log could not be synced";
   } else if (options_.external) {
     if (const Status done = options_.external->write(batch_); !done) failure_ = done.error().text;
   } else if (const rocksdb::Status status = database_->write(write, batch_); !status.ok()) {
@@ -317,9 +324,10 @@ bool Store::write_batch(const Status& built, bool sync) {
                ": a commit failed and will be either complete or absent after a restart: " +
                status.ToString();
   }
-  commit_failed_ = !failure_.empty();
+  if (!failure_.empty()) commit_failed_ = true;
   bytes_ += batch_.GetDataSize();
   batch_.Clear();
+  if (batch_.Data().capacity() > kLargeBatchBytes) batch_ = rocksdb::WriteBatch();
   if (log_) {
     const bool purged = purges_->progress().purges != log_->purges();
     if (checkpoints_.exchange(log_->checkpoints()) != log_->checkpoints() || purged)
@@ -331,13 +339,23 @@ bool Store::write_batch(const Status& built, bool sync) {
 }
 
 Status Store::maintain(std::int64_t wall_millis) {
-  release_unused_memory();  // of flushed write buffers and finished checkpoints
   if (!log_ || !failure_.empty()) return {};
-  purges_->step(batch_);
-  const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
-  if ((!built || batch_.Count() > 0) && !write_batch(built, options_.sync))
-    return failed(built ? Code::kUnknown : built.error().code, failure_);
+  options_.external ? options_.external->retry_failed_work() : database_->retry_failed_work();
+  if (!log_->is_discarding()) purges_->step(batch_);
+  const auto until = std::chrono::steady_clock::now() + kCatchUpTime;
+  do {
+    const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
+    if ((!built || batch_.Count() > 0) && !write_batch(built, options_.sync))
+      return failed(built ? Code::kUnknown : built.error().code, failure_);
+  } while (log_->is_behind() && std::chrono::steady_clock::now() < until);
   return {};
+}
+
+TaskFailures::Causes Store::failing_tasks() const {
+  TaskFailures::Causes causes = database_->failures().current();
+  if (std::string cause = marker_.failure(); !cause.empty())
+    causes["updating the store's head marker"] = std::move(cause);
+  return causes;
 }
 
 void Store::note_heads(const Batch& batch) {

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/task_failures.h"
 #include "memory/commit_store.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
@@ -78,6 +79,8 @@ class RocksdbStore : public CommitStore {
   // REQUIRES: the store outlives the call. Errors: kCorrupt, those of the sink.
   [[nodiscard]] virtual Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
                                                          const SnapshotSink& sink) = 0;
+  // Any thread may ask.
+  [[nodiscard]] virtual TaskFailures::Causes failing_tasks() const = 0;
   // Counters and gauges, for people and metrics.
   [[nodiscard]] virtual std::vector<NamedCount> statistics() const = 0;
 };

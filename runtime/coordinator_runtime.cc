@@ -320,14 +320,56 @@ void CoordinatorRuntime::Parts::measure() {
   if (service.on_disk != nullptr) {
     const std::vector<NamedCount> stored = service.on_disk->statistics();
     counters.insert(counters.end(), stored.begin(), stored.end());
+    counters.push_back({"store_errors", failing_tasks.size()});
   }
   if (options.shard != nullptr)
     for (NamedCount& counter : options.shard->counters()) counters.push_back(std::move(counter));
   if (options.counters)
     for (const auto& [name, count] : options.counters()) counters.push_back({name, count});
   monitor.sample(*service.host, options, counters);
+  Measured measured{std::move(counters)};
+  measured.history_room = history_room(measured.counters, options.disk_reserve_bytes);
+  if (options.memory_budget_bytes != UINT64_MAX) {
+    watch_memory(memory);
+    measured.memory_room = static_cast<std::int64_t>(memory.budget - memory.used);
+  }
   // A full queue: measured again at the next look.
-  static_cast<void>(loop.post(*service.host, Measured{std::move(counters)}));
+  static_cast<void>(loop.post(*service.host, std::move(measured)));
+}
+
+// Writes slow down before the budget is reached, so the alarm comes a little early.
+void CoordinatorRuntime::Parts::watch_memory(const MemoryUse& memory) {
+  const std::string measured = fmt::format("the process uses {} of its memory budget of {}",
+                                           mebibytes(memory.used), mebibytes(memory.budget));
+  if (memory.used > memory.budget - memory.budget / 20 && raised.insert("memory").second)
+    alarm(measured + "; writes that grow the state are deferred until keys are deleted");
+  if (memory.used <= memory.budget - memory.budget / 10 && raised.erase("memory") != 0)
+    alarm_over(measured + ": there is room again");
+}
+
+void CoordinatorRuntime::Parts::watch_connections(const ConnectionGuard::Counters& connections) {
+  const bool refused =
+      std::exchange(connections_refused, connections.refused) != connections.refused;
+  const std::uint64_t usable = connections.descriptors_usable;
+  if (refused && raised.insert("connections").second)
+    alarm(
+        fmt::format("new connections are refused: {} are open, and they may use {} file "
+                    "descriptors; raise the open file limit (LimitNOFILE)",
+                    connections.open, usable));
+  if (!refused && connections.descriptors_used <= usable - usable / 10 &&
+      raised.erase("connections") != 0)
+    alarm_over("new connections are accepted again");
+}
+
+void CoordinatorRuntime::Parts::watch_tasks() {
+  if (service.on_disk == nullptr) return;
+  TaskFailures::Causes now = service.on_disk->failing_tasks();
+  if (options.shard != nullptr) now.merge(options.shard->failing_tasks());
+  for (const auto& [task, cause] : now)
+    if (!failing_tasks.contains(task)) alarm(fmt::format("{} failed; retrying: {}", task, cause));
+  for (const auto& [task, cause] : failing_tasks)
+    if (!now.contains(task)) alarm_over(task + " works again");
+  failing_tasks = std::move(now);
 }
 
 void CoordinatorRuntime::Parts::watch_disk() {

@@ -33,6 +33,7 @@ constexpr int kBinaryFormat = 1;
 constexpr std::string_view kLockNotAvailable = "55P03";
 constexpr std::string_view kStatementExists = "42P05";
 constexpr std::string_view kNoSuchStatement = "26000";
+constexpr std::string_view kDiskFull = "53100";
 // Prefixes of the states for a lost connection, a shutdown, a demoted server, a lock and a
 // deadlock.
 constexpr std::string_view kOutageStates[] = {"08", "57", "25006", kLockNotAvailable, "40"};
@@ -94,6 +95,8 @@ std::string message_of(const PGresult* result) {
     return "an earlier transaction still holds a lock; check that a synchronous replica is "
            "connected, and look for open transactions in pg_stat_activity";
   const char* primary = pq().PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+  if (state == kDiskFull && primary != nullptr)
+    return fmt::format("its disk is full ({}); free space on the database server", primary);
   return primary != nullptr ? primary : pq().PQresultErrorMessage(result);
 }
 

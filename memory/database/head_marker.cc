@@ -283,31 +283,32 @@ void HeadMarker::publish(const Heads& heads) {
 }
 
 void HeadMarker::write_open_slot() {
-  unwritten_ = false;
-  if (!failure_.empty()) return;
   const std::string bytes = slot_bytes(++counter_, latest_);
   const std::size_t offset = static_cast<std::size_t>(open_slot_) * kSlotBytes;
   const int error = bytes.size() > kSlotBytes ? EFBIG : write_all(file_, bytes, offset);
-  if (error == 0)
-    dirty_ = true;
-  else
-    failure_ = system_text("the marker", "cannot be written", error);
+  dirty_ = true;
+  unwritten_ = error != 0;
+  if (error != 0) failure_ = system_text("the marker", "cannot be written", error);
 }
 
 void HeadMarker::sync(std::unique_lock<std::mutex>& lock) {
+  if (unwritten_) write_open_slot();
+  if (unwritten_) return;
   syncing_ = true;
   lock.unlock();
   const bool first = !sync_first_ || sync_first_();
   const int error = first && fdatasync(file_) == 0 ? 0 : errno;
   lock.lock();
   syncing_ = false;
-  if (first && error == 0) {
-    ++syncs_;
-    dirty_ = false;
-    open_slot_ = 1 - open_slot_;
-  } else {
+  if (!first || error != 0) {
     failure_ = system_text("the marker", "cannot be synced", error);
+    unwritten_ = true;  // a failed sync may have dropped the slot's pages
+    return;
   }
+  failure_.clear();
+  ++syncs_;
+  dirty_ = false;
+  open_slot_ = 1 - open_slot_;
   if (unwritten_) write_open_slot();
 }
 
@@ -316,8 +317,7 @@ void HeadMarker::run() {
   while (true) {
     changed_.wait(lock, [this] { return dirty_ || stopping_; });
     if (!stopping_) changed_.wait_for(lock, kSyncInterval, [this] { return stopping_; });
-    if (dirty_ && failure_.empty()) sync(lock);
-    if (!failure_.empty()) changed_.wait(lock, [this] { return stopping_; });
+    if (dirty_) sync(lock);
     if (stopping_ && (!dirty_ || !failure_.empty())) return;
   }
 }

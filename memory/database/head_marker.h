@@ -97,7 +97,8 @@ class HeadMarker {
 
   // How often the thread synced. For statistics.
   [[nodiscard]] std::uint64_t syncs() const;
-  // Why the marker stands still, or empty. A marker that stands still is behind, thus safe.
+  // Why the marker stands still, or empty. It is then behind, thus safe, and tries again each
+  // second.
   [[nodiscard]] std::string failure() const;
 
  private:
@@ -111,7 +112,7 @@ class HeadMarker {
   mutable std::mutex mutex_;
   std::condition_variable changed_;
   Heads latest_;
-  bool unwritten_ = false;  // latest_ waits for the end of a sync
+  bool unwritten_ = false;  // latest_ waits for the end of a sync, or for a retry
   bool dirty_ = false;      // the open slot was written since its last sync
   bool syncing_ = false;
   bool stopping_ = false;

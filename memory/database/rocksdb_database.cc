@@ -1,6 +1,7 @@
 #include "memory/database/rocksdb_database.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdarg>
 #include <filesystem>
@@ -14,7 +15,6 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
-#include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
@@ -23,6 +23,7 @@
 #include "base/check.h"
 #include "memory/database/system_cause.h"
 #include "memory/encryption/rocksdb_encryption.h"
+#include "memory/rocksdb_store.h"
 #include "memory/rows/store_keys.h"
 
 namespace waggle {
@@ -32,6 +33,9 @@ constexpr std::string_view kMeta = "meta";
 // How long a write waits for a flush or compaction after one has run out of space.
 constexpr std::chrono::seconds kStallAfterErrorMax{10};
 constexpr std::chrono::milliseconds kStallPoll{10};
+// A manual compaction leaves this much of the disk free, or half of what was free if that is less.
+constexpr std::uint64_t kKeptFreeBytes = std::uint64_t{64} << 20;
+constexpr std::uint64_t kBlobBytesAtOnce = std::uint64_t{16} << 20;
 
 // The output parameter of DB::Open().
 #if ROCKSDB_MAJOR >= 10
@@ -48,16 +52,6 @@ class NoLog final : public rocksdb::Logger {
   NoLog() : rocksdb::Logger(rocksdb::InfoLogLevel::FATAL_LEVEL) {}
   using rocksdb::Logger::Logv;
   void Logv(const char*, va_list) override {}
-};
-
-// During RocksDB's own recovery from a full disk, version 9 blocks a stalled write until there is
-// space again. RocksdbDatabase::write() recovers instead.
-class NoAutomaticRecovery final : public rocksdb::EventListener {
- public:
-  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
-                            bool* recovers) override {
-    *recovers = false;
-  }
 };
 
 rocksdb::Slice slice(std::string_view bytes) {
@@ -84,7 +78,6 @@ rocksdb::DBOptions database_settings(const DatabaseOptions& options, rocksdb::En
   settings.bytes_per_sync = std::uint64_t{1} << 20;
   settings.allow_concurrent_memtable_write = false;
   settings.info_log = std::make_shared<NoLog>();
-  settings.listeners.push_back(std::make_shared<NoAutomaticRecovery>());
   settings.max_manifest_file_size = std::uint64_t{16} << 20;
   settings.stats_dump_period_sec = 0;
   settings.stats_persist_period_sec = 0;
@@ -188,7 +181,7 @@ Error open_error(const std::string& path, std::string_view remedy, const rocksdb
     return {Code::kUnavailable, text + "the disk is full: " + status.ToString() + "; free space"};
   if (status.IsNotSupported())
     return {Code::kUnsupported, text + status.ToString() + "; upgrade Waggle"};
-  return {Code::kUnavailable, text + "cannot be opened: " + status.ToString()};
+  return {Code::kUnavailable, text + "cannot be used: " + status.ToString()};
 }
 
 }  // namespace
@@ -199,6 +192,14 @@ const DatabaseKind& coordinator_database() {
                                   "receipts", "proposals", "claims"},
                                  "restore a backup",
                                  kLogStoreFormat};
+  return kind;
+}
+
+const DatabaseKind& shard_copy_database() {
+  static const DatabaseKind kind{
+      coordinator_database().name, coordinator_database().families,
+      "the node rebuilds this copy from the cluster's database, so nothing is lost",
+      kLogStoreFormat};
   return kind;
 }
 
@@ -255,13 +256,14 @@ RocksdbDatabase::RocksdbDatabase(std::string path, const DatabaseKind& kind, con
     : path_(std::move(path)),
       kind_(kind),
       env_(encrypted_env(key)),
-      manifest_(std::make_shared<ManifestCheck>(path_, env_.get())) {}
+      manifest_(path_, env_.get()),
+      background_(std::make_shared<BackgroundListener>(manifest_, failures_)) {}
 
 RocksdbDatabase::~RocksdbDatabase() {
   if (!db_) return;
   for (rocksdb::ColumnFamilyHandle* handle : handles_) db_->DestroyColumnFamilyHandle(handle);
   // RocksDB tells nobody of a flush that ends while it closes.
-  if (db_->Close().ok() && !read_only_) manifest_->note();
+  if (db_->Close().ok() && !read_only_) (void)manifest_.note();
 }
 
 Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
@@ -270,7 +272,7 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
   std::filesystem::remove_all(path, ignored);
   RocksdbDatabase made(path, kind, options.key);
   rocksdb::DBOptions settings = database_settings(options, made.env_.get(), Recovery::kStrict);
-  settings.listeners.push_back(made.manifest_);
+  settings.listeners.push_back(made.background_);
   settings.create_if_missing = true;
   settings.create_missing_column_families = true;
   settings.error_if_exists = true;
@@ -297,14 +299,14 @@ Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string
   if (Status known = check_database_key(path, options.key.get()); !known)
     return std::unexpected(known.error());
   std::unique_ptr<RocksdbDatabase> opened(new RocksdbDatabase(path, kind, options.key));
-  if (Status whole = check_manifest(*opened->manifest_, kind.remedy); !whole)
+  if (Status whole = check_manifest(opened->manifest_, kind.remedy); !whole)
     return std::unexpected(whole.error());
   if (Status known = opened->check_families(); !known) return std::unexpected(known.error());
   if (const rocksdb::Status status = opened->open_database(options, recovery, access); !status.ok())
     return std::unexpected(open_error(opened->path_, kind.remedy, status));
   if (Status whole = opened->check_blob_files(); !whole) return std::unexpected(whole.error());
   // The old logs are in tables now, and gone.
-  if (!opened->read_only()) opened->manifest_->note();
+  if (!opened->read_only()) opened->background_->note_manifest();
   if (Status known = opened->check_meta(); !known) return std::unexpected(known.error());
   return opened;
 }
@@ -312,7 +314,7 @@ Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string
 rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, Recovery recovery,
                                                Access access) {
   rocksdb::DBOptions settings = database_settings(options, env_.get(), recovery);
-  settings.listeners.push_back(manifest_);
+  settings.listeners.push_back(background_);
   const auto families = descriptors(kind_, options);
   OpenedDb db = nullptr;
   read_only_ = access == Access::kRead;
@@ -422,6 +424,7 @@ Status RocksdbDatabase::raise_format(std::uint64_t from) {
 }
 
 rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) const {
+  if (name == rocksdb::kDefaultColumnFamilyName) return handles_.at(0);
   if (name == kMeta) return handles_.at(1);
   const auto found = std::find(kind_.families.begin(), kind_.families.end(), name);
   WAGGLE_CHECK(found != kind_.families.end(), std::string(name));
@@ -443,9 +446,16 @@ rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
 }
 
 rocksdb::Status RocksdbDatabase::stopping_error() {
-  if (!manifest_->saw_error()) return {};
-  // The default family is empty, so this flushes nothing.
-  return db_->Flush(rocksdb::FlushOptions(), db_->DefaultColumnFamily());
+  if (!background_->has_stopped()) return {};
+  // The family is empty, so this flushes nothing.
+  return db_->Flush(rocksdb::FlushOptions(), kind_.name == coordinator_database().name
+                                                 ? family("claims")
+                                                 : db_->DefaultColumnFamily());
+}
+
+void RocksdbDatabase::retry_failed_work() {
+  if (!stopping_error().ok()) resume();
+  background_->note_manifest(/*only_if_behind=*/true);
 }
 
 // REQUIRES: an error has stopped the database. Otherwise RocksDB 7.8, once it has resumed, flushes
@@ -457,6 +467,7 @@ void RocksdbDatabase::resume() {
     if (property(rocksdb::DB::Properties::kNumRunningFlushes) == 0 &&
         property(rocksdb::DB::Properties::kNumRunningCompactions) == 0)
       rocksdb::CancelAllBackgroundWork(db_.get());
+  if (stopping_error().ok()) background_->on_resumed();
 }
 
 Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,
@@ -487,21 +498,59 @@ Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::S
   return value;
 }
 
-Status RocksdbDatabase::compact() {
+// A compaction frees no blob file before it ends, so each takes only the oldest few.
+Status RocksdbDatabase::compact(std::string_view family_name) {
+  const auto blob_files = [&] {
+    rocksdb::ColumnFamilyMetaData metadata;
+    db_->GetColumnFamilyMetaData(family(family_name), &metadata);
+    return std::move(metadata.blob_files);
+  };
+  for (std::size_t left = blob_files().size();;) {
+    const std::vector<rocksdb::BlobMetaData> files = blob_files();
+    std::size_t count = 0;
+    for (std::uint64_t live = 0; count < std::min(left, files.size()) && live < kBlobBytesAtOnce;
+         ++count)
+      live += files[count].total_blob_bytes - files[count].garbage_blob_bytes;
+    const bool last = count == std::min(left, files.size());
+    const double share = count == files.size() ? 1
+                                               : (static_cast<double>(count) + 0.5) /
+                                                     static_cast<double>(files.size());
+    Status done = compact_once(family_name, share);
+    if (!done || last) return done;
+    left -= count;
+  }
+}
+
+Status RocksdbDatabase::compact_once(std::string_view family_name, double share_of_blob_files) {
+  const std::uint64_t kept_free = std::min(free_bytes(path_).value_or(0) / 2, kKeptFreeBytes);
+  std::atomic<bool> cancelled = false;
   rocksdb::CompactRangeOptions options;
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
-  options.blob_garbage_collection_age_cutoff = 1;
-  for (rocksdb::ColumnFamilyHandle* handle : handles_) {
-    const rocksdb::Status status = db_->CompactRange(options, handle, nullptr, nullptr);
-    if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
-  }
+  options.blob_garbage_collection_age_cutoff = share_of_blob_files;
+  options.canceled = &cancelled;
+  std::future<rocksdb::Status> done = std::async(std::launch::async, [&] {
+    return db_->CompactRange(options, family(family_name), nullptr, nullptr);
+  });
+  bool out_of_space = false;
+  while (done.wait_for(kStallPoll) == std::future_status::timeout)
+    if (free_bytes(path_).value_or(kept_free) < kept_free) cancelled = out_of_space = true;
+  rocksdb::Status status = done.get();
+  if (status.ok()) return {};
+  if (out_of_space) status = rocksdb::Status::NoSpace("no room for the rewritten files");
+  return std::unexpected(open_error(path_, kind_.remedy, status));
+}
+
+Status RocksdbDatabase::compact() {
+  if (Status flushed = flush(); !flushed) return flushed;
+  for (const std::string& name : sorted_families(kind_))
+    if (Status done = compact(name); !done) return done;
   return {};
 }
 
 Status RocksdbDatabase::flush() {
   rocksdb::Status status = db_->Flush(rocksdb::FlushOptions(), handles_);
   // Once it has resumed, RocksDB 7.8 only starts the flush.
-  while (status.ok() && manifest_->saw_error() &&
+  while (status.ok() && background_->has_stopped() &&
          property(rocksdb::DB::Properties::kNumImmutableMemTable) > 0) {
     std::this_thread::sleep_for(kStallPoll);
     status = stopping_error();
@@ -529,6 +578,14 @@ Status RocksdbDatabase::checkpoint(const std::string& path) {
 std::uint64_t RocksdbDatabase::file_bytes() const {
   return property(rocksdb::DB::Properties::kTotalSstFilesSize) +
          property(rocksdb::DB::Properties::kTotalBlobFileSize);
+}
+
+std::uint64_t RocksdbDatabase::disk_bytes() const {
+  std::vector<rocksdb::Env::FileAttributes> files;
+  (void)rocksdb::Env::Default()->GetChildrenFileAttributes(path_, &files);
+  std::uint64_t sum = 0;
+  for (const rocksdb::Env::FileAttributes& file : files) sum += file.size_bytes;
+  return sum;
 }
 
 std::uint64_t RocksdbDatabase::property(std::string_view name) const {

@@ -17,7 +17,8 @@
 #include <rocksdb/db.h>
 
 #include "base/status.h"
-#include "memory/database/rocksdb_manifest_check.h"
+#include "base/task_failures.h"
+#include "memory/database/rocksdb_background.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
 #include "memory/store_format.h"
@@ -32,6 +33,8 @@ struct DatabaseKind {
   std::uint64_t format = kStoreFormat;
 };
 [[nodiscard]] const DatabaseKind& coordinator_database();
+// A cluster node's copy of a shard. It differs from a coordinator's only in its remedy.
+[[nodiscard]] const DatabaseKind& shard_copy_database();
 [[nodiscard]] const DatabaseKind& agent_database();
 [[nodiscard]] const DatabaseKind& provider_database();
 
@@ -71,7 +74,7 @@ class RocksdbDatabase {
                                                            std::string_view remedy);
 
   [[nodiscard]] rocksdb::DB& db() { return *db_; }
-  // REQUIRES: `meta` or a family of the kind.
+  // REQUIRES: `default`, `meta` or a family of the kind.
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family(std::string_view name) const;
   [[nodiscard]] bool read_only() const { return read_only_; }
   // False for an older store that was opened for reading.
@@ -81,6 +84,10 @@ class RocksdbDatabase {
   // space can be repeated.
   [[nodiscard]] rocksdb::Status write(const rocksdb::WriteOptions& options,
                                       rocksdb::WriteBatch& batch);
+  // Of RocksDB's background work, and of the tasks that others run on this database.
+  [[nodiscard]] TaskFailures& failures() { return failures_; }
+  // Repeats the failed work that RocksDB does not repeat by itself. Call it between writes.
+  void retry_failed_work();
 
   using Visit = std::function<Status(std::string_view key, std::string_view value)>;
   // Every row with begin <= key < end (empty: no end), in order, until `visit` fails. `at`: as of
@@ -90,6 +97,8 @@ class RocksdbDatabase {
   // A row of `meta`, empty when there is none.
   [[nodiscard]] Result<std::string> meta(std::string_view key,
                                          const rocksdb::Snapshot* at = nullptr);
+  // Rewrites the files of one family, or flushes and rewrites all. Stops before it fills the disk.
+  [[nodiscard]] Status compact(std::string_view family);
   [[nodiscard]] Status compact();
   // Everything that was written is in synced files, also what was written without a log.
   [[nodiscard]] Status flush();
@@ -98,6 +107,8 @@ class RocksdbDatabase {
   [[nodiscard]] Status checkpoint(const std::string& path);
   // The size of all tables and blob files.
   [[nodiscard]] std::uint64_t file_bytes() const;
+  // The size of all its files.
+  [[nodiscard]] std::uint64_t disk_bytes() const;
   // The sum over all families.
   [[nodiscard]] std::uint64_t property(std::string_view name) const;
 
@@ -115,6 +126,7 @@ class RocksdbDatabase {
   // The error for which RocksDB refuses writes, if any.
   [[nodiscard]] rocksdb::Status stopping_error();
   void resume();
+  [[nodiscard]] Status compact_once(std::string_view family, double share_of_blob_files);
   [[nodiscard]] Status check_families() const;
   [[nodiscard]] Status check_blob_files();
   [[nodiscard]] Status check_meta();
@@ -122,8 +134,10 @@ class RocksdbDatabase {
 
   const std::string path_;
   const DatabaseKind& kind_;
-  const std::unique_ptr<rocksdb::Env> env_;        // of an encrypted database, else null
-  const std::shared_ptr<ManifestCheck> manifest_;  // RocksDB calls it
+  const std::unique_ptr<rocksdb::Env> env_;  // of an encrypted database, else null
+  ManifestCheck manifest_;
+  TaskFailures failures_;
+  const std::shared_ptr<BackgroundListener> background_;
   bool read_only_ = false;
   bool has_log_ = false;
   std::unique_ptr<rocksdb::DB> db_;

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/parse_number.h"
 #include "memory/database/head_marker.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/database/rocksdb_recovery.h"
@@ -26,6 +27,12 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t kFindingsOfFamily = 20;
+
+// A cluster node keeps its copies in directories named shard-N.
+bool is_shard_directory(const std::string& path) {
+  const std::string name = (fs::absolute(path) / "").lexically_normal().parent_path().filename();
+  return name.starts_with("shard-") && parse_number<std::uint64_t>(name.substr(6)).has_value();
+}
 
 class Doctor {
  public:
@@ -132,16 +139,19 @@ void Doctor::examine_database() {
   const std::optional<Heads> marker =
       HeadMarker::read(directory_.file(StoreDirectory::kMarker)).value_or(std::nullopt);
   if (marker && agent_batches(*marker)) kind_ = &agent_database();
+  const bool is_copy = !marker && is_shard_directory(directory_.path());
+  if (is_copy) kind_ = &shard_copy_database();
   const Result<const DatabaseKind*> kind = RocksdbDatabase::kind_of(
       database_path_, options_.key,
-      marker ? kind_->remedy
-             : "restore a backup or, for an agent's store, move the directory away to start empty");
+      marker || is_copy
+          ? kind_->remedy
+          : "restore a backup or, for an agent's store, move the directory away to start empty");
   if (!kind) {
     if (marker) report_.kind = kind_->name;
     return add(kind.error());
   }
   if (*kind != nullptr) {
-    kind_ = *kind;
+    if (!is_copy) kind_ = *kind;
     report_.kind = kind_->name;
   }
   const std::unique_ptr<RocksdbDatabase> database = open();

@@ -19,6 +19,8 @@ class ExternalDatabase {
   [[nodiscard]] virtual Status write(rocksdb::WriteBatch& batch) = 0;
   // See RocksdbStore::in_place().
   [[nodiscard]] virtual bool in_place() const = 0;
+  // Retries failed background work.
+  virtual void retry_failed_work() = 0;
 };
 
 }  // namespace waggle

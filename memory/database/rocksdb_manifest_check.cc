@@ -72,29 +72,25 @@ std::string ManifestCheck::damage() const {
   return file + "its first " + std::to_string(length) + " bytes do not match their checksum";
 }
 
-void ManifestCheck::note() {
+Status ManifestCheck::note() {
   const std::lock_guard lock(mutex_);
   std::string name;
   std::string manifest;
-  if (failed_ || !read_manifest(name, manifest)) return;
+  if (failed_) return {};
+  if (!read_manifest(name, manifest))
+    return failed(Code::kUnavailable, path_ + ": cannot read the manifest");
   const std::string line = line_of(name, manifest);
-  if (line == noted_) return;
+  if (line == noted_) return {};
   // Another thread of RocksDB may be about to sync its record, or the new name in CURRENT.
-  if (!sync_file(path_ + "/" + name) || !sync_directory(path_) || failed_) return;
+  if (!sync_file(path_ + "/" + name) || !sync_directory(path_))
+    return failed(Code::kUnavailable, path_ + ": cannot sync the manifest");
+  if (failed_) return {};
   const std::string file = path_ + "/" + std::string(kFile);
-  if (rocksdb::WriteStringToFile(env_, line, file + ".new", true).ok() &&
-      env_->RenameFile(file + ".new", file).ok())
-    noted_ = line;
-}
-
-// The logs that it makes needless are deleted. A compaction deletes tables only, and a table that
-// is missing is noticed.
-void ManifestCheck::OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo&) {
-  note();
-}
-
-void ManifestCheck::OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status*) {
-  failed_ = true;
+  rocksdb::Status written = rocksdb::WriteStringToFile(env_, line, file + ".new", true);
+  if (written.ok()) written = env_->RenameFile(file + ".new", file);
+  if (!written.ok()) return failed(Code::kUnavailable, written.ToString());
+  noted_ = line;
+  return {};
 }
 
 }  // namespace waggle

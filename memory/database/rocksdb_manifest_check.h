@@ -18,7 +18,7 @@
 #include <mutex>
 #include <string>
 
-#include <rocksdb/listener.h>
+#include "base/status.h"
 
 namespace rocksdb {
 class Env;
@@ -26,7 +26,7 @@ class Env;
 
 namespace waggle {
 
-class ManifestCheck final : public rocksdb::EventListener {
+class ManifestCheck {
  public:
   // Of the database at `path`. `env`: of an encrypted one, else null; outlives it.
   ManifestCheck(std::string path, rocksdb::Env* env);
@@ -34,12 +34,9 @@ class ManifestCheck final : public rocksdb::EventListener {
   // What is wrong with the manifest that is in force, with its path; empty: nothing.
   [[nodiscard]] std::string damage() const;
   // Brings CHECK up to date. One that can't be written stays behind, thus safe.
-  void note();
-  // True once RocksDB has reported a background error.
-  [[nodiscard]] bool saw_error() const { return failed_; }
-
-  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& info) override;
-  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override;
+  [[nodiscard]] Status note();
+  // After an error a sync may say that all is well and have lost something, so note() does nothing.
+  void set_trusted(bool trusted) { failed_ = !trusted; }
 
  private:
   // False: can't be read.
@@ -49,7 +46,6 @@ class ManifestCheck final : public rocksdb::EventListener {
 
   const std::string path_;
   rocksdb::Env* const env_;
-  // After an error a sync may say that all is well and have lost something.
   std::atomic<bool> failed_ = false;
   std::mutex mutex_;
   std::string noted_;  // guarded by mutex_

@@ -16,10 +16,12 @@
 namespace waggle {
 namespace {
 
+constexpr std::string_view kRewriteTask = "erasing deleted data from the store's files";
 constexpr std::chrono::seconds kPurgeStepInterval{1};
 constexpr std::chrono::milliseconds kPurgeFilePoll{100};
-constexpr std::chrono::seconds kMinSwarmRewriteSpacing{10};
-constexpr std::uint64_t kSwarmRewriteBytesPerSecond = 1'000'000;  // on average
+constexpr std::chrono::seconds kRewriteRetry{5};
+constexpr std::chrono::seconds kMinRoutineRewriteSpacing{10};
+constexpr std::uint64_t kRoutineRewriteBytesPerSecond = 1'000'000;  // on average
 
 // The tables, blob files and write-ahead logs on disk, except for the log that is being written.
 Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
@@ -72,6 +74,7 @@ PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory)
       inherited_(marked_) {}
 
 PurgeCompactor::~PurgeCompactor() {
+  database_.failures().report(kRewriteTask, {});  // the next owner takes it up
   if (!rewrite_.valid()) return;
   stopping_ = true;
   database_.db().DisableManualCompaction();
@@ -80,14 +83,14 @@ PurgeCompactor::~PurgeCompactor() {
   database_.db().EnableManualCompaction();
 }
 
-void PurgeCompactor::on_written(std::uint64_t purges, std::uint64_t swarms) {
-  if (purges == purges_ && swarms == swarms_) return;
+void PurgeCompactor::on_written(std::uint64_t purges, std::uint64_t routine) {
+  if (purges == purges_ && routine == routine_) return;
   sequence_ = database_.db().GetLatestSequenceNumber();
   // Purges often come in a series.
   if (!std::exchange(marked_, true))
     next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
   purges_ = purges;
-  swarms_ = swarms;
+  routine_ = routine;
 }
 
 bool PurgeCompactor::is_due() const {
@@ -99,78 +102,85 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
   next_step_ = std::chrono::steady_clock::now() + kPurgeStepInterval;
   if (rewrite_.valid() && rewrite_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     return;
-  const bool rewritten = std::exchange(rewrite_, {}).valid();
+  bool rewritten = false;
+  if (rewrite_.valid()) {
+    const Status done = rewrite_.get();
+    database_.failures().report(kRewriteTask, done);
+    rewritten = done.has_value();
+    if (!done) next_retry_ = std::chrono::steady_clock::now() + kRewriteRetry;
+  }
   if (rewritten) {
-    const std::chrono::seconds spacing(database_.file_bytes() / kSwarmRewriteBytesPerSecond);
-    next_swarm_rewrite_ =
-        std::chrono::steady_clock::now() + std::max(spacing, kMinSwarmRewriteSpacing);
+    const std::chrono::seconds spacing(database_.file_bytes() / kRoutineRewriteBytesPerSecond);
+    next_routine_rewrite_ =
+        std::chrono::steady_clock::now() + std::max(spacing, kMinRoutineRewriteSpacing);
   }
   if (!progress().pending) {
     marked_ = false;
     (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
     return;
   }
-  const bool only_swarms = !inherited_ && erased_ == purges_;
-  if (only_swarms && rewritten) {
+  const bool only_routine = !inherited_ && erased_ == purges_;
+  if (only_routine && rewritten) {
     // A cluster's standbys rewrite their files when the mark is deleted, which must not wait.
     (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
     (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
   }
-  if (only_swarms && std::chrono::steady_clock::now() < next_swarm_rewrite_) return;
-  if (!can_start()) return;
+  if (only_routine && std::chrono::steady_clock::now() < next_routine_rewrite_) return;
+  if (std::chrono::steady_clock::now() < next_retry_ || waits_for_snapshot()) return;
   rewrite_ =
-      std::async(std::launch::async, [this, covered = purges_.load(), swarms = swarms_.load()] {
-        if (!rewrite_files()) return;
+      std::async(std::launch::async, [this, covered = purges_.load(), routine = routine_.load()] {
+        Status done = rewrite_files();
+        if (!done) return done;
         inherited_ = false;
-        swarms_erased_ = swarms;
+        routine_done_ = routine;
         erased_ = covered;
+        return done;
       });
 }
 
 PurgeCompactor::Progress PurgeCompactor::progress() const {
   const std::uint64_t erased = erased_;
   const std::uint64_t purges = purges_;
-  return {purges, erased, inherited_ || erased < purges || swarms_erased_ < swarms_};
+  return {purges, erased, inherited_ || erased < purges || routine_done_ < routine_};
 }
 
-bool PurgeCompactor::can_start() const {
+bool PurgeCompactor::waits_for_snapshot() const {
   // 0 means that there is no snapshot.
   std::uint64_t oldest = 0;
-  if (!database_.db().GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest) ||
-      (oldest != 0 && oldest < sequence_))
-    return false;
-  const std::uint64_t size =
-      database_.file_bytes() + database_.property("rocksdb.cur-size-all-mem-tables");
-  return free_bytes(directory_).value_or(0) >= 2 * size;
+  return !database_.db().GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence,
+                                        &oldest) ||
+         (oldest != 0 && oldest < sequence_);
 }
 
-bool PurgeCompactor::rewrite_files() {
+Status PurgeCompactor::rewrite_files() {
   rocksdb::DB& db = database_.db();
-  if (!database_.flush()) return false;
+  // A flush that runs out of space would stop all commits.
+  const std::uint64_t needed = 2 * database_.property("rocksdb.cur-size-all-mem-tables");
+  if (free_bytes(directory_).value_or(0) < needed)
+    return failed(Code::kUnavailable, directory_ + ": the disk is too full; free at least " +
+                                          std::to_string((needed >> 20) + 1) + " MiB");
+  if (Status flushed = database_.flush(); !flushed) return flushed;
   Result<std::set<std::string>> remaining = closed_data_files(db);
-  if (!remaining) return false;
-  rocksdb::CompactRangeOptions options;
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
-  options.blob_garbage_collection_age_cutoff = 1;  // all blob files
+  if (!remaining) return std::unexpected(remaining.error());
   while (!stopping_) {
     // A compaction can move a file without rewriting it, so a family may need a second one.
     const std::set<std::string> families = families_using(db, *remaining);
-    for (const std::string& name : families) {
-      rocksdb::ColumnFamilyHandle* const family = name == rocksdb::kDefaultColumnFamilyName
-                                                      ? db.DefaultColumnFamily()
-                                                      : database_.family(name);
-      if (!db.CompactRange(options, family, nullptr, nullptr).ok()) return false;
-    }
+    // One that lacks space can succeed once the others have shrunk.
+    Status compacted;
+    for (const std::string& name : families)
+      if (Status done = database_.compact(name); !done) compacted = std::move(done);
+    if (!compacted) return compacted;
     const Result<std::set<std::string>> present = closed_data_files(db);
-    if (!present) return false;
+    if (!present) return std::unexpected(present.error());
     std::erase_if(*remaining, [&](const std::string& name) { return !present->contains(name); });
-    if (remaining->empty()) return true;
+    if (remaining->empty()) return {};
     // A write-ahead log stays until all families have flushed their part of it.
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
-    if (std::ranges::any_of(*remaining, is_log) && !database_.flush()) return false;
+    if (std::ranges::any_of(*remaining, is_log))
+      if (Status flushed = database_.flush(); !flushed) return flushed;
     if (families.empty()) std::this_thread::sleep_for(kPurgeFilePoll);
   }
-  return false;
+  return failed(Code::kUnavailable, "the store is closing");
 }
 
 }  // namespace waggle

@@ -3,8 +3,9 @@
 // Removes the bytes of purged rows from a database's files. RocksDB keeps a deleted row until it
 // rewrites the file, keeps it even then for a snapshot that can see it, and keeps a replaced file
 // for as long as an iterator reads it. A purge therefore counts as erased only once every file
-// that could hold its rows is gone. All purges that wait share one rewrite. Deleting swarms
-// can be routine, so the rewrites for that are spaced by the size of the store.
+// that could hold its rows is gone. All purges that wait share one rewrite. A compaction
+// request counts as a purge. Routine rewrites, which follow the deletion of a swarm or the expiry
+// of much history, are spaced by the size of the store.
 //
 // The row store_keys::kPurged marks unfinished work, so that it resumes after a restart.
 
@@ -29,8 +30,9 @@ class PurgeCompactor {
   PurgeCompactor(const PurgeCompactor&) = delete;
   PurgeCompactor& operator=(const PurgeCompactor&) = delete;
 
-  // Call after each write with the number of purges and dropped swarms since the store was opened.
-  void on_written(std::uint64_t purges, std::uint64_t swarms);
+  // Call after each write with the number of purges and routine requests since the store was
+  // opened.
+  void on_written(std::uint64_t purges, std::uint64_t routine);
   // Starts a rewrite if one is needed and possible. Once all purges are erased, it adds the
   // deletion of the mark to the batch, which must be written next.
   void step(rocksdb::WriteBatch& batch);
@@ -40,29 +42,31 @@ class PurgeCompactor {
   struct Progress {
     std::uint64_t purges = 0;  // since the store was opened
     std::uint64_t erased = 0;  // of these, in order
-    bool pending = false;      // also covers swarms, and purges from before the store was opened
+    // Also covers routine requests, and purges from before the store was opened.
+    bool pending = false;
   };
   [[nodiscard]] Progress progress() const;
 
  private:
-  [[nodiscard]] bool can_start() const;
-  // Runs on its own thread. Returns false if it failed or was stopped.
-  [[nodiscard]] bool rewrite_files();
+  [[nodiscard]] bool waits_for_snapshot() const;
+  // Runs on its own thread.
+  [[nodiscard]] Status rewrite_files();
 
   RocksdbDatabase& database_;
   const std::string directory_;
   bool marked_;
   std::uint64_t sequence_ = 0;  // RocksDB's sequence number after the newest purge
   std::chrono::steady_clock::time_point next_step_;
-  std::chrono::steady_clock::time_point next_swarm_rewrite_;
+  std::chrono::steady_clock::time_point next_routine_rewrite_;
+  std::chrono::steady_clock::time_point next_retry_;
   std::atomic<bool> inherited_;
   std::atomic<std::uint64_t> purges_ = 0;
   std::atomic<std::uint64_t> erased_ = 0;
   // Apart from the purges, whose count the coordinator compares with its own.
-  std::atomic<std::uint64_t> swarms_ = 0;
-  std::atomic<std::uint64_t> swarms_erased_ = 0;
+  std::atomic<std::uint64_t> routine_ = 0;
+  std::atomic<std::uint64_t> routine_done_ = 0;
   std::atomic<bool> stopping_ = false;
-  std::future<void> rewrite_;
+  std::future<Status> rewrite_;
 };
 
 }  // namespace waggle

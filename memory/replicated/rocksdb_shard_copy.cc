@@ -1,8 +1,10 @@
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <filesystem>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <utility>
 
 #include <rocksdb/snapshot.h>
@@ -24,6 +26,7 @@ constexpr std::string_view kIdentityKey = "identity";
 constexpr std::string_view kPositionKey = "position";
 
 constexpr std::size_t kRowPageBytes = std::size_t{1} << 20;
+constexpr std::chrono::seconds kCopyCompactionRetry{5};
 
 // The store puts this row when it erases history, and deletes it once its files are rewritten.
 bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
@@ -45,6 +48,9 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
     return position_;
   }
   bool usable() const override { return intact_ && in_place(); }
+  std::string damage() const override { return damage_; }
+  void retry_failed_work() override;
+  TaskFailures::Causes failing_tasks() const override { return database_->failures().current(); }
   Status clear() override;
   Result<std::string> set_aside() override;
   Status apply(std::int64_t term, std::string_view body) override;
@@ -70,6 +76,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status recover();
   Status recreate();
   void close();
+  void compact_if_due();
   Result<std::string> read_local(std::string_view key, const rocksdb::Snapshot* at = nullptr);
   Result<ShardPosition> read_position(const rocksdb::Snapshot* at = nullptr);
   Status write_rows(rocksdb::WriteBatch& batch);
@@ -82,7 +89,9 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   const std::uint64_t log_bytes_;
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
+  std::string damage_;
   std::future<Status> compaction_;
+  std::optional<std::chrono::steady_clock::time_point> compact_at_;
   std::atomic<bool> intact_ = false;
   std::mutex closing_;  // keeps the database open for read_rows()
   std::mutex writing_;  // see hold_position()
@@ -103,15 +112,17 @@ Status RocksdbShardCopy::open_directory(const std::string& path) {
       std::filesystem::exists(directory_.file(StoreDirectory::kMarker), ignored))
     return failed(Code::kRejected, path + ": holds a single coordinator's store; move it away");
   if (*found == StoreDirectory::Found::kNew) return clear();
-  const Status recovered = recover();
-  return !recovered && recovered.error().code == Code::kCorrupt ? clear() : recovered;
+  Status recovered = recover();
+  if (recovered || recovered.error().code != Code::kCorrupt) return recovered;
+  damage_ = recovered.error().text;
+  return clear();
 }
 
 Status RocksdbShardCopy::open_database() {
   DatabaseOptions options = database_options(key_);
   options.log_bytes = log_bytes_;
   auto opened =
-      RocksdbDatabase::open(directory_.file(StoreDirectory::kDatabase), coordinator_database(),
+      RocksdbDatabase::open(directory_.file(StoreDirectory::kDatabase), shard_copy_database(),
                             options, RocksdbDatabase::Recovery::kKeepReadable);
   if (!opened) return std::unexpected(opened.error());
   database_ = std::move(*opened);
@@ -149,7 +160,7 @@ Status RocksdbShardCopy::recreate() {
   const std::string scratch = directory_.file(StoreDirectory::kUnfinished);
   std::error_code absent;
   std::filesystem::rename(directory_.file(StoreDirectory::kDatabase), scratch, absent);
-  Status done = RocksdbDatabase::make(scratch, coordinator_database(), database_options(key_));
+  Status done = RocksdbDatabase::make(scratch, shard_copy_database(), database_options(key_));
   if (done) done = directory_.finish_making();
   if (done) done = open_database();
   if (!done) return done;
@@ -238,8 +249,27 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
   Status done = add_changes(*database_, record->changes, batch);
   if (done) done = advance(batch, record->position);
   if (done && changes_purge_mark(*record, ChangeKind::kDelete))
-    compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
+    compact_at_ = std::chrono::steady_clock::now();
+  if (done && compact_at_) compact_if_due();
   return done;
+}
+
+void RocksdbShardCopy::compact_if_due() {
+  const auto now = std::chrono::steady_clock::now();
+  if (compaction_.valid()) {
+    if (compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+    const Status done = compaction_.get();
+    database_->failures().report("erasing deleted data from the node's copy", done);
+    if (!done) compact_at_ = now + kCopyCompactionRetry;
+  }
+  if (!compact_at_ || now < *compact_at_) return;
+  compact_at_.reset();
+  compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
+}
+
+void RocksdbShardCopy::retry_failed_work() {
+  database_->retry_failed_work();
+  compact_if_due();
 }
 
 Status RocksdbShardCopy::write(rocksdb::WriteBatch& batch) {

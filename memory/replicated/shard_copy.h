@@ -54,6 +54,11 @@ class ShardCopy {
   [[nodiscard]] virtual ShardPosition position() const = 0;
   // False after a failed change, or if the directory is gone. The copy must then be opened again.
   [[nodiscard]] virtual bool usable() const = 0;
+  // Why open() cleared it, or empty.
+  [[nodiscard]] virtual std::string damage() const = 0;
+  // A standby calls these. For an owner, the store does.
+  virtual void retry_failed_work() = 0;
+  [[nodiscard]] virtual TaskFailures::Causes failing_tasks() const = 0;
   // Returns to the start of the log.
   [[nodiscard]] virtual Status clear() = 0;
   // Like clear(), but first moves the contents to a new directory beside the copy, and returns its

@@ -33,6 +33,8 @@ struct ShardBinding {
       screen;
   // Tells the cluster which swarms exist here. Blocks, and fails if a new one belongs elsewhere.
   std::function<Status(const std::set<SwarmId>&)> record_swarms;
+  // Those that work on the cluster's database. Must not block.
+  std::function<TaskFailures::Causes()> failing_tasks;
   // Added to the coordinator's status.
   std::function<std::vector<NamedCount>()> counters;
 };

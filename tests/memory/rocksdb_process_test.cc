@@ -220,7 +220,7 @@ BOOST_FIXTURE_TEST_CASE(writes_after_a_recovery_do_not_flush, DatabaseOnSmallDis
   empty_disk();
   BOOST_REQUIRE(put("state", 10).ok());
   const std::uint64_t flushed = database->file_bytes();
-  for (int n = 0; n < 3; ++n) BOOST_REQUIRE(put("claims", 10).ok());
+  for (int n = 0; n < 3; ++n) BOOST_REQUIRE(put("default", 10).ok());
   BOOST_TEST(database->file_bytes() == flushed);
   BOOST_REQUIRE(database->flush().has_value());
   BOOST_TEST(database->file_bytes() > flushed);

@@ -1,0 +1,38 @@
+#pragma once
+
+// The background tasks whose last attempt failed. A task reports each attempt, and its owner
+// retries it. The coordinator logs the changes and counts the failing tasks for its health check.
+// Thread-safe.
+
+#include <map>
+#include <mutex>
+#include <string>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace waggle {
+
+class TaskFailures {
+ public:
+  using Causes = std::map<std::string, std::string, std::less<>>;  // by task
+
+  // `task` completes the sentence "... has failed".
+  void report(std::string_view task, const Status& attempt) {
+    const std::lock_guard lock(mutex_);
+    if (!attempt)
+      causes_[std::string(task)] = attempt.error().text;
+    else if (const auto found = causes_.find(task); found != causes_.end())
+      causes_.erase(found);
+  }
+  [[nodiscard]] Causes current() const {
+    const std::lock_guard lock(mutex_);
+    return causes_;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  Causes causes_;
+};
+
+}  // namespace waggle
