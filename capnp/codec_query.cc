@@ -313,12 +313,14 @@ void write(wire::CompactRequest::Builder to, const CompactRequest& from) {
   to.setSession(from.session.value());
   to.setRequest(from.request.value());
   to.setFloor(from.floor.value());
+  to.setHistory(from.history);
 }
 
 CompactRequest read(wire::CompactRequest::Reader from) {
   return {.session = SessionId(from.getSession()),
           .request = RequestId(from.getRequest()),
-          .floor = read_revision(from.getFloor())};
+          .floor = read_revision(from.getFloor()),
+          .history = from.getHistory()};
 }
 
 void write(wire::CompactResult::Builder to, const CompactResult& from) {
@@ -327,6 +329,7 @@ void write(wire::CompactResult::Builder to, const CompactResult& from) {
   to.setCode(number_of(from.code));
   to.setFloor(from.floor.value());
   to.setForgotten(from.forgotten);
+  to.setHistory(from.history);
   write_text(to, from.text);
 }
 
@@ -336,7 +339,8 @@ CompactResult read(wire::CompactResult::Reader from) {
           .code = read_enum<Code>(from.getCode()),
           .text = read_text(from.getText(), "text"),
           .floor = read_revision(from.getFloor()),
-          .forgotten = from.getForgotten()};
+          .forgotten = from.getForgotten(),
+          .history = from.getHistory()};
 }
 
 void write(wire::DeleteSwarmRequest::Builder to, const DeleteSwarmRequest& from) {

@@ -986,6 +986,7 @@ struct CompactRequest {
   session @0 :UInt64;
   request @1 :UInt64;
   floor @2 :UInt64;
+  history @3 :Bool;
 }
 
 struct CompactResult {
@@ -995,6 +996,7 @@ struct CompactResult {
   floor @3 :UInt64;
   forgotten @4 :UInt64;
   text @5 :Text;
+  history @6 :Bool;
 }
 
 struct ErrorReply {

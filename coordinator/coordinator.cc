@@ -70,7 +70,10 @@ void Coordinator::dispatch(const Event& event) {
         step_->set_space(space);
         swarms_->notify(&SwarmService::on_space_changed);
       },
-      [&](const Measured& measured) { status_->on_measured(measured); },
+      [&](const Measured& measured) {
+        step_->set_room(measured);
+        status_->on_measured(measured);
+      },
       [&](const AncestorLoaded& loaded) {
         if (auto* swarm = swarms_->find(loaded.read->swarm)) swarm->ancestors.on_loaded(loaded);
       },

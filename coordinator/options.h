@@ -57,6 +57,7 @@ struct CoordinatorOptions {
   bool own_epochs = false;   // new swarms get epochs of their own; see protocol/swarm_epoch.h
   bool has_log = false;      // the store has an operation log: it takes LogRows and finds ancestors
   std::string not_writable;  // why the store starts read-only; empty if it is writable
+  bool may_delete = false;   // see SpaceChanged
   // The host runs jobs. A step of a write that costs more than validating `inline_work_bytes`
   // then becomes one; see state/write_jobs.h.
   bool has_worker = false;

@@ -79,7 +79,7 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
   result.counters.push_back({"ephemeral_keys", ephemeral_keys});
   result.counters.push_back({"claims", claims});
   result.counters.insert(result.counters.end(), measured_.begin(), measured_.end());
-  add_recent_purges(step_.purges(), result.counters);
+  add_recent_purges(step_.purges() + step_.compactions(), result.counters);
   // The other counters, and the health checks made from them, describe every swarm.
   if (!oversees_all)
     std::erase_if(result.counters, [&](const NamedCount& one) {

@@ -59,7 +59,7 @@ Result<std::uint64_t> SwarmAdmin::delete_swarm(const Session& session, bool forc
   Swarm* swarm = swarms_.find(session.swarm);
   if (swarm == nullptr)
     return failed(Code::kNotFound, fmt::format("there is no swarm '{}' here", name));
-  if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
+  if (!step_.may_delete()) return failed(Code::kUnavailable, step_.read_only_reason());
   const std::size_t agents =
       step_.sessions().of_swarm(session.swarm).size() + swarm->members.awaited().size();
   const std::size_t claims = swarm->claims.table().size();

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <optional>
 #include <utility>
 #include <variant>
@@ -26,6 +27,16 @@ namespace waggle {
 namespace {
 
 constexpr std::size_t kIdleCheckpointBytes = std::size_t{4} << 20;
+// How long one call of maintain() goes on while the checkpoints are behind.
+constexpr std::chrono::milliseconds kCatchUpTime{100};
+constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 20;
+
+std::size_t logged_bytes(const Batch& batch) {
+  std::size_t bytes = 0;
+  for (const Row& row : batch.rows)
+    if (const auto* logged = std::get_if<LogRow>(&row)) bytes += logged->ops.size();
+  return bytes;
+}
 
 class Store final : public RocksdbStore {
  public:
@@ -274,7 +285,9 @@ CommitResult Store::commit(const Batch& batch) {
   }
   if (!confirm_in_place()) return CommitResult::kUnknown;
   // A busy store may never get to maintain().
-  if (log_ && purges_->is_due()) purges_->step(batch_);
+  if (log_ && purges_->is_due() && !log_->is_discarding()) purges_->step(batch_);
+  // Such a batch clears a swarm, and the process may need the memory of its keys to write it.
+  if (logged_bytes(batch) > kLargeBatchBytes) (void)release_all_unused_memory();
   add_rows(*database_, batch.rows, batch_);
   if (!coordinator() && batch.sync) add_batch_count(*database_, ++batches_, batch_);
   const bool sync = options_.sync && batch.sync;
@@ -332,7 +345,7 @@ bool Store::write_batch(const Status& built, bool sync) {
     const bool purged = purges_->progress().purges != log_->purges();
     if (checkpoints_.exchange(log_->checkpoints()) != log_->checkpoints() || purged)
       history_->clear_cache();
-    purges_->on_written(log_->purges(), log_->dropped_swarms());
+    purges_->on_written(log_->purges(), log_->rewrites());
     log_bytes_ = log_->bytes();
   }
   return failure_.empty();
@@ -416,6 +429,7 @@ std::vector<NamedCount> Store::statistics() const {
           {"store_marker_failed", marker_.failure().empty() ? 0U : 1U},
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},
           {"store_file_bytes", database_->file_bytes()},
+          {"store_disk_bytes", database_->disk_bytes()},
           {"store_memory_bytes", database_->property("rocksdb.cur-size-all-mem-tables")},
           {"store_pending_compaction_bytes",
            database_->property("rocksdb.estimate-pending-compaction-bytes")},

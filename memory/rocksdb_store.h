@@ -43,7 +43,7 @@ struct RocksdbOptions {
   bool sync = true;
   // Open although acknowledged commits are missing, see RocksdbStore::rolled_back().
   bool accept_rollback = false;
-  std::size_t write_buffer_bytes = std::size_t{16} << 20;  // of all families together: 4 times this
+  std::size_t write_buffer_bytes = std::size_t{16} << 20;  // of all families together
   int open_files_max = 256;
   // Of the files of the database; null: they are not encrypted. The marker and the lock are not, so
   // names of swarms and how far they are can be read.

@@ -14,6 +14,7 @@
 #include "ops/queries/counters.h"
 #include "ops/queries/history.h"
 #include "ops/whole_values.h"
+#include "protocol/messages/admin.h"
 #include "runtime/io/polling/fiber.h"
 
 namespace waggle::cli {
@@ -21,6 +22,8 @@ namespace {
 
 constexpr std::int64_t kDefaultPurgeWaitMillis = std::int64_t{10} * 60 * 1000;
 constexpr std::chrono::milliseconds kPurgePoll{200};
+// Long enough for a few retries.
+constexpr std::chrono::seconds kFailingWait{20};
 
 // False only if the key is known to have no value and no history apart from earlier purges.
 bool may_have_values(ClientExecutor& executor, const Key& key) {
@@ -39,22 +42,30 @@ bool may_have_values(ClientExecutor& executor, const Key& key) {
   return found || !read;
 }
 
-// Waits for the purges that were committed before the call, but not for later ones.
-Status wait_until_erased(ClientExecutor& executor, std::int64_t timeout_millis) {
-  const auto deadline =
-      std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_millis);
+// Waits for the purges and compactions that were committed before the call, but not for later ones.
+// Returns the status that shows them done.
+Result<QueryResult> wait_until_erased(ClientExecutor& executor, const Arguments& arguments) {
+  const std::chrono::milliseconds timeout(arguments.has("timeout") ? arguments.millis("timeout")
+                                                                   : kDefaultPurgeWaitMillis);
+  const auto start = std::chrono::steady_clock::now();
+  auto healthy_at = start;
   std::uint64_t target = 0;
   while (true) {
-    const Result<QueryResult> status = executor.query(StatusQuery{});
-    if (!status) return std::unexpected(status.error());
-    if (status->level == Level::kMemory || status_counter(*status, "store_purge_pending") == 0U)
-      return {};
+    Result<QueryResult> status = executor.query(StatusQuery{});
+    if (!status || status->level == Level::kMemory ||
+        status_counter(*status, "store_purge_pending") == 0U)
+      return status;
     // The counts start again after a restart, but any rewrite since then covers all earlier purges.
     if (target == 0) target = status_counter(*status, "store_purges").value_or(0);
-    if (target > 0 && status_counter(*status, "store_purges_erased") >= target) return {};
-    if (std::chrono::steady_clock::now() >= deadline)
-      return failed(Code::kTimeout,
-                    "the wait timed out; a running backup or a lack of disk space delays this");
+    if (target > 0 && status_counter(*status, "store_purges_erased") >= target) return status;
+    const auto now = std::chrono::steady_clock::now();
+    if (status_counter(*status, "store_errors").value_or(0) == 0) healthy_at = now;
+    if (now >= start + timeout || (!arguments.has("timeout") && now >= healthy_at + kFailingWait))
+      return failed(
+          Code::kTimeout,
+          now > healthy_at
+              ? "the store's background work is failing; see the coordinator's log"
+              : "the wait timed out; a running backup or a lack of disk space delays this");
     pause_for(kPurgePoll);
   }
 }
@@ -83,8 +94,7 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   Result<Reply> reply = commit_overwrite(executor, std::move(entry));
   if (!reply || !reply->ok()) return reply;
   if (arguments.flag("wait")) {
-    const Status erased = wait_until_erased(
-        executor, arguments.has("timeout") ? arguments.millis("timeout") : kDefaultPurgeWaitMillis);
+    const Result<QueryResult> erased = wait_until_erased(executor, arguments);
     if (!erased)
       return failed(
           erased.error().code,
@@ -95,6 +105,34 @@ Result<Reply> call_purge(ClientExecutor& executor, const Request& request) {
   if (!known && reply->body.find("text") == nullptr)
     mark_not_found(*reply, key, executor.options().swarm);
   return reply;
+}
+
+Result<Reply> call_compact(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const bool waits = arguments.flag("wait");
+  const Result<QueryResult> before = waits ? executor.query(StatusQuery{}) : QueryResult();
+  if (!before) return std::unexpected(before.error());
+  const auto done =
+      executor.client().compact(Revision(arguments.natural("floor")),
+                                executor.options().timeout_millis, arguments.flag("history"));
+  if (!done) return std::unexpected(done.error());
+  if (arguments.flag("history") && !done->history)
+    return failed(Code::kUnsupported, "the coordinator is too old to discard history; upgrade it");
+  Json out;
+  out.set("swarm", executor.options().swarm).set("floor", done->floor.value());
+  out.set("forgotten", done->forgotten);
+  if (!waits) return Reply{out};
+  const Result<QueryResult> after = wait_until_erased(executor, arguments);
+  if (!after)
+    return failed(
+        after.error().code,
+        "the tombstones are discarded, but the space is not free yet: " + after.error().text);
+  const auto was = status_counter(*before, "store_disk_bytes");
+  if (const auto is = status_counter(*after, "store_disk_bytes"); was && is)
+    out.set("freed_bytes", *was - std::min(*was, *is))
+        .set("store_bytes", *is)
+        .set("history_bytes", status_counter(*after, "store_log_bytes").value_or(0));
+  return Reply{out};
 }
 
 }  // namespace waggle::cli

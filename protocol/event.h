@@ -86,9 +86,12 @@ struct AccessChanged {
 struct SpaceChanged {  // the disk reserve was passed, in either direction
   bool writable = true;
   std::string text;
+  bool may_delete = false;  // although it is not writable, the store has room for deletions
 };
 struct Measured {  // what transport and store counted, to be told with the status
   std::vector<NamedCount> counters;
+  std::int64_t memory_room = INT64_MAX;     // what is left of the process's budget; may be negative
+  std::uint64_t history_room = UINT64_MAX;  // the largest state whose history can be discarded
 };
 struct HistoryRead;
 struct AncestorLoaded {  // answers a LoadAncestor

@@ -4,6 +4,7 @@
 // encodes plain records while it commits them, and the store all others; memory/log/log_format.h
 // reads both.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -83,5 +84,12 @@ void write_whole_value(ByteWriter& out, const Value& value);
 // True now and then, so that the cost of replaying a key stays proportional to its size.
 [[nodiscard]] bool whole_image_is_due(const Record& record, std::size_t replay_cost,
                                       std::size_t size);
+
+// By how much `record` is smaller than `previous`, which may be null.
+[[nodiscard]] inline std::uint64_t removed_bytes(const Record* previous, const Record& record) {
+  if (previous == nullptr || !previous->live()) return 0;
+  const std::size_t before = size_of(*previous->value);
+  return before - std::min(before, record.live() ? size_of(*record.value) : 0);
+}
 
 }  // namespace waggle::oplog

@@ -110,7 +110,13 @@ struct LogRow {
   std::string ops;
   std::size_t count = 0;
   Revision newest;
-  std::int64_t wall_millis = 0;  // of the newest
+  std::int64_t wall_millis = 0;     // of the newest
+  std::uint64_t removed_bytes = 0;  // by which the operations shrank their values
+};
+// Asks a store with an operation log to rewrite its files without the deleted data.
+struct CompactRow {
+  SwarmId swarm;
+  bool history = false;  // discards the swarm's history first
 };
 // A tombstone at or below the floor is forgotten.
 struct ForgetRow {
@@ -120,6 +126,7 @@ struct ForgetRow {
   // Set if a clear removed a live key: the deletion to show in the operation log.
   RecordPtr tombstone = {};
   WriteOriginPtr origin = {};
+  std::uint64_t removed_bytes = 0;  // of that key's value
 };
 // A write to a key that did not commit. Its writer's later writes may have counted on it.
 struct RefusedWrite {
@@ -216,7 +223,7 @@ struct HeldState {
 
 using Row = std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow,
                          ReceiptRow, ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow,
-                         ReplicaCursorRow, LogRow, AuxRow>;
+                         ReplicaCursorRow, LogRow, AuxRow, CompactRow>;
 
 // One atomic unit. Rows apply in order.
 struct Batch {

@@ -1,5 +1,6 @@
 #include "runtime/coordinator_runtime.h"
 
+#include <algorithm>
 #include <atomic>
 #include <filesystem>
 #include <mutex>
@@ -23,6 +24,7 @@
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/io/worker_thread.h"
+#include "runtime/memory_budget.h"
 #include "runtime/monitor.h"
 #include "runtime/server_keys.h"
 #include "runtime/shard/replicated_store.h"
@@ -56,6 +58,20 @@ class ReadOnlyJournal final : public StoreJournal {
 // Between two attempts to write a store that could only be opened for reading.
 constexpr Millis kBetweenStarts{5'000};
 constexpr Millis kBetweenStartsMax{60'000};
+
+// Deletions are logged and flushed like other writes, so they stop too, at a part of the reserve.
+std::uint64_t deletion_reserve(std::uint64_t reserve) {
+  return std::min(reserve / 4, std::uint64_t{64} << 20);
+}
+
+// Discarding a history first copies its live values, which are at most as large as the log.
+std::uint64_t history_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
+  const auto log = std::ranges::find(counters, "store_log_bytes", &NamedCount::name);
+  const auto space = std::ranges::find(counters, "disk_free_bytes", &NamedCount::name);
+  if (log == counters.end() || space == counters.end()) return UINT64_MAX;
+  const std::uint64_t room = space->count - std::min(space->count, deletion_reserve(reserve));
+  return log->count <= room ? UINT64_MAX : room;
+}
 
 std::string mebibytes(std::uint64_t bytes) {
   return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
@@ -94,9 +110,12 @@ struct CoordinatorRuntime::Parts {
   Monitor monitor;
   Service service;
   Loop loop;
-  bool writable = true;        // as the core was told
-  std::set<SwarmId> at_limit;  // whose state is too large, as was told
-  Instant start_again_at{0};   // with a store that could only be opened for reading, not before
+  bool writable = true;  // as the core was told
+  bool may_delete = true;
+  std::set<std::string> raised;  // the alarms that are not over
+  TaskFailures::Causes failing_tasks;
+  std::uint64_t connections_refused = 0;
+  Instant start_again_at{0};  // with a store that could only be opened for reading, not before
   Millis between_starts = kBetweenStarts;
   std::set<SwarmId> without_channel;  // for which an alarm was raised
   std::optional<Error> failure;       // set on the loop's thread, read after run()
@@ -109,6 +128,9 @@ struct CoordinatorRuntime::Parts {
   void deliver(const Delivery& delivery) const;
   [[nodiscard]] std::string offer_snapshots();
   void measure();
+  void watch_memory(const MemoryUse& memory);
+  void watch_connections(const ConnectionGuard::Counters& connections);
+  void watch_tasks();
   void watch_disk();
   void watch_states();
   void watch_channels();
@@ -222,11 +244,13 @@ Status CoordinatorRuntime::Parts::start() {
           "{} are free at '{}', less than the reserve of {}: writes are refused until space is "
           "freed",
           mebibytes(*space), options.data, mebibytes(options.disk_reserve_bytes));
+      core.may_delete = *space >= deletion_reserve(options.disk_reserve_bytes);
     }
   }
   // The core begins with it: what it finds undecided is not decided on a full disk.
   core.not_writable = full;
   writable = full.empty();
+  may_delete = writable || core.may_delete;
   if (!writable) told += (told.empty() ? "" : "; ") + full;
   core.level = level = service.store->level();
   core.has_log = service.on_disk != nullptr;
@@ -294,6 +318,9 @@ std::string CoordinatorRuntime::Parts::offer_snapshots() {
 void CoordinatorRuntime::Parts::measure() {
   const ZmqCoordinatorTransport::Counters& seen = transport->counters();
   const ConnectionGuard::Counters connections = transport->connections();
+  const MemoryUse memory = measure_memory(options.memory_budget_bytes);
+  watch_connections(connections);
+  watch_tasks();
   std::vector<NamedCount> counters = {
       {"transport_frames_in", seen.frames_in},
       {"transport_bytes_in", seen.bytes_in},
@@ -315,6 +342,12 @@ void CoordinatorRuntime::Parts::measure() {
       {"connections", connections.open},
       {"connections_refused", connections.refused},
       {"connections_ended", connections.unwelcome},
+      {"descriptors_used", connections.descriptors_used},
+      {"descriptors_usable", connections.descriptors_usable},
+      {"memory_resident_bytes", memory.resident},
+      {"memory_used_bytes", memory.used},
+      {"memory_limit_bytes", memory.limit},
+      {"memory_budget_bytes", memory.budget},
       {"swarms_without_port", transport->channel_errors().size()},
   };
   if (service.on_disk != nullptr) {
@@ -387,7 +420,9 @@ void CoordinatorRuntime::Parts::watch_disk() {
   const Result<std::uint64_t> space = free_bytes(options.data);
   if (!space) return;
   const bool enough = *space >= options.disk_reserve_bytes;
-  if (enough == writable) return;
+  const std::uint64_t for_deletions = deletion_reserve(options.disk_reserve_bytes);
+  const bool deletes = *space >= for_deletions;
+  if (enough == writable && deletes == may_delete) return;
   if (service.on_disk->read_only()) {
     if (clock.now().monotonic >= start_again_at)
       static_cast<void>(loop.call([this] { start_again(); }));
@@ -397,23 +432,27 @@ void CoordinatorRuntime::Parts::watch_disk() {
       fmt::format("{} are free at '{}', the reserve is {}", mebibytes(*space), options.data,
                   mebibytes(options.disk_reserve_bytes));
   const std::string refusal = fmt::format(
-      "the disk of the coordinator is nearly full: {}; writes resume when space is freed",
-      measured);
+      "the disk of the coordinator is nearly full: {}; writes resume when space is freed{}",
+      measured,
+      deletes ? ", which deleting keys and then `waggle compact --history` does"
+              : ", and deletions at " + mebibytes(for_deletions));
   // A full queue: told at the next look.
-  if (!loop.post(*service.host, SpaceChanged{enough, enough ? std::string() : refusal})) return;
-  writable = enough;
-  enough ? alarm_over("accepting writes again: " + measured) : alarm(refusal);
+  if (!loop.post(*service.host, SpaceChanged{enough, enough ? std::string() : refusal, deletes}))
+    return;
+  may_delete = deletes;
+  if (std::exchange(writable, enough) != enough)
+    enough ? alarm_over("accepting writes again: " + measured) : alarm(refusal);
 }
 
 void CoordinatorRuntime::Parts::maintain_store() {
   // A shard's writes may block, so the commit thread does them.
   if (service.replicated != nullptr) {
-    if (writable) service.replicated->schedule_maintenance(clock.now().wall_millis);
+    if (may_delete) service.replicated->schedule_maintenance(clock.now().wall_millis);
     service.host->force_commit();
     return;
   }
   // While a batch is in flight, the store belongs to the commit thread.
-  if (service.on_disk == nullptr || !writable || failure || service.host->waiting_for_journal())
+  if (service.on_disk == nullptr || !may_delete || failure || service.host->waiting_for_journal())
     return;
   if (Status done = service.on_disk->maintain(clock.now().wall_millis); !done) {
     failure = std::move(done.error());
@@ -429,11 +468,11 @@ void CoordinatorRuntime::Parts::watch_states() {
     const std::string measured =
         fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
                     mebibytes(bytes), mebibytes(most));
-    if (bytes > most && at_limit.insert(id).second)
+    if (bytes > most && raised.insert("state " + id.value()).second)
       alarm(
           measured +
           "; writes that grow the state are refused until keys are deleted or the limit is raised");
-    if (bytes <= most - most / 10 && at_limit.erase(id) != 0)
+    if (bytes <= most - most / 10 && raised.erase("state " + id.value()) != 0)
       alarm_over(measured + ": below the limit again");
   }
 }

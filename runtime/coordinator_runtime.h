@@ -12,8 +12,9 @@
 // runtime/io/snapshot_socket.h.
 //
 // Once a second the free space of the data directory is looked at: below `disk_reserve_bytes`
-// writes are refused with `unavailable`, reads go on, and writes resume when space returns. That is
-// an alarm, and so is a swarm whose state reached its limit.
+// writes other than deletions are refused with `unavailable`, reads go on, and writes resume when
+// space returns. That is an alarm, and so are a full state, a lack of memory or descriptors, and a
+// failing background task.
 
 #include <cstdint>
 #include <functional>
@@ -49,6 +50,9 @@ struct CoordinatorRuntimeOptions {
   bool accept_rollback = false;
   HistoryLimits history;
   std::uint64_t disk_reserve_bytes = std::uint64_t{256} << 20;
+  // The state does not grow while the process uses more. 0: a share of its limit. An application
+  // that embeds the coordinator has its own uses for memory, so by default there is no budget.
+  std::uint64_t memory_budget_bytes = UINT64_MAX;
   std::size_t peer_queue_bytes = limits::kPeerQueueBytes;  // unsent, for one slow peer
   // Called on the loop's thread with what a person should know; must not block.
   std::function<void(const std::string&)> on_alarm;

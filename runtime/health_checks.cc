@@ -33,6 +33,9 @@ bool below_twice(std::uint64_t value, std::uint64_t reference) {
 constexpr const char* kWidenPortRange =
     "Widen coordinator.broadcast_ports, or delete unused swarms. The log names the swarms.";
 
+constexpr const char* kFreeDiskSpace =
+    "Free disk space, or delete keys and run `waggle compact --history`.";
+
 constexpr HealthRule kHealthRules[] = {
     {"commit_progress", "availability", "commit_stalled_seconds", nullptr, exceeds<10>,
      "current wait for the store: {} s", "Check the disk or database that holds the store.",
@@ -60,8 +63,8 @@ constexpr HealthRule kHealthRules[] = {
     {"rollback", "consistency", "recent_cursors_beyond_head", nullptr, exceeds<0>,
      "cursors ahead of the store in the last minute: {}",
      "Check whether the data directory was replaced by an older copy."},
-    {"store", "consistency", "store_errors", nullptr, exceeds<0>, "background store errors: {}",
-     "Save a snapshot, stop the coordinator and run `waggle doctor`."},
+    {"store", "consistency", "store_errors", nullptr, exceeds<0>, "failing background tasks: {}",
+     "Fix the cause that the coordinator's log names. The tasks are retried."},
     {"conflicts", "consistency", "conflicts_open", nullptr, exceeds<0>, "parked conflicts: {}",
      "Settle them with `waggle conflict ls` and `waggle conflict resolve`."},
     {"schedules", "consistency", "schedules_failing", "schedules", exceeds<0>,
@@ -79,16 +82,17 @@ constexpr HealthRule kHealthRules[] = {
      "requests refused as overloaded in the last minute: {}",
      "Find the sender with `waggle agent ls`; slow it down or raise the [limits] settings."},
     {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
-     "{} free; writes stop below {}", "Free disk space, or lower limits.log_bytes."},
+     "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,
      "the largest swarm uses {} of {}", "Delete keys, or raise limits.state_bytes_max."},
     {"mail", "resources", "mail_bytes_largest", "mail_bytes_limit", exceeds_percent<50>,
      "unacknowledged messages use {} of a swarm's {}",
      "Find the mailboxes with `waggle agent ls`; remove departed agents with `waggle agent rm`."},
-    {"memory", "resources", "memory_resident_bytes", "memory_limit_bytes", exceeds_percent<90>,
-     "the process uses {} of {}", "Add memory, or delete keys or swarms."},
-    {"connections", "resources", "connections", "open_files_limit", exceeds_percent<50>,
-     "connections: {}; open file limit: {}", "Raise the open file limit (LimitNOFILE)."},
+    {"memory", "resources", "memory_used_bytes", "memory_budget_bytes", exceeds_percent<90>,
+     "the process uses {} of {}",
+     "Delete keys or swarms and run `waggle compact`, or give the process more memory."},
+    {"connections", "resources", "descriptors_used", "descriptors_usable", exceeds_percent<90>,
+     "open files: {}; connections are refused at {}", "Raise the open file limit (LimitNOFILE)."},
 };
 
 std::string evidence_number(std::string_view counter, std::uint64_t value) {
@@ -98,8 +102,7 @@ std::string evidence_number(std::string_view counter, std::uint64_t value) {
 
 HealthCheck check_writable(bool writable) {
   return {"writable", "availability", writable ? CheckStatus::kOk : CheckStatus::kCritical,
-          writable ? "writes are accepted" : "writes are refused",
-          "Free disk space. Writes resume automatically."};
+          writable ? "writes are accepted" : "writes are refused", kFreeDiskSpace};
 }
 
 HealthCheck check_snapshots(const StatusCounters& counters, std::uint64_t interval) {

@@ -1,7 +1,6 @@
 #include "runtime/monitor.h"
 
 #include <algorithm>
-#include <fstream>
 #include <numeric>
 
 #include <fmt/format.h>
@@ -47,25 +46,10 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
   out["schedules_failing"] = std::ranges::count_if(gauges.schedules, last_run_failed);
 }
 
-void add_process_resources(StatusCounters& out) {
-  const std::uint64_t page = sysconf(_SC_PAGESIZE);
-  std::uint64_t mapped = 0;
-  std::uint64_t resident = 0;
-  if (std::ifstream("/proc/self/statm") >> mapped >> resident)
-    out["memory_resident_bytes"] = resident * page;
-  std::uint64_t limit = sysconf(_SC_PHYS_PAGES) * page;
-  if (std::uint64_t container = 0; std::ifstream("/sys/fs/cgroup/memory.max") >> container)
-    limit = std::min(limit, container);
-  out["memory_limit_bytes"] = limit;
-  out["open_files_limit"] = sysconf(_SC_OPEN_MAX);
-}
-
 void add_storage_resources(const CoordinatorRuntimeOptions& options, StatusCounters& out) {
   out["state_bytes_limit"] = options.core.state_bytes_max;
   out["mail_bytes_limit"] = limits::mail_quota(options.core.state_bytes_max);
   if (options.data.empty()) return;
-  out["store_errors"] =
-      count_or_zero(out, "store_background_errors") + count_or_zero(out, "store_marker_failed");
   out["disk_reserve_bytes"] = options.disk_reserve_bytes;
   if (const auto space = free_bytes(options.data)) out["disk_free_bytes"] = *space;
 }
@@ -88,7 +72,7 @@ void Monitor::sample(const Host& host, const CoordinatorRuntimeOptions& options,
   MonitorSample next{SystemClock().now(), core_->gauges(), meter_.totals(), core_->counters(), {}};
   for (const NamedCount& counter : counters) next.measured[counter.name] = counter.count;
   add_swarm_totals(next.gauges, next.measured);
-  add_process_resources(next.measured);
+  next.measured["open_files_limit"] = sysconf(_SC_OPEN_MAX);  // for the checks of older clients
   add_storage_resources(options, next.measured);
   add_recent_counts(next);
 

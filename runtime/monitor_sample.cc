@@ -54,6 +54,9 @@ constexpr CounterMetric kMeasuredMetrics[] = {
     {"disk_reserve_bytes", "waggle_disk_reserve_bytes", "Free space below which writes stop."},
     {"state_bytes_limit", "waggle_state_limit_bytes", "Maximum size of one swarm's state."},
     {"memory_resident_bytes", "waggle_resident_memory_bytes", "Resident memory of the process."},
+    {"memory_used_bytes", "waggle_memory_used_bytes", "Memory that counts against the budget."},
+    {"memory_budget_bytes", "waggle_memory_budget_bytes",
+     "Memory at which the state stops growing."},
 };
 
 void add_counter_metrics(const MonitorSample& sample, MetricSet& out) {

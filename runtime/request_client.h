@@ -112,7 +112,8 @@ class RequestClient {
   [[nodiscard]] std::optional<std::string> claim_ended(FenceToken token);
   // Waits for as long as the round may last.
   [[nodiscard]] Result<SyncReport> synchronise(const SyncRequest& request);
-  [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis);
+  [[nodiscard]] Result<CompactResult> compact(Revision floor, std::int64_t timeout_millis,
+                                              bool history = false);
   // Fills in the session and the request id, and returns the payload of the reply.
   [[nodiscard]] Result<std::string> ask_presence(PresenceRequest request,
                                                  std::int64_t timeout_millis);

@@ -103,11 +103,12 @@ Result<QueryResult> RequestClient::await(AwaitQuery query, std::int64_t timeout_
   return *std::move(answer);
 }
 
-Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis) {
+Result<CompactResult> RequestClient::compact(Revision floor, std::int64_t timeout_millis,
+                                             bool history) {
   if (Status shape = check_revision("floor", floor); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
-  const CompactRequest request{{}, p.random.id<RequestId>(), floor};
+  const CompactRequest request{{}, p.random.id<RequestId>(), floor, history};
   return successful(p.exchange<CompactResult>(request, p.until(timeout_millis), "the compaction"));
 }
 

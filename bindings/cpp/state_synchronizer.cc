@@ -112,6 +112,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
   options.sync = config.sync;
   options.accept_rollback = config.accept_rollback;
   options.disk_reserve_bytes = config.disk_reserve_bytes;
+  options.memory_budget_bytes = config.memory_budget_bytes.value_or(UINT64_MAX);
   if (config.round_timeout.count() <= 0 || config.heartbeat.count() <= 0)
     return failed(Code::kRejected, "round_timeout and heartbeat must be above 0");
   options.core.round_timeout_millis = config.round_timeout.count();

@@ -114,6 +114,11 @@ Status check_purge_options(Arguments& arguments) {
   return {};
 }
 
+Status wait_for_space(Arguments& arguments) {
+  arguments.set("wait", true);
+  return {};
+}
+
 Status check_delete_options(Arguments& arguments) {
   return arguments.has("wait") ? wrong("--wait needs --purge") : Status();
 }
@@ -219,6 +224,7 @@ ArgumentHooks hooks_of(const Operation& operation) {
       {"delete", {.select = select_delete, .expand = check_delete_options}},
       {"delete_prefix", {.expand = check_delete_options}},
       {"purge", {.expand = check_purge_options, .timeout_parameter = "timeout"}},
+      {"compact", {.expand = wait_for_space, .timeout_parameter = "timeout"}},
       {"setfield", {.expand = extend_field_path, .load = load_value}},
       {"rmfield", {.expand = extend_field_path}},
       {"insert", {.expand = arrange_inserted_text}},

@@ -128,8 +128,13 @@ int print_agent_health(const Invocation& call, const Arguments& reply) {
 }
 
 int print_compaction(const Invocation&, const Arguments& reply) {
-  const std::string text = fmt::format("floor {}, forgot {}", reply.natural("floor"),
-                                       counted(reply.natural("forgotten"), "deletion"));
+  std::string text = fmt::format("floor {}, forgot {}", reply.natural("floor"),
+                                 counted(reply.natural("forgotten"), "deletion"));
+  if (reply.has("freed_bytes"))
+    text += fmt::format("\nfreed {}; the store has {}, and its history counts as {}",
+                        size_text(reply.natural("freed_bytes")),
+                        size_text(reply.natural("store_bytes")),
+                        size_text(reply.natural("history_bytes")));
   return print_line(text) ? kExitDone : kExitFailure;
 }
 

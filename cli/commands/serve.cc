@@ -215,6 +215,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
   options.history = config.history;
   options.accept_rollback = line.serve.accept_rollback;
   options.disk_reserve_bytes = config.disk_reserve_bytes;
+  options.memory_budget_bytes = config.memory_budget_bytes;
   options.on_alarm = [](const std::string& text) { log_error("ALARM: " + text); };
   options.on_alarm_over = [](const std::string& text) { say(text); };
   options.core.policies = config.policies;

@@ -131,11 +131,17 @@ const Setting kSettings[] = {
      "reuses them after a restart where possible.",
      set_ports},
     {"coordinator", "disk_reserve", "WAGGLE_DISK_RESERVE", "\"256MiB\"",
-     "Minimum free space on the data directory's file system; below it, writes are refused.\n"
-     "With less than 32MiB, a full disk may stop the coordinator, which then recovers at the\n"
-     "next start.",
+     "Minimum free space on the data directory's file system; below it, writes other than\n"
+     "deletions are refused. With less than 128MiB, a full disk may stop the coordinator, which\n"
+     "then recovers at the next start.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw), config.disk_reserve_bytes);
+     }},
+    {"coordinator", "memory_budget", "WAGGLE_MEMORY_BUDGET", "\"0B\"",
+     "Memory of the process at which writes that grow the state are deferred (state_full).\n"
+     "0B is three quarters of its cgroup's limit, or of the machine's memory.",
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw), config.memory_budget_bytes);
      }},
     {"coordinator", "key", "WAGGLE_SERVE_KEY", "\"\"",
      "The coordinator's secret key file, from `waggle keys new`. Encrypts all connections and\n"

@@ -37,11 +37,12 @@ struct Config {
   std::uint16_t broadcast_port_low = 0;  // 0: any free port
   std::uint16_t broadcast_port_high = 0;
   std::uint64_t disk_reserve_bytes = std::uint64_t{256} << 20;
-  std::string serve_key;        // file of the secret key; empty: without keys
-  std::string authorized_keys;  // file; empty: "authorized_keys" beside serve_key
-  std::string store_key;        // file of a secret key; empty: the store is not encrypted
-  std::string access_log;       // file; empty: none
-  std::string access_rules;     // file; empty: everybody may everything
+  std::uint64_t memory_budget_bytes = 0;  // 0: a share of the limit
+  std::string serve_key;                  // file of the secret key; empty: without keys
+  std::string authorized_keys;            // file; empty: "authorized_keys" beside serve_key
+  std::string store_key;                  // file of a secret key; empty: the store is not encrypted
+  std::string access_log;                 // file; empty: none
+  std::string access_rules;               // file; empty: everybody may everything
   // [limits]
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;
   std::uint64_t tombstones_max = 100'000;

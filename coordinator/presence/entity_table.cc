@@ -129,7 +129,7 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   for (const Planned& one : *planned)
     if (one.profile->durable() || (one.entity != nullptr && one.entity->profile->durable()))
       stored.insert(one.move->entity);
-  if (const Status storable = check_commit(stored.size()); !storable)
+  if (const Status storable = check_commit(stored.size(), step_.writable()); !storable)
     return std::unexpected(storable.error());
   Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call, *planned);
   if (!markers) return std::unexpected(markers.error());
@@ -422,7 +422,7 @@ Result<presence::Response> EntityTable::remove(const Session& session,
     present.insert(name);
     if (entity->profile->durable()) stored.insert(name);
   }
-  if (const Status storable = check_commit(stored.size()); !storable)
+  if (const Status storable = check_commit(stored.size(), step_.may_delete()); !storable)
     return std::unexpected(storable.error());
   markers_.commit(markers);
   if (!call.force && !unstored_blocks_.empty())
@@ -471,13 +471,12 @@ Status EntityTable::check_room(const std::vector<Planned>& planned, bool new_spa
                             total, limit));
 }
 
-Status EntityTable::check_commit(std::size_t entities) const {
+Status EntityTable::check_commit(std::size_t entities, bool has_space) const {
   if (entities > limits::kGroupEntries)
     return failed(Code::kRejected,
                   fmt::format("one call can change at most {} durable entities, got {}",
                               limits::kGroupEntries, entities));
-  if (entities > 0 && !step_.writable())
-    return failed(Code::kUnavailable, step_.read_only_reason());
+  if (entities > 0 && !has_space) return failed(Code::kUnavailable, step_.read_only_reason());
   return {};
 }
 

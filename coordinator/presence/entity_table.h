@@ -115,7 +115,7 @@ class EntityTable {
                                    const std::string& entity);
   [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space,
                                   std::int64_t pending_entities = 0) const;
-  [[nodiscard]] Status check_commit(std::size_t entities) const;
+  [[nodiscard]] Status check_commit(std::size_t entities, bool has_space) const;
   void commit(const std::string& space, const std::set<std::string>& entities);
   [[nodiscard]] Change stored_change(const std::string& space, const std::string& name);
   // The call that a durable entity's record holds, in the coordinate system of its space.

@@ -54,7 +54,7 @@ bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
 
 void RoundService::amend_round(DecidedRound& decided) {
   Swarm& swarm = *swarms_.find(decided.round.swarm);
-  const bool room = swarm.ledger.state().bytes() <= step_.options().state_bytes_max;
+  const bool room = !swarm.ledger.full();
   Settlement settlement = rounds_.amend(
       decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members}, step_.now());
   const Permit permit = swarm.committer.admit(settlement);

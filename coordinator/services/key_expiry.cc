@@ -23,7 +23,7 @@ constexpr std::int64_t kExpirePauseMillis = 20;
 }  // namespace
 
 Instant KeyExpiry::next_wake() const {
-  return step_.writable() ? next_batch_ : Instant::never();
+  return step_.may_delete() ? next_batch_ : Instant::never();
 }
 
 void KeyExpiry::tick() {
@@ -31,7 +31,7 @@ void KeyExpiry::tick() {
 }
 
 void KeyExpiry::sweep() {
-  if (step_.writable() && next_batch_ == Instant::never()) expire_batch();
+  if (step_.may_delete() && next_batch_ == Instant::never()) expire_batch();
 }
 
 void KeyExpiry::expire_batch() {

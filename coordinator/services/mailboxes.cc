@@ -150,7 +150,7 @@ void Mailboxes::discard(const std::vector<Key>& keys) {
 void Mailboxes::expire() {
   std::vector<Key> due;
   for (const auto& [at, key] : expiring_) {
-    if (at > step_.wall_millis() || !step_.writable()) break;
+    if (at > step_.wall_millis() || !step_.may_delete()) break;
     due.push_back(key);
   }
   if (due.empty()) return;
@@ -177,7 +177,7 @@ void Mailboxes::restore_deliveries() {
 }
 
 void Mailboxes::store_deliveries() {
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   for (const Key& key : std::exchange(unstored_, {})) {
     ByteWriter out;
     if (const auto found = deliveries_.find(key); found != deliveries_.end()) {

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::uint64_t kPurgeBatch = 1'024;
 constexpr std::uint64_t kMaxPurgeBatch = 65'536;
+constexpr std::uint64_t kTombstonesWhenShort = 4'096;  // of memory
 constexpr std::int64_t kHeadSamples = 16;
 // After a start, members have this long to reconnect before their records can be purged.
 constexpr std::int64_t kForgetGraceMillis = 10 * 60 * 1000;
@@ -27,9 +28,15 @@ void Retention::compact(const Session& session, const CompactRequest& request,
     result.code = Code::kRejected;
     result.text = fmt::format("cannot compact up to revision {}: the head is {}",
                               request.floor.value(), ledger_.head().value());
-  } else if (!step_.writable()) {
+  } else if (!step_.may_delete()) {
     result.code = Code::kUnavailable;
     result.text = step_.read_only_reason();
+  } else if (request.history && ledger_.state().bytes() > step_.history_room()) {
+    result.code = Code::kUnavailable;
+    result.text = fmt::format(
+        "discarding the history first copies the current values in it, and the disk has room for "
+        "only {} bytes of them; delete more keys or free some space",
+        step_.history_room());
   } else {
     Revision floor = request.floor;
     if (!floor) {
@@ -42,20 +49,40 @@ void Retention::compact(const Session& session, const CompactRequest& request,
     if (floor > ledger_.state().floor()) {
       result.forgotten = ledger_.raise_floor(floor, UINT64_MAX);
     }
+    ledger_.compact_store(request.history);
     result.floor = ledger_.state().floor();
-    access_.audit_admin(session, "compact",
-                        fmt::format("compacted up to revision {}, tombstones removed: {}",
-                                    result.floor.value(), result.forgotten));
+    result.history = request.history;
+    access_.audit_admin(
+        session, "compact",
+        fmt::format("compacted up to revision {}, tombstones removed: {}{}", result.floor.value(),
+                    result.forgotten, request.history ? ", history discarded" : ""));
   }
 }
 
+// A tombstone takes more memory than a small value, so deleting must not pile them up.
+Instant Retention::next_wake() const {
+  const bool due = step_.memory_is_short() && step_.may_delete() &&
+                   ledger_.state().tombstones() > 3 * kTombstonesWhenShort;
+  return due ? step_.now() : Instant::never();
+}
+
+void Retention::tick() {
+  if (next_wake() <= step_.now()) purge_tombstones(kTombstonesWhenShort, {});
+}
+
 void Retention::sweep() {
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
+  const std::int64_t cutoff = step_.wall_millis() - step_.options().tombstone_millis;
+  purge_tombstones(
+      step_.options().tombstones_max,
+      std::max(aged_head(), ledger_.state().newest_tombstone_before(cutoff, kPurgeBatch)));
+  ledger_.forget_old_writers(step_.uptime() >= Millis{kForgetGraceMillis});
+}
+
+void Retention::purge_tombstones(std::uint64_t budget, Revision floor) {
   const SwarmState& state = ledger_.state();
-  Revision floor = aged_head();
   std::uint64_t limit = kPurgeBatch;
   // Mail has a budget of its own, or acknowledgements would force absent agents into snapshots.
-  const std::uint64_t budget = step_.options().tombstones_max;
   if (state.uncounted_tombstones() > budget) {
     const std::uint64_t excess = std::min(state.uncounted_tombstones() - budget, kMaxPurgeBatch);
     ledger_.forget_uncounted_tombstones(excess);
@@ -66,10 +93,7 @@ void Retention::sweep() {
     limit = std::clamp(state.tombstones() - budget, kPurgeBatch, kMaxPurgeBatch);
     floor = std::max(floor, state.tombstone_version(others - budget - 1));
   }
-  floor = std::max(floor, state.newest_tombstone_before(
-                              step_.wall_millis() - step_.options().tombstone_millis, kPurgeBatch));
   if (floor > state.floor()) step_.count("tombstones_forgotten", ledger_.raise_floor(floor, limit));
-  ledger_.forget_old_writers(step_.uptime() >= Millis{kForgetGraceMillis});
 }
 
 // The commit stores the row anyway, and the process may not live until the next sweep.

@@ -21,10 +21,14 @@ class Retention final : public SwarmService {
       : step_(step), ledger_(ledger), access_(access) {}
 
   void compact(const Session& session, const CompactRequest& request, CompactResult& result);
+  [[nodiscard]] Instant next_wake() const override;
+  void tick() override;
   void sweep() override;
   void on_commit(const Commit& commit) override;
 
  private:
+  // Purges some of the oldest tombstones beyond the budget, and those up to `floor`.
+  void purge_tombstones(std::uint64_t budget, Revision floor);
   // The wall time at the first call plus the monotonic time since, so that it never jumps.
   [[nodiscard]] std::int64_t steady_wall_millis();
   // Records the current head if a sample is due. Returns true if it did.

@@ -97,7 +97,7 @@ std::uint64_t TaskService::ended_bytes_max() const {
 
 void TaskService::evict_ended() {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
-  if (!step_.writable() || step_.restarted_within(ledger_.id(), kWaitLease)) return;
+  if (!step_.may_delete() || step_.restarted_within(ledger_.id(), kWaitLease)) return;
   std::uint64_t bytes_max = ended_bytes_max();
   // Making some room spares the next reports a second commit.
   if (ended_.bytes() > bytes_max) bytes_max -= bytes_max / 64;

@@ -239,7 +239,7 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   const Revision heard =
       ledger_.local_revision({context.epoch, std::max(context.heard, context.seen)});
   if (auto reply = check_sequence(session, mutation, confirmed, heard)) return *std::move(reply);
-  if (const std::string* note = note_text(session, mutation); note != nullptr && step_.writable())
+  if (const std::string* note = note_text(session, mutation); note != nullptr && step_.may_delete())
     return store_note(session, mutation, *note, heard);
   if (keys_.objects().is_packed(mutation)) {
     const Result<Mutation> whole = keys_.objects().expand(session, mutation);
@@ -358,7 +358,10 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
 
 std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
   const Revision head = ledger_.head();
-  if (!step_.writable()) {
+  const auto adds = [](const Entry& entry) {
+    return grows(entry.op) || std::holds_alternative<SettleOp>(entry.op);
+  };
+  if (!step_.writable() && (!step_.may_delete() || std::ranges::any_of(mutation.entries, adds))) {
     step_.count("refused_disk_full");
     return make_outcome(Code::kUnavailable, Reason::kDiskFull, head, step_.read_only_reason());
   }

@@ -49,6 +49,9 @@ std::vector<AuxRow> Ledger::take_restored(AuxTable table) {
 }
 
 std::string Ledger::state_full_text() const {
+  if (!over_limit())
+    return "the coordinator has used up its memory budget; delete keys or swarms, or give it more "
+           "memory (coordinator.memory_budget)";
   return fmt::format(
       "the swarm's state has {} bytes, at most {} are allowed; delete keys or raise "
       "limits.state_bytes_max",
@@ -116,6 +119,7 @@ void Ledger::commit_and_purge(Change change) {
 void Ledger::commit(Commit made, Permit permit, Logged logged) {
   // Only the publisher gets these bases: other readers need not hold the previous version.
   std::vector<std::pair<std::size_t, RecordPtr>> bases;
+  const std::uint64_t bytes_before = state_.bytes();
   for (std::size_t i = 0; i < made.changes.size(); ++i) {
     Change& change = made.changes[i];
     WAGGLE_CHECK(is_own_key(change.key.value()) || permit.keys_-- > 0,
@@ -126,12 +130,14 @@ void Ledger::commit(Commit made, Permit permit, Logged logged) {
     const Attribution by = attribute(made, change, logged);
     log(change, replaced, by);
     step_.add_group_bytes(group_cost(change, replaced.record.get()));
+    if (!change.record->live()) step_.note_state_growth(sizeof(Record));  // it is not packed
     if (by.purge) erase_purged(change.key);
     change.base = nullptr;
     if (replaced.record && EarlierVersions::is_useful_base(*replaced.record))
       bases.emplace_back(i, std::move(replaced.record));
   }
   state_.advance();
+  if (state_.bytes() > bytes_before) step_.note_state_growth(state_.bytes() - bytes_before);
   for (SwarmService* observer : observers_) observer->on_commit(made);
   for (auto& [index, base] : bases) made.changes[index].base = std::move(base);
   keep_for_publishing(std::move(made));
@@ -212,8 +218,19 @@ std::size_t Ledger::group_cost(const Change& change, const Record* previous) con
 void Ledger::clear(Applied by) {
   history_.forget_all(step_.rows());
   for (SwarmService* observer : observers_) observer->on_clear();
-  state_.clear(ordered_rows(), new_record({}, step_.system_writer(), nullptr),
-               cause_.session != nullptr ? cause_.session->origin : nullptr);
+  const RecordPtr tombstone = new_record({}, step_.system_writer(), nullptr);
+  const WriteOriginPtr origin = cause_.session != nullptr ? cause_.session->origin : nullptr;
+  state_.clear([&](const Key& key, const Record& record) {
+    // A row for each key would take more memory than the keys do.
+    oplog::LoggedOp op{oplog::OpKind::kClear, key.value(), {}, record.version, "clear"};
+    op.set_author(origin.get(), *tombstone);
+    if (step_.options().has_log && record.live() &&
+        encoder_.add(op, *tombstone, &record, nullptr, step_.rows()))
+      return;
+    ordered_rows().emplace_back(ForgetRow{id(), key, record.version,
+                                          record.live() ? tombstone : nullptr, origin,
+                                          oplog::removed_bytes(&record, *tombstone)});
+  });
   Commit made{state_.head(), {}, true, {}, std::move(by)};
   for (SwarmService* observer : observers_) observer->on_commit(made);
   keep_for_publishing(std::move(made));
@@ -273,6 +290,12 @@ void Ledger::forget_uncounted_tombstones(std::uint64_t count) {
   std::vector<Row>& rows = ordered_rows();
   for (const Key& key : state_.forget_uncounted_tombstones(count, rows)) history_.forget(key, rows);
   row_dirty_ = true;
+}
+
+void Ledger::compact_store(bool history) {
+  if (!step_.options().has_log) return;
+  ordered_rows().emplace_back(CompactRow{id(), history});
+  step_.note_compaction();
 }
 
 void Ledger::forget_old_writers(bool include_members) {

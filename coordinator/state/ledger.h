@@ -58,7 +58,9 @@ class Ledger {
   [[nodiscard]] Revision head() const { return state_.head(); }
   // The result may be null or a tombstone.
   [[nodiscard]] RecordPtr find(const Key& key) const { return state_.find(key); }
-  [[nodiscard]] bool full() const { return state_.bytes() > step_.options().state_bytes_max; }
+  [[nodiscard]] bool over_limit() const { return state_.bytes() > step_.options().state_bytes_max; }
+  // True while the state must not grow. A lack of memory may pass within a second.
+  [[nodiscard]] bool full() const { return over_limit() || step_.memory_is_short(); }
   [[nodiscard]] std::string state_full_text() const;
   // The newest revision that this history shares with a cursor of any epoch.
   [[nodiscard]] Revision local_revision(const Cursor& cursor) const;
@@ -109,6 +111,8 @@ class Ledger {
   [[nodiscard]] std::uint64_t raise_floor(Revision floor, std::uint64_t limit);
   // Purges the oldest tombstones of uncounted keys, such as mail, without raising the floor.
   void forget_uncounted_tombstones(std::uint64_t count);
+  // Has the store give back the space of deleted data, and with `history` that of earlier versions.
+  void compact_store(bool history);
   void forget_old_writers(bool include_members);
   [[nodiscard]] FenceToken next_token();
   [[nodiscard]] ConflictId next_conflict_id();

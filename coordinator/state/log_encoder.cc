@@ -34,6 +34,7 @@ bool LogEncoder::add(oplog::LoggedOp op, const Record& record, const Record* pre
   op.image = image_.view();
   ops_.add(op);
   newest_ = record.version;
+  removed_bytes_ += oplog::removed_bytes(previous, record);
   wall_millis_ = std::max(wall_millis_, record.commit_wall_millis);
   if (ops_.full()) flush(rows);
   return true;
@@ -42,7 +43,7 @@ bool LogEncoder::add(oplog::LoggedOp op, const Record& record, const Record* pre
 void LogEncoder::flush(std::vector<Row>& rows) {
   if (ops_.count() == 0) return;
   rows.emplace_back(LogRow{swarm_, std::string(ops_.bytes()), ops_.count(), newest_,
-                           std::exchange(wall_millis_, 0)});
+                           std::exchange(wall_millis_, 0), std::exchange(removed_bytes_, 0)});
   ops_.clear();
 }
 

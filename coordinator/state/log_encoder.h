@@ -28,6 +28,7 @@ class LogEncoder {
   ByteWriter image_;
   Revision newest_;
   std::int64_t wall_millis_ = 0;
+  std::uint64_t removed_bytes_ = 0;
 };
 
 }  // namespace waggle::coord

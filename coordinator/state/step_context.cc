@@ -25,7 +25,7 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
       start_(random_.id<StartId>()),
       store_(recovered.store),
       store_dirty_(!store_.epoch || options_.new_epoch),
-      space_{options_.not_writable.empty(), options_.not_writable},
+      space_{options_.not_writable.empty(), options_.not_writable, options_.may_delete},
       sessions_(options_.beat) {
   if (store_dirty_) {
     begin_epoch(store_, recovered.swarms, random_.id<Epoch>());

@@ -61,7 +61,19 @@ class StepContext {
 
   [[nodiscard]] bool writable() const { return space_.writable; }
   [[nodiscard]] const std::string& read_only_reason() const { return space_.text; }
+  [[nodiscard]] bool may_delete() const { return space_.writable || space_.may_delete; }
   void set_space(const SpaceChanged& space) { space_ = space; }
+
+  // Memory is measured once a second. In between, the room shrinks by an estimate.
+  [[nodiscard]] bool memory_is_short() const { return memory_room_ < 0; }
+  [[nodiscard]] std::uint64_t history_room() const { return history_room_; }
+  void set_room(const Measured& measured) {
+    memory_room_ = measured.memory_room;
+    history_room_ = measured.history_room;
+  }
+  void note_state_growth(std::uint64_t bytes) {
+    memory_room_ -= kMemoryPerStateByte * static_cast<std::int64_t>(bytes);
+  }
 
   // Output. The host sends and delivers nothing before the rows are durable.
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
@@ -90,12 +102,17 @@ class StepContext {
   void add_group_bytes(std::size_t bytes) { group_bytes_ += bytes; }
   void count(const char* name, std::uint64_t amount = 1);
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
-  // The RecordRows that purged a key since the start. The store counts the same rows.
+  // The RecordRows that purged a key since the start, and the CompactRows. The store counts their
+  // sum.
   void note_purge() { ++purges_; }
+  void note_compaction() { ++compactions_; }
   [[nodiscard]] std::uint64_t purges() const { return purges_; }
+  [[nodiscard]] std::uint64_t compactions() const { return compactions_; }
   [[nodiscard]] DurationHistogram& round_durations() { return round_durations_; }
 
  private:
+  static constexpr std::int64_t kMemoryPerStateByte = 2;
+
   struct PendingResults {
     PeerId peer;
     Epoch epoch;
@@ -117,12 +134,15 @@ class StepContext {
   bool schedules_dirty_ = false;
   HlcClock hlc_;
   SpaceChanged space_;
+  std::int64_t memory_room_ = INT64_MAX;
+  std::uint64_t history_room_ = UINT64_MAX;
   Sessions sessions_;
   std::map<PeerId, Instant> last_error_reply_;
   std::map<std::string, std::uint64_t> counters_;
   std::string counter_name_;  // reused, so that counting does not allocate
   DurationHistogram round_durations_;
   std::uint64_t purges_ = 0;
+  std::uint64_t compactions_ = 0;
   std::optional<Instant> started_at_;
   std::map<SwarmId, Recovered> recovered_;
 

@@ -134,12 +134,8 @@ void SwarmState::forget(const Key& key, std::vector<Row>& rows) {
   records_.erase(item);
 }
 
-void SwarmState::clear(std::vector<Row>& rows, const RecordPtr& tombstone,
-                       const WriteOriginPtr& origin) {
-  rows.reserve(rows.size() + records_.size());
-  for (const auto& [key, slot] : records_.by_key())
-    rows.emplace_back(
-        ForgetRow{id(), key, slot.version(), slot.live() ? tombstone : nullptr, origin});
+void SwarmState::clear(const std::function<void(const Key&, const Record&)>& on_removed) {
+  for (const auto& [key, slot] : records_.by_key()) on_removed(key, *records_.record(slot));
   // At once: key by key it takes several times as long, and nobody is served meanwhile.
   tombstones_.clear();
   uncounted_tombstones_.clear();

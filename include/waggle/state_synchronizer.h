@@ -153,6 +153,9 @@ struct SynchronizerConfig {
   std::map<std::string, realtime::Simulation> simulations = {};
   // By the name that entities give as presence::Privacy::anonymizer.
   std::map<std::string, presence::Anonymizer> anonymizers = {};
+  // If set, writes that grow the state are deferred while the whole process uses more memory.
+  // 0 stands for three quarters of its cgroup's limit, or of the machine's memory.
+  std::optional<std::uint64_t> memory_budget_bytes = {};
 };
 
 struct AgentPresence {

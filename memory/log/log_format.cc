@@ -189,7 +189,7 @@ Result<LogEntry> decode_entry(std::string_view bytes) {
   if (ByteReader("checksum", bytes.substr(body.size())).fixed64() != hash128(body).low)
     in.fail("checksum mismatch");
   if (in.u8() != kEntryFormat) in.fail("unknown format");
-  LogEntry entry{in.number(limits::kNumberMax), in.signed_number(), {}};
+  LogEntry entry{in.number(limits::kNumberMax), in.signed_number(), {}, bytes.size()};
   entry.ops = take_ops(in, in.count(4));
   return in.finish(std::move(entry), Code::kCorrupt);
 }

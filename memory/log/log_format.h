@@ -49,10 +49,15 @@ void write_image(ByteWriter& out, const Record& record, const Record* previous,
 // the image, as it does after an interrupted checkpoint.
 [[nodiscard]] Result<RecordPtr> apply_image(std::string_view image, const RecordPtr& previous);
 
+// The log's offsets, and so its limit, count a byte for every this many that a deletion removes.
+// History keeps the deleted value on disk, but a large deletion should not end it at once.
+inline constexpr std::uint64_t kRemovedBytesPerOffset = 16;
+
 struct LogEntry {
   std::uint64_t offset = 0;      // where the previous entry ended
   std::int64_t wall_millis = 0;  // of its newest operation
   std::vector<LoggedOp> ops;
+  std::size_t bytes = 0;  // as it was read
 };
 
 [[nodiscard]] std::string encode_entry(const OpWriter& ops, std::uint64_t offset,

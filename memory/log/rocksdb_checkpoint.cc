@@ -39,6 +39,8 @@ Status Checkpoint::read_entries(std::size_t budget) {
   return log_.read_after(from, [&](const LogPosition& end, LogEntry& entry) {
     if (!covers(entry)) return false;
     replay_.add(log_.swarm(), entry);
+    const std::uint64_t length = std::max<std::uint64_t>(end.offset - entry.offset, entry.bytes);
+    obsolete_bytes_ += entry.bytes + (length - entry.bytes) * kRemovedBytesPerOffset;
     through_ = end;
     reading_ = end.offset - from.offset >= budget;
     return !reading_;

@@ -40,6 +40,8 @@ class Checkpoint {
   // Returns true when the checkpoint is complete.
   [[nodiscard]] Result<bool> step(std::size_t budget, rocksdb::WriteBatch& batch);
   [[nodiscard]] const SwarmId& swarm() const { return log_.swarm(); }
+  // About how much stored data it makes obsolete: its entries, and the values that they deleted.
+  [[nodiscard]] std::uint64_t obsolete_bytes() const { return obsolete_bytes_; }
 
  private:
   [[nodiscard]] bool covers(const LogEntry& entry) const;

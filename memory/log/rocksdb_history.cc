@@ -73,7 +73,7 @@ Status list_operations(const SwarmLog& log, const LogBounds& bounds, const Histo
     }
     if (end.revision > until) return false;
     result.log.end = end;
-    scanned += end.offset - entry.offset;
+    scanned += entry.bytes;
     result.more =
         scanned >= kScanBytesPerReply || result.log.operations.size() >= kOperationsPerReply;
     return !result.more;
@@ -157,7 +157,7 @@ class VersionFinder {
   Status load(const Key& key, Revision version) {
     if (steps_.contains({version, key})) return {};
     return log_.seek({version}, [&](const LogPosition& end, LogEntry& entry) -> Result<bool> {
-      scanned_bytes_ += end.offset - entry.offset;
+      scanned_bytes_ += entry.bytes;
       steps_.clear();
       for (const LoggedOp& op : entry.ops) {
         if (op.kind != OpKind::kWrite) continue;

@@ -27,6 +27,10 @@ constexpr std::int64_t kAgeChecksPerPeriod = 64;
 constexpr std::size_t kSweepRowsPerReceipt = 8;
 constexpr std::size_t kMinSweepRows = 256;
 constexpr std::size_t kIdleSweepRows = 4'096;
+// RocksDB compacts only a store that is written to. A quiet one is rewritten once a third of its
+// files is obsolete.
+constexpr std::uint64_t kQuietBytes = std::uint64_t{1} << 20;
+constexpr std::uint64_t kMinObsoleteBytes = std::uint64_t{4} << 20;
 
 using Purges = std::map<SwarmId, PurgedKeys>;
 
@@ -74,6 +78,7 @@ Status LogWriter::open() {
   if (opened_) return {};
   const Result<std::vector<SwarmRow>> swarms = load_swarms(database_);
   if (!swarms) return std::unexpected(swarms.error());
+  const bool marked = !database_.meta(store_keys::kPurged).value_or("").empty();
   for (const SwarmRow& swarm : *swarms) {
     OpenLog& log = log_of(swarm.swarm);
     const auto bounds = log.rows.bounds();
@@ -84,7 +89,9 @@ Status LogWriter::open() {
     if (!end) return std::unexpected(end.error());
     log.end = *end;
     // A deletion raises the floor, which still shows once the swarm has been created again.
-    if (log.bounds.expired.revision <= swarm.floor) log.deleted_at = log.bounds.expired.offset;
+    // A compaction leaves the mark instead.
+    if (log.bounds.expired.revision <= swarm.floor || marked)
+      log.discarded_at = log.bounds.expired.offset;
     if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
   }
   if (Status read = amendments_.open(); !read) return read;
@@ -103,6 +110,22 @@ std::uint64_t LogWriter::bytes() const {
   return total;
 }
 
+bool LogWriter::is_far_over_limit() const {
+  return static_cast<double>(bytes()) > kFarOverLimit * static_cast<double>(limits_.bytes);
+}
+
+bool LogWriter::is_discarding() const {
+  return std::ranges::any_of(logs_, [](const auto& item) {
+    return item.second.bounds.start.offset < item.second.discarded_at;
+  });
+}
+
+void LogWriter::request_rewrite(std::uint64_t& counter, rocksdb::WriteBatch& batch) {
+  ++counter;
+  obsolete_bytes_ = 0;
+  (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
+}
+
 Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
   if (Status opened = open(); !opened) return opened;
   Purges purges;
@@ -114,23 +137,20 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     if (row == nullptr) continue;
     if (row->purge) {
       purges[row->swarm][row->key.value()] = i;
-      ++purges_;
+      request_rewrite(purges_, batch);
     }
     if (!is_amendment(*row)) newest_wall_millis = row->record->commit_wall_millis;
   }
   // Purges and checkpoints read committed rows, so they come first and never share a batch.
   for (const auto& [swarm, keys] : purges) {
     checkpoint_.reset();  // it may hold the purged values
-    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
     OpenLog& log = log_of(swarm);
     log.verifier = DeltaVerifier();
     if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
   }
   // Batches without new versions are also committed on a nearly full disk, and must stay small.
   if (purges.empty() && newest_wall_millis) {
-    const bool far_over =
-        static_cast<double>(bytes()) > kFarOverLimit * static_cast<double>(limits_.bytes);
-    const std::size_t factor = far_over ? kCatchUpFactor : kStepFactor;
+    const std::size_t factor = is_far_over_limit() ? kCatchUpFactor : kStepFactor;
     const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
     sweep_receipts_for(rows, batch);
     if (Status done = advance_checkpoint(*newest_wall_millis, budget, batch); !done) return done;
@@ -150,6 +170,7 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
   }
   for (auto& [swarm, log] : logs_) log.finish_entry(batch);
   unpaid_bytes_ += batch.GetDataSize() - before;
+  recent_bytes_ += batch.GetDataSize() - before;
   return {};
 }
 
@@ -158,15 +179,23 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     add_record(*change, batch);
   } else if (const auto* forget = std::get_if<ForgetRow>(&row)) {
     amendments_.erase(forget->swarm, forget->key, batch);
-    log_of(forget->swarm).push(describe(*forget), forget->tombstone.get(), nullptr, batch);
+    OpenLog& log = log_of(forget->swarm);
+    log.entry_removed_bytes += forget->removed_bytes;
+    log.push(describe(*forget), forget->tombstone.get(), nullptr, batch);
   } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
-    OpenLog& log = log_of(swarm->swarm);
-    log.finish_entry(batch);
-    log.verifier = DeltaVerifier();
-    log.bounds.expired = log.end;
-    log.deleted_at = log.end.offset;
-    log.rows.put_bounds(log.bounds, batch);
+    log_of(swarm->swarm).discard_history(batch);
+  } else if (const auto* compact = std::get_if<CompactRow>(&row)) {
+    if (compact->history) log_of(compact->swarm).discard_history(batch);
+    request_rewrite(purges_, batch);
   }
+}
+
+void LogWriter::OpenLog::discard_history(rocksdb::WriteBatch& batch) {
+  finish_entry(batch);
+  verifier = DeltaVerifier();
+  bounds.expired = end;
+  discarded_at = end.offset;
+  rows.put_bounds(bounds, batch);
 }
 
 void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
@@ -194,6 +223,7 @@ void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* p
   if (record != nullptr) {
     write_image(image, *record, previous, verifier);
     op.image = image.view();
+    entry_removed_bytes += removed_bytes(previous, *record);
     end.revision = std::max(end.revision, record->version);
     entry_wall_millis = std::max(entry_wall_millis, record->commit_wall_millis);
   }
@@ -212,6 +242,7 @@ void LogWriter::OpenLog::push(const LogRow& row,
   } else {
     entry.append(row.ops, row.count);
   }
+  entry_removed_bytes += row.removed_bytes;
   end.revision = std::max(end.revision, row.newest);
   entry_wall_millis = std::max(entry_wall_millis, row.wall_millis);
   if (entry.full()) finish_entry(batch);
@@ -222,7 +253,7 @@ void LogWriter::OpenLog::finish_entry(rocksdb::WriteBatch& batch) {
   if (end.offset == 0) rows.put_bounds(bounds, batch);
   const std::string encoded = encode_entry(entry, end.offset, std::exchange(entry_wall_millis, 0));
   entry.clear();
-  end.offset += encoded.size();
+  end.offset += encoded.size() + std::exchange(entry_removed_bytes, 0) / kRemovedBytesPerOffset;
   rows.put_entry(end, encoded, batch);
 }
 
@@ -235,6 +266,9 @@ Status LogWriter::maintain(std::int64_t wall_millis, std::size_t budget,
     return log.bytes() == 0 ? log.bounds.start.revision.next() : settled_below(swarm);
   };
   receipts_.step(kIdleSweepRows, settled, batch);
+  if (std::exchange(recent_bytes_, 0) < kQuietBytes && !checkpoint_ &&
+      obsolete_bytes_ >= std::max(kMinObsoleteBytes, database_.file_bytes() / 3))
+    request_rewrite(rewrites_, batch);
   return advance_checkpoint(wall_millis, budget, batch);
 }
 
@@ -264,17 +298,18 @@ Status LogWriter::advance_checkpoint(std::int64_t wall_millis, std::size_t budge
   if (!checkpoint_) start_checkpoint(wall_millis);
   if (!checkpoint_) return {};
   const std::uint64_t before = bytes();
-  const OpenLog& log = logs_.at(checkpoint_->swarm());
-  const bool held_deleted = log.bounds.start.offset < log.deleted_at;
+  OpenLog& log = logs_.at(checkpoint_->swarm());
+  const bool held_discarded = log.bounds.start.offset < log.discarded_at;
   const Result<bool> complete = checkpoint_->step(budget, batch);
   if (bytes() < before) {
     ++checkpoints_;
+    obsolete_bytes_ += checkpoint_->obsolete_bytes();
     receipts_.schedule(checkpoint_->swarm());
   }
-  if (held_deleted && log.bounds.start.offset >= log.deleted_at) {
-    ++dropped_swarms_;
-    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
-  }
+  if (held_discarded && log.bounds.start.offset >= log.discarded_at)
+    request_rewrite(rewrites_, batch);
+  database_.failures().report("checkpointing the operation log", to_status(complete));
+  if (!complete) log.age_checked_millis = 0;  // due again
   if (!complete || *complete) checkpoint_.reset();
   // A passing failure, such as a lack of file descriptors, only postpones the checkpoint.
   if (!complete && complete.error().code == Code::kCorrupt)

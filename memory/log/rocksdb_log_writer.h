@@ -35,10 +35,14 @@ class LogWriter {
 
   [[nodiscard]] std::uint64_t bytes() const;
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
-  // The number of RecordRows that purged a key.
+  // True while the logs are far over their limit, or is_discarding().
+  [[nodiscard]] bool is_behind() const { return is_far_over_limit() || is_discarding(); }
+  // True until checkpoints have dropped the history that was discarded or is of a deleted swarm.
+  [[nodiscard]] bool is_discarding() const;
+  // The number of CompactRows, and of RecordRows that purged a key.
   [[nodiscard]] std::uint64_t purges() const { return purges_; }
-  // How often a checkpoint has dropped the last rows of a deleted swarm.
-  [[nodiscard]] std::uint64_t dropped_swarms() const { return dropped_swarms_; }
+  // How often checkpoints have left enough obsolete data for the files to be rewritten.
+  [[nodiscard]] std::uint64_t rewrites() const { return rewrites_; }
 
  private:
   struct OpenLog {
@@ -49,7 +53,8 @@ class LogWriter {
     OpWriter entry{};
     std::int64_t entry_wall_millis = 0;
     DeltaVerifier verifier{};
-    std::uint64_t deleted_at = 0;  // the offset at which the swarm was deleted
+    std::uint64_t entry_removed_bytes = 0;
+    std::uint64_t discarded_at = 0;  // the offset at which the history was last discarded
 
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
     void push(LoggedOp op, const Record* record, const Record* previous,
@@ -58,6 +63,7 @@ class LogWriter {
     void push(const LogRow& row, const std::function<bool(std::string_view key)>& dropped,
               rocksdb::WriteBatch& batch);
     void finish_entry(rocksdb::WriteBatch& batch);
+    void discard_history(rocksdb::WriteBatch& batch);
   };
 
   [[nodiscard]] OpenLog& log_of(const SwarmId& swarm);
@@ -66,6 +72,8 @@ class LogWriter {
   [[nodiscard]] Status advance_checkpoint(std::int64_t wall_millis, std::size_t budget,
                                           rocksdb::WriteBatch& batch);
   void start_checkpoint(std::int64_t wall_millis);
+  [[nodiscard]] bool is_far_over_limit() const;
+  void request_rewrite(std::uint64_t& counter, rocksdb::WriteBatch& batch);
   // Does a share of the sweep that is proportional to the receipts among the rows.
   void sweep_receipts_for(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
   [[nodiscard]] Revision settled_below(const SwarmId& swarm) const;
@@ -81,7 +89,9 @@ class LogWriter {
   std::size_t unpaid_bytes_ = 0;  // appended since the last share of checkpoint work
   std::uint64_t checkpoints_ = 0;
   std::uint64_t purges_ = 0;
-  std::uint64_t dropped_swarms_ = 0;
+  std::uint64_t rewrites_ = 0;
+  std::uint64_t recent_bytes_ = 0;    // appended since the last maintain()
+  std::uint64_t obsolete_bytes_ = 0;  // left by checkpoints since the last rewrite
 };
 
 }  // namespace waggle::oplog

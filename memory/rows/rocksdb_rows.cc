@@ -53,6 +53,7 @@ class BatchWriter {
   }
   void add(const ForgetRow&) {}
   void add(const LogRow&) {}
+  void add(const CompactRow&) {}
   void add(const WriterRow& row) {
     const keys::WriterAt at{row.swarm, row.agent, row.incarnation};
     if (row.gone) {

@@ -53,6 +53,7 @@ class RowTable {
   void apply_row(const ForgetRow& row);
   void apply_row(const WriterRow& row);
   static void apply_row(const LogRow& row);
+  static void apply_row(const CompactRow& /*row*/) {}
   void apply_row(const OutcomeRow& row);
   void apply_row(const ReceiptRow& row);
   void apply_row(const ConflictRow& row);

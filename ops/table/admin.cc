@@ -9,6 +9,7 @@
 #include "ops/client_executor.h"
 #include "ops/health.h"
 #include "ops/op_fields.h"
+#include "ops/purge.h"
 #include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
@@ -125,15 +126,6 @@ Result<Reply> call_agent_list(ClientExecutor& executor, const Request&) {
   return Reply{std::move(out)};
 }
 
-Result<Reply> call_compact(ClientExecutor& executor, const Request& request) {
-  const auto done = executor.client().compact(Revision(request.arguments.natural("floor")),
-                                              executor.options().timeout_millis);
-  if (!done) return std::unexpected(done.error());
-  Json out;
-  out.set("swarm", executor.options().swarm).set("floor", done->floor.value());
-  return Reply{out.set("forgotten", done->forgotten)};
-}
-
 Result<Reply> call_clear(ClientExecutor& executor, const Request& request) {
   if (!request.arguments.flag("yes"))
     return wrong(R"(this deletes every key; confirm with "yes":true)");
@@ -180,10 +172,15 @@ std::vector<Operation> admin_rows() {
        .paged_by_offset = true},
       {.name = "compact",
        .command = "compact",
-       .summary = "Discard tombstones that no attached agent needs",
+       .summary = "Discard old tombstones, and give back the disk space of deleted data",
        .effect = Effect::kAdmin,
        .parameters = {{"floor", kNatural, "--floor REVISION",
-                       "Discard up to this revision; agents further behind get a snapshot"}},
+                       "Discard up to this revision; agents further behind get a snapshot"},
+                      {"history", kFlag, "--history",
+                       "Also discard the swarm's history, which holds the deleted values"},
+                      {"wait", kFlag, "", "Return once the space is free, and say how much"},
+                      {"timeout", kDuration, "", "How long to wait; 10 minutes by default"}},
+       .cli_help = "Waits until the store has rewritten its files, at most --timeout [10m].",
        .call = call_compact,
        .touches = touches::everything},
       {.name = "clear",

@@ -14,7 +14,8 @@ struct CompactRequest {
   static constexpr MessageKind kKind{22, "compact_request"};
   SessionId session;
   RequestId request;
-  Revision floor;  // 0: the lowest cursor of the attached agents
+  Revision floor;        // 0: the lowest cursor of the attached agents
+  bool history = false;  // also discard the swarm's history
 };
 struct CompactResult {
   static constexpr MessageKind kKind{23, "compact_result"};
@@ -24,6 +25,7 @@ struct CompactResult {
   std::string text;
   Revision floor;
   std::uint64_t forgotten = 0;  // tombstones
+  bool history = false;         // as requested; version 0.3 ignores the request
 };
 struct DeleteSwarmRequest {
   static constexpr MessageKind kKind{32, "delete_swarm_request"};

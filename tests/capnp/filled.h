@@ -117,9 +117,9 @@ inline constexpr int kFields<QueryResult> = 19;
 template <>
 inline constexpr int kFields<InspectQuery> = 5;
 template <>
-inline constexpr int kFields<CompactRequest> = 3;
+inline constexpr int kFields<CompactRequest> = 4;
 template <>
-inline constexpr int kFields<CompactResult> = 6;
+inline constexpr int kFields<CompactResult> = 7;
 template <>
 inline constexpr int kFields<ErrorReply> = 5;
 template <>

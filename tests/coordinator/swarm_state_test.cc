@@ -158,7 +158,9 @@ BOOST_AUTO_TEST_CASE(clearing_leaves_nothing_and_the_floor_at_the_head) {
   std::vector<Row> rows;
   commit(state, {{"a", "1"}, {"b", nullptr}}, rows);
   rows.clear();
-  state.clear(rows);
+  state.clear([&](const Key& key, const Record& record) {
+    rows.emplace_back(ForgetRow{state.id(), key, record.version});
+  });
   BOOST_REQUIRE_EQUAL(rows.size(), 2u);
   BOOST_TEST(std::get<ForgetRow>(rows[0]).key.value() == "a");
   BOOST_TEST(std::get<ForgetRow>(rows[1]).key.value() == "b");

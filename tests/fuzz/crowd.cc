@@ -298,7 +298,7 @@ void Crowd::surroundings(Peer& peer) {
     case 2:
       return place_.arrive(AccessChanged{some_rules(in_.rarely(4) ? 1 + in_.below(2) : 0)});
     case 3:
-      return place_.arrive(SpaceChanged{in_.flag(), "the disk is full"});
+      return place_.arrive(SpaceChanged{in_.flag(), "the disk is full", in_.flag()});
     case 4:
       place_.journal.habit = static_cast<StoredJournal::Habit>(in_.below(2));
       return;

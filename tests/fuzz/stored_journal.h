@@ -104,6 +104,7 @@ class StoredJournal final : public Journal {
   }
   static void reread(ForgetRow&) {}
   static void reread(LogRow&) {}
+  static void reread(CompactRow&) {}
   static void reread(AuxRow&) {}
 
   void land() {

@@ -2,6 +2,7 @@
 everything else goes on, and writes resume when there is space."""
 
 import json
+import os
 import signal
 
 import namespaces
@@ -92,6 +93,47 @@ class FullDisk(program.Case):
         self.assertRegex(serve.messages, r"ALARM: the disk of the coordinator is nearly full: .* MiB "
                                          r"are free at '.*', the reserve is 8.0 MiB; writes resume")
         self.assertEqual(serve.messages.count("ALARM"), 1)
+
+    def check(self, name):
+        checks = json.loads(self.waggle("health", "--json").stdout)["checks"]
+        return next((check for check in checks if check["name"] == name), {})
+
+    def test_deleting_and_compacting_end_a_low_disk(self):
+        self.disk.grow("256m")
+        self.serve_on_disk(reserve="64MiB")
+        value = self.directory / "value"
+        for number in range(100):
+            value.write_bytes(os.urandom(1 << 20))
+            self.out("state", "put", f"old/{number}", "--file", value, "--type", "bytes")
+        self.out("state", "put", "k", "v")
+        self.out("state", "put", "k", "v", "--swarm", "other")
+        self.out("compact")
+        self.disk.fill(leave=40 << 20)
+        self.until(lambda: self.check("disk").get("status") == "warning", "the disk is low")
+        self.until(lambda: self.check("writable")["status"] == "critical", "writes are refused")
+        for name in ("disk", "writable"):
+            self.assertIn("delete keys and run `waggle compact --history`",
+                          self.check(name)["remedy"])
+        self.out("state", "rm", "old/0")
+        self.out("state", "rm", "--prefix", "old/")
+        self.out("swarm", "rm", "other", "--yes")
+        self.expect(5, "state", "put", "k", "w", "--timeout", "1s")
+        self.assertIn("old/0", self.out("log", "old/0"))
+        done = self.json("compact", "--history")
+        self.assertGreater(done["freed_bytes"], 95 << 20)
+        self.assertLess(done["store_bytes"], 1 << 20)
+        self.assertEqual(self.out("state", "get", "k"), "v")
+        self.until(lambda: self.check("disk")["status"] == "ok", "the disk has room")
+        self.out("state", "put", "k", "w")
+        self.assertEqual(self.check("writable")["status"], "ok")
+
+    def test_doctor_warns_of_a_low_disk_until_space_is_freed(self):
+        self.kill(self.serve_on_disk())
+        doctor = ("doctor", "--store", self.disk.path / "data", "--config", "serve.toml")
+        self.disk.fill()
+        self.assertIn("free space on this disk", self.waggle(*doctor).stdout)
+        self.disk.free()
+        self.assertNotIn("free space on this disk", self.out(*doctor))
 
     def test_a_coordinator_started_below_its_reserve_refuses_writes_from_the_start(self):
         serve = self.serve_on_disk()

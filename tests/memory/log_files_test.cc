@@ -11,6 +11,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "memory/database/rocksdb_doctor.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -102,6 +103,50 @@ BOOST_AUTO_TEST_CASE(a_purge_erases_the_value_from_the_newest_file_too) {
   BOOST_REQUIRE(holds(secret));
   put("busy", "secret", "", true);
   BOOST_TEST(comes_true([&] { return !holds(secret); }));
+}
+
+BOOST_AUTO_TEST_CASE(a_quiet_store_shrinks_once_the_history_of_a_deletion_has_expired) {
+  std::vector<Row> deletions{StoreRow{Epoch(7), {}}};
+  for (std::uint64_t i = 0; i < 100; ++i) {
+    const std::string value = testing::noise(100'000, i);
+    put("busy", std::to_string(i), value);
+    RecordRow row = record_row("busy", std::to_string(i), tombstone(101));
+    row.previous = text_record(value, i + 1);
+    deletions.emplace_back(std::move(row));
+  }
+  deletions.emplace_back(swarm_row("busy", 101));
+  BOOST_REQUIRE(opened->commit(synced(deletions)) == CommitResult::kDone);
+  const auto size = [&] { return bytes_in(".sst") + bytes_in(".blob") + bytes_in(".log"); };
+  BOOST_TEST(size() > 5'000'000U);
+  const std::int64_t much_later = 1'700'000'001'000 + 2 * options.history.age_millis;
+  BOOST_TEST(comes_true([&] { return opened->maintain(much_later) && size() < 500'000; }));
+}
+
+BOOST_AUTO_TEST_CASE(a_log_that_is_replayed_in_parts_gives_a_snapshot_of_every_key) {
+  opened.reset();
+  options.history = {};
+  options.write_buffer_bytes = RocksdbOptions().write_buffer_bytes;
+  opened = open_store(options);
+  Hash128 digest;
+  std::vector<Row> rows{StoreRow{Epoch(7), {}}};
+  // Each key counts as about 300 bytes, and a part takes 32 MiB.
+  constexpr std::uint64_t kKeys = 150'000;
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    const RecordRow row = record_row("busy", std::to_string(i * 7919 % kKeys),
+                                     text_record(std::string(100, 'x'), i + 1));
+    digest += digest_part(row.key, *row.record);
+    rows.emplace_back(row);
+  }
+  SwarmRow swarm = swarm_row("busy", kKeys);
+  swarm.digest = digest;
+  rows.emplace_back(swarm);
+  BOOST_REQUIRE(opened->commit(synced(rows)) == CommitResult::kDone);
+  // The writer refuses keys that do not rise.
+  BOOST_TEST(opened->snapshot({}, [](std::string_view) { return Status(); }).has_value());
+  opened.reset();
+  const StoreReport report = examine_store(store(), nullptr, 0).value();
+  BOOST_TEST(report.findings.empty());
+  BOOST_TEST(report.audit.swarms().at(SwarmId("busy")).keys == kKeys);
 }
 
 BOOST_AUTO_TEST_CASE(a_missing_short_or_altered_file_is_damage) {

@@ -297,8 +297,9 @@ class Chaos {
     return true;
   }
   bool fill_disk() {
-    world_.coordinator_machine().post(SpaceChanged{false, "the disk is full"});
-    world_.timeline().after(random_.between(100, 4'000),
+    const std::int64_t millis = random_.between(100, 4'000);
+    world_.coordinator_machine().post(SpaceChanged{false, "the disk is full", millis % 2 == 0});
+    world_.timeline().after(millis,
                             [this] { world_.coordinator_machine().post(SpaceChanged{true, {}}); });
     return true;
   }

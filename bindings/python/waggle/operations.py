@@ -1133,10 +1133,11 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.CompactReply)
     def compact(
-        self, floor: int | None = None,
+        self, floor: int | None = None, *, history: bool | None = None, wait: bool | None = None,
+        timeout: Duration | None = None,
     ) -> R:
-        """Discard tombstones that no attached agent needs."""
-        return self._call("compact", locals())
+        """Discard old tombstones, and give back the disk space of deleted data."""
+        return self._call("compact", locals(), "timeout")
 
     @returns(replies.CommitReply)
     def clear(

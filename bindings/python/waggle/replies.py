@@ -3270,12 +3270,17 @@ class CompactReply(Reply):
     swarm: str
     floor: int
     forgotten: int
+    freed_bytes: int
+    store_bytes: int
+    history_bytes: int
 
     @overload
     def __getitem__(self, name: Literal["swarm"]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["floor", "forgotten"]) -> int: ...
+    def __getitem__(self, name: Literal[
+        "floor", "forgotten", "freed_bytes", "store_bytes", "history_bytes"
+    ]) -> int: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...

@@ -357,6 +357,9 @@ CompactReply: What a compaction did
   swarm string: Swarm name
   floor integer: Oldest revision from which a delta is available
   forgotten integer: Number of tombstones discarded
+  freed_bytes? integer: With `wait`: by how much the store shrank. Absent in memory, and for a caller who cannot read every swarm.
+  store_bytes? integer: Likewise: its size now
+  history_bytes? integer: Likewise: the size of the history that remains, in all swarms
 
 SwarmDeleteReply: A deleted swarm
   @reply result swarm_delete

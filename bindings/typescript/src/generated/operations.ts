@@ -132,7 +132,7 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   coordinator_status: { reads: true, durations: [], fields: ["endpoint", "version", "epoch", "writable", "uptime_ms", "counters", "level", "swarms"] },
   health: { reads: true, durations: [], fields: ["status", "checks"] },
   agent_list: { reads: true, durations: [], fields: ["swarm", "cursor", "agents"] },
-  compact: { reads: false, durations: [], fields: ["swarm", "floor", "forgotten"] },
+  compact: { reads: false, durations: ["timeout"], fields: ["swarm", "floor", "forgotten"] },
   clear: { reads: false, durations: [], fields: ["level", "revision", "changed"] },
   swarm_delete: { reads: false, durations: [], fields: ["swarm", "deleted_keys"] },
 };
@@ -1171,7 +1171,7 @@ export abstract class Operations {
     return this.call("agent_list", { ...options });
   }
 
-  /** Discard tombstones that no attached agent needs. */
+  /** Discard old tombstones, and give back the disk space of deleted data. */
   compact(
     options?: Options<"compact">,
   ): Promise<Replies["compact"]> {

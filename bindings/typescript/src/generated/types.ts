@@ -1664,6 +1664,12 @@ export type Arguments = {
   compact: {
     /** Discard up to this revision; agents further behind get a snapshot */
     floor?: number | bigint;
+    /** Also discard the swarm's history, which holds the deleted values */
+    history?: boolean;
+    /** Return once the space is free, and say how much */
+    wait?: boolean;
+    /** How long to wait; 10 minutes by default */
+    timeout?: Duration;
   };
   clear: {
     /** Confirm the deletion */
@@ -3743,6 +3749,12 @@ export type CompactReply = {
   floor: number;
   /** Number of tombstones discarded */
   forgotten: number;
+  /** With `wait`: by how much the store shrank. Absent in memory, and for a caller who cannot read every swarm. */
+  freed_bytes?: number;
+  /** Likewise: its size now */
+  store_bytes?: number;
+  /** Likewise: the size of the history that remains, in all swarms */
+  history_bytes?: number;
 };
 
 /** A deleted swarm */
