@@ -1,4 +1,7 @@
 # Each test causes a reported condition, applies the remedy that the report names, and sees it end.
 set(helpers "${PROJECT_SOURCE_DIR}/tests/cluster:${PROJECT_SOURCE_DIR}/tests/integration")
-waggle_python_tests(remedies "PYTHONPATH=${python_path}:${helpers}")
-waggle_long_tests("^remedies_(cluster|last_minute)_test$")
+add_library(waggle_faulty_disk MODULE faulty_disk.cc)
+target_compile_options(waggle_faulty_disk PRIVATE -fno-sanitize=all)
+waggle_python_tests(remedies "PYTHONPATH=${python_path}:${helpers}"
+  "WAGGLE_FAULTY_DISK=$<TARGET_FILE:waggle_faulty_disk>")
+waggle_long_tests("^remedies_(cluster|last_minute|resources)_test$")

@@ -8,8 +8,6 @@ import unittest
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 MANUAL = TESTS.parent / "docs/operate"
 COVERAGE = tomllib.loads((TESTS / "remedies/coverage.toml").read_text())
-# The program also reports these checks, which the manual's table does not list.
-OTHER_CHECKS = {"reachable", "event_loop", "cluster_role"}
 
 
 def column(page, *headers):
@@ -27,7 +25,7 @@ class Completeness(unittest.TestCase):
         checks = re.findall(r"`(\w+)`", " ".join(column("monitoring.md", "Check")))
         symptoms = column("troubleshooting.md", "Symptom", "Cause")
         covered = {row for tests in COVERAGE.values() for rows in tests.values() for row in rows}
-        self.assertEqual({*checks, *OTHER_CHECKS, *symptoms}, covered,
+        self.assertEqual({*checks, *symptoms}, covered,
                          "the first set is the manual's, the second that of coverage.toml")
 
     def test_each_named_test_exists(self):
