@@ -6,8 +6,10 @@ target_sources(waggle_bench PRIVATE
   measure_presence.cc measure_realtime.cc measure_watches.cc presence_agent.cc redis.cc
   other_servers.cc write_clients.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc
   bare.cc disk.cc main.cc measure_decisions.cc measure_delta.cc measure_disk.cc measure_flood.cc measure_footprint.cc measure_legs.cc measure_locks.cc
+  measure_restart.cc
   measure_resolution.cc measure_resolver.cc measure_throughput.cc measure_typed.cc peer.cc
   measure_subscriptions.cc measure_trees.cc process.cc report.cc summary.cc swarm.cc trace.cc)
+waggle_apart(measure_restart.cc)
 waggle_apart(measure_stalls.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
 set_source_files_properties(report.cc PROPERTIES COMPILE_DEFINITIONS
   "WAGGLE_BUILD=\"$<CONFIG>, $<IF:$<STREQUAL:${WAGGLE_PROFILE},use>,with,without> a profile\"")

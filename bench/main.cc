@@ -96,6 +96,7 @@ int run(int argc, char** argv) {
   measure_flood(bench);
   measure_stalls(bench);
   measure_footprint(bench);
+  measure_restart(bench);
   const bool fine = report.finish();
   std::printf("\n%.0f s", (waggle::bench::now_micros() - begin) / 1e6);
   if (!json.empty()) std::printf(", figures in %s", json.c_str());

@@ -94,8 +94,13 @@ bool OtherServer::installed(Kind kind) {
   return !server_program(kind).empty();
 }
 
-OtherServer::OtherServer(Kind kind)
-    : port_(unused_port()), child_(server_command(kind, port_, scratch_), true) {}
+OtherServer::OtherServer(Kind kind) : kind_(kind), port_(unused_port()) {
+  start();
+}
+
+void OtherServer::start() {
+  child_.emplace(server_command(kind_, port_, scratch_), true);
+}
 
 Connection::Connection(std::uint16_t port) {
   const sockaddr_in address = loopback_address(port);

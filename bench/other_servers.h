@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,12 +22,16 @@ class OtherServer {
 
   explicit OtherServer(Kind kind);
   [[nodiscard]] std::uint16_t port() const { return port_; }
-  [[nodiscard]] pid_t pid() const { return child_.pid(); }
+  [[nodiscard]] pid_t pid() const { return child_->pid(); }
+  // A new start finds the same files and takes the same port.
+  void stop() { child_.reset(); }
+  void start();
 
  private:
+  Kind kind_;
   ScratchDirectory scratch_;
   std::uint16_t port_;
-  Child child_;
+  std::optional<Child> child_;
 };
 
 class Connection {

@@ -165,6 +165,14 @@ double resident_bytes(pid_t pid) {
   return resident * static_cast<double>(sysconf(_SC_PAGESIZE));
 }
 
+double peak_resident_bytes(pid_t pid) {
+  std::ifstream file("/proc/" + std::to_string(pid) + "/status");
+  double kibibytes = 0;
+  for (std::string word; file >> word;)
+    if (word == "VmHWM:") file >> kibibytes;
+  return kibibytes * 1024;
+}
+
 std::uint64_t tcp_bytes() {
   std::uint64_t sum = 0;
   for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {

@@ -45,6 +45,7 @@ void wait_for_end_of_input();
 [[nodiscard]] std::string waggle_program();
 [[nodiscard]] double cpu_seconds(pid_t pid);
 [[nodiscard]] double resident_bytes(pid_t pid);
+[[nodiscard]] double peak_resident_bytes(pid_t pid);
 // What it has passed to write(), which leaves out its sockets.
 [[nodiscard]] double written_bytes(pid_t pid);
 // How many of 10,000 agents one process can serve, in steps of 500.

@@ -41,6 +41,7 @@ void measure_realtime(Run& run);        // realtime.*
 void measure_flood(Run& run);           // flood.*
 void measure_stalls(Run& run);          // stall.*
 void measure_footprint(Run& run);       // idle.*, memory.*, ready.*
+void measure_restart(Run& run);         // restart.*
 
 void measure_subscriptions(Run& run);  // subscribe.*
 // Hidden role: joins with this subscription, if any, and prints the time and memory it took.
