@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import test from "node:test";
 
 import { AIMessage } from "@langchain/core/messages";
-import { Annotation, DeltaChannel, END, START, StateGraph } from "@langchain/langgraph";
+import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
 import { Conflict, Denied, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
 
@@ -173,6 +173,54 @@ scenario("a paused owner is told, and its late checkpoint is refused", async ({ 
   }
   await assert.rejects(saver.hold("t", work, { ttl: "1s" }), Denied);
   assert.equal(await latest(saver), undefined);
+});
+
+scenario("what a stream has delivered is saved when its hold ends", async ({ open }) => {
+  const saver = open();
+  const graph = new StateGraph(State)
+    .addNode("model", () => ({ messages: ["answer"] }))
+    .addNode("approve", () => ({ messages: [interrupt("send?")] }))
+    .addEdge(START, "model")
+    .addEdge("model", "approve")
+    .compile({ checkpointer: saver });
+  async function leave(config) {
+    const stream = await graph.stream({ messages: [] }, config);
+    while (!(await stream.next()).value.__interrupt__);
+  }
+  for (const durability of ["sync", "async", "exit"]) {
+    const config = { configurable: { thread_id: durability }, durability };
+    await saver.hold(config, () => leave(config));
+    const { values, tasks } = await graph.getState(config);
+    assert.deepEqual([values.messages, tasks[0].interrupts.length], [["answer"], 1]);
+  }
+  const failing = oneStep(dyingAfter(open(), 0));
+  const ignoreFailure = () => failing.invoke({ messages: [] }, CONFIG).catch(() => undefined);
+  await assert.rejects(saver.hold("t", ignoreFailure), /killed/);
+});
+
+scenario("a run that outlives its hold is fenced, but later work is not", async ({ open }) => {
+  const saver = open();
+  const gate = new EventEmitter();
+  const graph = new StateGraph(State)
+    .addNode("wait", async () => (gate.emit("waiting"), await once(gate, "ended"), {}))
+    .addNode("inner", oneStep())
+    .addEdge(START, "wait")
+    .addEdge("wait", "inner")
+    .compile({ checkpointer: saver });
+  let outliving, later;
+  await saver.hold("t", async () => {
+    outliving = graph.invoke({ messages: [] }, CONFIG).catch((error) => error);
+    later = outliving.then(async () => {
+      assert.equal((await listed(saver, { configurable: { thread_id: "t" } })).length, 2);
+      await oneStep(saver).invoke({ messages: ["later"] }, CONFIG);
+      await oneStep(saver).updateState(CONFIG, { messages: ["edited"] });
+    });
+    await once(gate, "waiting");
+  });
+  gate.emit("ended");
+  assert((await outliving) instanceof Denied);
+  await later;
+  assert.deepEqual((await graph.getState(CONFIG)).values.messages, ["later", "edited"]);
 });
 
 scenario("interrupted deletions, prunes and puts are swept", async ({ open, keys }) => {

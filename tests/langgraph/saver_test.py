@@ -341,6 +341,62 @@ class HoldTest(SaverCase):
         self.assertEqual(latest(self.saver), "later")
 
 
+class EndOfHoldTest(SaverCase):
+    def setUp(self):
+        super().setUp()
+        builder = StateGraph(State).add_node("model", lambda state: {"messages": ["answer"]})
+        builder.add_node("approve", lambda state: {"messages": [interrupt("send?")]})
+        self.graph = builder.add_edge(START, "model").add_edge("model", "approve").compile(
+            self.saver)
+
+    def assert_interrupted(self, config):
+        state = self.graph.get_state(config)
+        self.assertEqual((state.values["messages"], len(state.interrupts)), (["answer"], 1))
+
+    def test_what_a_stream_has_delivered_is_saved(self):
+        async def leave(config, durability, is_cancelled):
+            async with self.saver.ahold(config):
+                async for _, event in self.graph.astream(
+                        {"messages": []}, config, durability=durability,
+                        stream_mode=["messages", "updates"]):
+                    if "__interrupt__" in event:
+                        break
+                if is_cancelled:
+                    asyncio.current_task().cancel()
+
+        async def leave_and_wait(config, *arguments):
+            await asyncio.wait([asyncio.create_task(leave(config, *arguments))])
+            async with self.saver.ahold(config, wait=PATIENCE):
+                self.assert_interrupted(config)
+
+        for case in itertools.product(("sync", "async", "exit"), (False, True)):
+            asyncio.run(leave_and_wait({"configurable": {"thread_id": str(case)}}, *case))
+        with self.saver.hold(CONFIG):
+            stream = self.graph.stream({"messages": []}, CONFIG)
+            next(event for event in stream if "__interrupt__" in event)
+        self.assert_interrupted(CONFIG)
+
+    def test_the_block_reports_the_failed_save_of_its_latest_run(self):
+        def leave():
+            with mock.patch.object(self.saver.serde, "dumps_typed", side_effect=OSError("failed")):
+                next(self.graph.stream({"messages": []}, CONFIG))
+
+        with self.assertRaisesRegex(OSError, "failed"), self.saver.hold(CONFIG):
+            leave()
+        with self.saver.hold(CONFIG):
+            leave()
+            self.graph.invoke({"messages": []}, CONFIG)
+
+    def test_no_config_keeps_the_token(self):
+        with self.saver.hold(CONFIG) as held:
+            *_, event = one_step(self.saver).stream({"messages": []}, held.config,
+                                                    stream_mode="checkpoints")
+        for config in (held.config, event["config"]):
+            one_step(self.saver).invoke({"messages": ["later"]}, config)
+            with self.saver.hold(CONFIG):
+                one_step(self.saver).update_state(config, {"messages": ["later"]})
+
+
 class CleanUpTest(SaverCase):
     def fill(self):
         for id in range(8):

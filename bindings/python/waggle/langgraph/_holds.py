@@ -1,7 +1,8 @@
-"""Claims on threads. A context variable brings the fencing token to a run, and the run's config
-to its writes.
+"""Claims on threads, and the runs that write under them. A context variable brings the fencing
+token to a run, and the run's config to its writes.
 
-A client holds them, because an agent would give them up during an outage longer than their ttl.
+A client holds the claims, because an agent would give them up during an outage longer than their
+ttl.
 """
 
 import asyncio
@@ -9,18 +10,25 @@ import contextlib
 import json
 import os
 import threading
+import time
+import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
 from concurrent.futures import Future
 from contextvars import ContextVar
+from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from .._extension import _native
-from ..errors import Conflict, Denied, NotFound, Rejected, WaggleError
-from ..values import Duration, Reply, checked, make_call, to_json
+from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, WaggleError
+from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
 
 _RETRY_SECONDS = 0.1
-_CONFIG_KEY = "__waggle_hold"  # LangGraph keeps such names out of a checkpoint's metadata
+_POLL_SECONDS = 0.001
+_QUIET_POLLS = 50  # far more turns of the scheduler than lie between two saves of a backlog
+# LangGraph keeps such names out of a checkpoint's metadata, and out of the configs that it streams.
+_TOKEN_KEY = "__pregel_waggle_token"
+_RUN_KEY = "__pregel_waggle_run"
 _RUN_MARK = "__pregel_runtime"  # only a run's private copy of a config has it
 
 Scope: TypeAlias = tuple[str, str, str]  # coordinator, swarm and key
@@ -32,7 +40,7 @@ class HeldThread:
     """A claim on a thread. A thread of this process takes, renews and releases it.
 
     `token` is its fencing token, and `lost` becomes true if it ends early. A run that is given
-    `config` has the token even if it starts outside the block's context.
+    `config` has the token even if it starts outside the block's context, until the block ends.
     """
 
     def __init__(self, connection: Connection, scope: Scope, config: Mapping[str, Any]) -> None:
@@ -46,17 +54,51 @@ class HeldThread:
         self._ended = threading.Event()
         self._granted: Future[None] = Future()
         self._released: Future[None] = Future()
+        self._ttl = 0.0
+        self._runs: weakref.WeakSet[Run] = weakref.WeakSet()  # a finished run drops its config
+        self._saves: dict[object, bool] = {}  # in progress; True if it needs the event loop
+        self._saves_begun = 0
+        self._failures: dict[str, Exception] = {}  # of the latest run, by namespace
 
     def _start(self, ttl: Duration, wait: Duration) -> None:
         call = to_json(make_call("claim", {"pattern": self._scope[2], "ttl": ttl, "wait": wait},
                                  ("ttl", "wait")))
+        self._ttl = seconds(ttl)
         for future in (self._granted, self._released):
             future.set_running_or_notify_cancel()
         threading.Thread(target=self._run, args=(call, bool(wait)), name="waggle-hold",
                          daemon=True).start()
 
+    def _pauses(self, can_await: bool) -> Iterator[float]:
+        """Yields times to sleep until the saves of the block's runs are done.
+
+        A stream delivers a step before it is saved, and LangGraph begins each save only after the
+        one before. So a run that still exists counts as done once it has been quiet for a while.
+        """
+        deadline, quiet, begun = time.monotonic() + self._ttl, 0, self._saves_begun
+        while self._process == os.getpid():
+            if any(can_await or not needs_loop for needs_loop in self._saves.copy().values()):
+                quiet = 0
+            elif not self._runs or quiet >= _QUIET_POLLS:
+                return
+            if begun != self._saves_begun:
+                quiet, begun = 0, self._saves_begun
+                if time.monotonic() > deadline:
+                    self._failures.setdefault("", Timeout(
+                        f"a run was still saving '{self._scope[2]}' {self._ttl:g} s after its "
+                        "block had ended; let the run finish inside the block"))
+                    return
+            quiet += 1
+            yield _POLL_SECONDS
+
+    def _check(self) -> None:
+        self._released.result()  # the coordinator decides whether the claim has lasted
+        for failure in self._failures.copy().values():  # an abandoned stream does not report it
+            raise failure
+
     def _end(self) -> None:
         self._ended.set()
+        self.config["configurable"].pop(_TOKEN_KEY, None)
         if self._process != os.getpid():  # the claim stays with the parent
             self._released = Future()
             self._released.set_result(None)
@@ -70,7 +112,7 @@ class HeldThread:
             self._released.set_result(None)
             return self._granted.set_exception(error)
         self.token = grant["token"]
-        self.config["configurable"][_CONFIG_KEY] = (*self._scope, self.token)
+        self.config["configurable"][_TOKEN_KEY] = (*self._scope, self.token)
         self._granted.set_result(None)
         interval = grant["ttl_ms"] / 3000
         # A grant from the queue lasts only seconds until its first renewal.
@@ -103,6 +145,33 @@ class HeldThread:
                 pause = _RETRY_SECONDS
 
 
+@dataclass(eq=False)
+class Run:
+    """What the writes of one run of a graph share. Any other call is a run of its own."""
+
+    scope: Scope
+    token: int | None
+    held: HeldThread | None  # None also if the token is from another saver's `config`
+    namespace: str | None = None  # None if it is not a graph's run
+
+    @contextlib.contextmanager
+    def saving(self, needs_loop: bool = False) -> Iterator[None]:
+        """The hold does not end before this block does."""
+        held, save = self.held, object()
+        if held:
+            held._saves[save] = needs_loop
+            held._saves_begun += 1
+        try:
+            yield
+        except Exception as error:
+            if held and self.namespace is not None:
+                held._failures.setdefault(self.namespace, error)
+            raise
+        finally:
+            if held:
+                del held._saves[save]
+
+
 class Holds:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
@@ -113,24 +182,40 @@ class Holds:
             held._end()
             held._released.exception()
 
-    def token(self, key: str, config: object = None) -> int | None:
-        """The token of the run with that config, or else of the block that this code runs in."""
+    def run_of(self, key: str, config: object = None) -> Run:
+        """The run with that config, or else one in the block that this code runs in."""
         given = config.get("configurable", {}) if isinstance(config, Mapping) else {}
-        *scope, token = given.get(_CONFIG_KEY) or [None]
-        if tuple(scope) == self._scope(key):
-            return int(token or 0)
-        held = _holds.get().get(self._scope(key))
-        return held.token if held and not held._ended.is_set() else None
+        scope, run = self._scope(key), given.get(_RUN_KEY)
+        if isinstance(run, Run) and run.scope == scope:
+            return run
+        held = _holds.get().get(scope)
+        *given_scope, token = given.get(_TOKEN_KEY) or [None]
+        if tuple(given_scope) == scope and not (held and held.token == token):
+            return Run(scope, token, next((one for one in self._open.copy()
+                                           if one.token == token), None))
+        if held and not held._ended.is_set():
+            return Run(scope, held.token, held)
+        return Run(scope, None, None)
 
     def bind_run(self, key: str, config: Mapping[str, Any]) -> None:
-        """Puts the block's token into the config of a run that is starting.
+        """Puts a new Run into the config of a run that is starting. A subgraph keeps the token.
 
         A run first reads its checkpoint in the caller's context, and derives the config of all its
         writes from the one that it passes. It makes some of those writes outside that context.
         """
         given = config["configurable"]
-        if _RUN_MARK in given and (token := self.token(key, config)):
-            given[_CONFIG_KEY] = (*self._scope(key), token)
+        if _RUN_MARK not in given:
+            return
+        outer = self.run_of(key, config)
+        if not outer.token:  # a node may hold the thread for a subgraph
+            outer = self.run_of(key)
+        namespace = given.get("checkpoint_ns") or ""
+        given[_RUN_KEY] = run = Run(outer.scope, outer.token, outer.held, namespace)
+        if run.held:
+            run.held._runs.add(run)
+            for failed in [*run.held._failures]:
+                if failed.startswith(namespace):
+                    run.held._failures.pop(failed, None)
 
     @contextlib.contextmanager
     def hold(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
@@ -141,27 +226,38 @@ class Holds:
             with self._fenced(held):
                 yield held
         finally:
-            self._end(held)
+            try:
+                for pause in held._pauses(can_await=False):
+                    time.sleep(pause)
+            finally:
+                self._end(held)
             held._released.exception()
-        held._released.result()  # the coordinator decides whether the claim has lasted
+        held._check()
 
     @contextlib.asynccontextmanager
     async def ahold(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
                     ) -> AsyncIterator[HeldThread]:
+        async def finish_saves() -> None:
+            for pause in held._pauses(can_await=True):
+                await asyncio.sleep(pause)
+
         held = self._request(key, config, ttl, wait)
         try:
             await asyncio.wrap_future(held._granted)
             with self._fenced(held):
                 yield held
         finally:
-            self._end(held)
+            # A server cancels the block, and may do so repeatedly, when its client disconnects.
+            finishing = asyncio.create_task(finish_saves())
+            finishing.add_done_callback(lambda _: self._end(held))
+            await asyncio.shield(finishing)
             with contextlib.suppress(WaggleError):
                 await asyncio.wrap_future(held._released)
-        held._released.result()
+        held._check()
 
     def _request(self, key: str, config: Mapping[str, Any], ttl: Duration, wait: Duration
                  ) -> HeldThread:
-        if self.token(key):
+        if self.run_of(key).token:
             raise Conflict(f"this block is inside another that already holds '{key}'")
         if wait is None or ttl is None:
             raise Rejected("wait and ttl take a duration, such as 30 or '24h', and not None")

@@ -19,7 +19,7 @@ from . import _checkpoints, _keys, _pruning
 from ._checkpoints import Found, Loaded, Write
 from ._chunks import DamagedCheckpoint, Typed
 from ._connection import Connection, ConnectionOptions, Coordinator
-from ._holds import HeldThread, Holds
+from ._holds import HeldThread, Holds, Run
 from ._thread import KnownThreads, Thread
 
 _DEFAULT_TTL = 30
@@ -58,7 +58,8 @@ class WaggleSaver(BaseCheckpointSaver[int]):
         """Makes the block the only writer of a thread, given by its id or a run's config.
 
         Raises Conflict if another run still holds it after `wait`. If this process dies or is
-        paused, the thread is free after `ttl`, and the block's later writes raise Denied.
+        paused, the thread is free after `ttl`, and the block's later writes raise Denied. The
+        block ends once its runs' saves are done, and raises if its latest run failed to save.
         """
         return self._holds.hold(self._thread(thread).key, _run_config(thread), ttl, wait)
 
@@ -107,21 +108,22 @@ class WaggleSaver(BaseCheckpointSaver[int]):
                 "id": checkpoint["id"], "parent": str(parent) if parent else None,
                 "run": run and str(run),
                 "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
-        _checkpoints.put_checkpoint(
-            self._thread(config), head, checkpoint["channel_versions"], new_versions, serialize,
-            self.serde.dumps_typed(rest), self.serde.dumps_typed(merged))
+        with self._saving(config) as thread:
+            _checkpoints.put_checkpoint(
+                thread, head, checkpoint["channel_versions"], new_versions, serialize,
+                self.serde.dumps_typed(rest), self.serde.dumps_typed(merged))
         return _config(head, head["id"])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,
                    task_path: str = "") -> None:
-        thread, id = self._thread(config), get_checkpoint_id(config)
-        if not id:
+        if not (id := get_checkpoint_id(config)):
             raise Rejected('put_writes() needs a "checkpoint_id" in config["configurable"]')
-        serialized = [Write(task_id, task_path, WRITES_IDX_MAP.get(channel, index), channel,
-                            self.serde.dumps_typed(value))
-                      for index, (channel, value) in enumerate(writes)]
-        if serialized:
-            _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
+        with self._saving(config) as thread:
+            serialized = [Write(task_id, task_path, WRITES_IDX_MAP.get(channel, index), channel,
+                                self.serde.dumps_typed(value))
+                          for index, (channel, value) in enumerate(writes)]
+            if serialized:
+                _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
 
     def delete_thread(self, thread_id: str) -> None:
         """Raises Denied while another run holds the thread."""
@@ -191,11 +193,13 @@ class WaggleSaver(BaseCheckpointSaver[int]):
 
     async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
                    metadata: CheckpointMetadata, new_versions: ChannelVersions) -> RunnableConfig:
-        return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
+        with self._run(config).saving(needs_loop=True):
+            return await asyncio.to_thread(self.put, config, checkpoint, metadata, new_versions)
 
     async def aput_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]],
                           task_id: str, task_path: str = "") -> None:
-        await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
+        with self._run(config).saving(needs_loop=True):
+            await asyncio.to_thread(self.put_writes, config, writes, task_id, task_path)
 
     async def adelete_thread(self, thread_id: str) -> None:
         await asyncio.to_thread(self.delete_thread, thread_id)
@@ -219,7 +223,15 @@ class WaggleSaver(BaseCheckpointSaver[int]):
         if self._cache.process != os.getpid():
             self._cache = KnownThreads()
         return Thread(self._connection, self._cache, name,
-                      lambda key: self._holds.token(key, config))
+                      lambda key: self._holds.run_of(key, config).token)
+
+    def _run(self, config: RunnableConfig) -> Run:
+        return self._holds.run_of(self._thread(config).key, config)
+
+    @contextlib.contextmanager
+    def _saving(self, config: RunnableConfig) -> Iterator[Thread]:
+        with self._run(config).saving():
+            yield self._thread(config)
 
     def _select(self, config: RunnableConfig | None, before: RunnableConfig | None
                 ) -> Iterator[Found]:
@@ -262,7 +274,7 @@ class WaggleSaver(BaseCheckpointSaver[int]):
 
     def _prune(self, thread: Thread, keep: _pruning.Selector) -> None:
         """The claim protects a run that has started from an old checkpoint."""
-        with (contextlib.nullcontext() if self._holds.token(thread.key)
+        with (contextlib.nullcontext() if self._holds.run_of(thread.key).token
               else self._holds.hold(thread.key, {"configurable": {}}, _DEFAULT_TTL, 0)):
             _pruning.prune(thread, keep)
 

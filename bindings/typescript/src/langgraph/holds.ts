@@ -1,12 +1,14 @@
-// Claims on threads. The asynchronous context brings the fencing token to the writes of a run.
+// Claims on threads, and the runs that write under them. The asynchronous context brings the
+// fencing token to a run, and the run's config to its writes.
 //
-// A client holds them, because an agent's claims would end with a restart of the server.
+// A client holds the claims, because an agent's claims would end with a restart of the server.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
+import type { RunnableConfig } from "@langchain/core/runnables";
 import { Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
-import { type GrantReply, NotFound } from "waggle-swarm";
+import { type GrantReply, NotFound, Timeout } from "waggle-swarm";
 
 const RETRY_PAUSE = 100;
 const RENEWAL_INTERVAL_MAX = 3_600_000;
@@ -27,25 +29,95 @@ export interface HeldThread {
   readonly signal: AbortSignal;
 }
 
+/** The function of one hold(). */
+class Block {
+  readonly ended = new AbortController();
+  readonly saves = new Set<Promise<unknown>>(); // in progress
+  /** Of the latest run, by namespace. An abandoned stream does not report them. */
+  readonly failures = new Map<string, unknown>();
+
+  constructor(readonly grant: GrantReply) {}
+
+  /** A stream delivers a step before it is saved, and each save begins after the one before. */
+  async finishSaves(): Promise<void> {
+    const { pattern, ttl_ms: ttl } = this.grant;
+    const deadline = performance.now() + ttl;
+    for (await nextTurn(); this.saves.size > 0; await nextTurn()) {
+      if (performance.now() > deadline) {
+        const text = `a run was still saving '${pattern}' ${ttl} ms after its function had ended`;
+        this.failures.set("", new Timeout(`${text}; let the run finish inside the function`));
+        return;
+      }
+      await Promise.allSettled(this.saves);
+    }
+  }
+}
+
+/** What the writes of one run of a graph share. Any other call is a run of its own. */
+export class Run {
+  constructor(
+    readonly scope: string,
+    readonly block?: Block,
+    /** Undefined if it is not a graph's run. */
+    private readonly namespace?: string,
+  ) {}
+
+  /** The hold does not end before `write` does. */
+  async save(write: () => Promise<void>): Promise<void> {
+    const { block, namespace } = this;
+    const saving = write();
+    block?.saves.add(saving);
+    try {
+      await saving;
+    } catch (error) {
+      if (namespace !== undefined && !block?.failures.has(namespace))
+        block?.failures.set(namespace, error);
+      throw error;
+    } finally {
+      block?.saves.delete(saving);
+    }
+  }
+}
+
 // By server, swarm and key.
-const tokens = new AsyncLocalStorage<ReadonlyMap<string, { token: number; ended: AbortSignal }>>();
+const blocks = new AsyncLocalStorage<ReadonlyMap<string, Block>>();
+// LangGraph copies a symbol from config to config, and JSON leaves it out.
+const RUN = Symbol("waggle run");
+
+/** The `configurable` of a run's private copy of a config, which alone has a stream writer. */
+function runSettings(config?: RunnableConfig): { [RUN]?: Run } | undefined {
+  return typeof Object(config).writer === "function" ? config!.configurable : undefined;
+}
 
 export class Holds {
   // Renewals must not queue behind the saver's writes.
   private readonly client: Client;
-  private readonly held = new Map<GrantReply, AbortController>();
+  private readonly held = new Set<Block>();
 
   constructor(private readonly options: ClientOptions) {
     this.client = new Client(options);
   }
 
-  /** The token of the hold() that this code runs in, even if its claim has been lost. */
-  token(key: string): number | undefined {
-    return tokens.getStore()?.get(this.scope(key))?.token;
+  /** The run with that config, or else one in the hold() that this code runs in. */
+  runOf(key: string, config?: RunnableConfig): Run {
+    const [scope, run] = [this.scope(key), runSettings(config)?.[RUN]];
+    if (run?.scope === scope) return run;
+    const block = blocks.getStore()?.get(scope);
+    return new Run(scope, block?.ended.signal.aborted ? undefined : block);
   }
 
-  isHeldHere(key: string): boolean {
-    return tokens.getStore()?.get(this.scope(key))?.ended.aborted === false;
+  /**
+   * Puts a new Run into the config of a run that is starting. A subgraph keeps the token. A run
+   * first reads its checkpoint, and derives the config of all its writes from the one that it passes.
+   */
+  bindRun(key: string, config: RunnableConfig): void {
+    const settings = runSettings(config);
+    if (!settings) return;
+    const namespace: string = config.configurable!.checkpoint_ns ?? "";
+    const block = (namespace && this.runOf(key, config).block) || this.runOf(key).block;
+    settings[RUN] = new Run(this.scope(key), block, namespace);
+    for (const failed of block?.failures.keys() ?? [])
+      if (failed.startsWith(namespace)) block!.failures.delete(failed);
   }
 
   async hold<T>(
@@ -53,40 +125,39 @@ export class Holds {
     work: (held: HeldThread) => T | Promise<T>,
     { wait, ttl, signal }: ThreadHoldOptions = {},
   ): Promise<T> {
-    if (this.isHeldHere(key))
+    if (this.runOf(key).block)
       throw new Conflict(`this call is inside another that already holds '${key}'`);
     const grant = await this.client.claim(key, { wait, ttl, signal });
-    const { token } = grant;
-    const [ended, lost] = [new AbortController(), new AbortController()];
-    this.held.set(grant, ended);
+    const [block, lost] = [new Block(grant), new AbortController()];
+    this.held.add(block);
     // A grant from the queue lasts only seconds until its first renewal.
-    this.renewRegularly(grant, wait ? 0 : undefined, ended.signal).catch((error) => {
-      if (!ended.signal.aborted) lost.abort(error);
+    this.renewRegularly(grant, wait ? 0 : undefined, block.ended.signal).catch((error) => {
+      if (!block.ended.signal.aborted) lost.abort(error);
     });
     let result;
     try {
-      const fenced = new Map([
-        ...(tokens.getStore() ?? []),
-        [this.scope(key), { token, ended: ended.signal }],
-      ]);
-      result = await tokens.run(fenced, work, { token, signal: lost.signal });
+      const fenced = new Map([...(blocks.getStore() ?? []), [this.scope(key), block]]);
+      result = await blocks.run(fenced, work, { token: grant.token, signal: lost.signal });
     } catch (error) {
-      await this.release(grant).catch(() => undefined);
+      await block.finishSaves();
+      await this.release(block).catch(() => undefined);
       throw lost.signal.aborted ? lost.signal.reason : error;
     }
-    await this.release(grant); // the coordinator decides whether the claim has lasted
+    await block.finishSaves();
+    await this.release(block); // the coordinator decides whether the claim has lasted
+    for (const failure of block.failures.values()) throw failure;
     return result;
   }
 
   async close(): Promise<void> {
-    await Promise.allSettled([...this.held.keys()].map((grant) => this.release(grant)));
+    await Promise.allSettled([...this.held].map((block) => this.release(block)));
     await this.client.close();
   }
 
-  private release(grant: GrantReply): Promise<unknown> {
-    this.held.get(grant)?.abort();
-    this.held.delete(grant);
-    return this.client.claimRelease(grant.pattern, { token: grant.token });
+  private release(block: Block): Promise<unknown> {
+    block.ended.abort();
+    this.held.delete(block);
+    return this.client.claimRelease(block.grant.pattern, { token: block.grant.token });
   }
 
   /** Outlasts outages, and throws once the claim has ended. */

@@ -76,7 +76,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
   /**
    * Makes `work` the only writer of a thread. Throws Conflict if another run still holds it after
    * `wait`. If this process dies or is paused, the thread is free after `ttl`, and later writes of
-   * `work` throw Denied.
+   * `work` throw Denied. It ends once its runs' saves are done, and throws if the latest run failed
+   * to save.
    */
   async hold<T>(
     thread: ThreadOrConfig,
@@ -92,6 +93,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
     if (config.configurable?.thread_id === undefined) return undefined;
     const [thread, namespace] = [this.thread(config), namespaceOf(config)];
     const id = getCheckpointId(config);
+    this.holds.bindRun(thread.key, config);
     // Repeats until no deletion or replacement comes between the reads.
     while (true) {
       let found;
@@ -153,19 +155,21 @@ export class WaggleSaver extends BaseCheckpointSaver {
         serialized.set(channel, this.serde.dumpsTyped(values[channel]));
       return serialized.get(channel);
     };
-    // The run goes on while this call waits, and may change the objects.
-    const [dumped, dumpedMetadata] = await Promise.all([
-      this.serde.dumpsTyped(rest),
-      this.serde.dumpsTyped(metadata),
-      ...Object.keys(newVersions ?? versions).map(serialize),
-    ]);
-    await putCheckpoint(this.thread(config), {
-      head,
-      checkpoint: dumped,
-      metadata: dumpedMetadata,
-      versions,
-      changed: newVersions ?? versions,
-      serialize,
+    await this.save(config, async (thread) => {
+      // The run goes on while this call waits, and may change the objects.
+      const [dumped, dumpedMetadata] = await Promise.all([
+        this.serde.dumpsTyped(rest),
+        this.serde.dumpsTyped(metadata),
+        ...Object.keys(newVersions ?? versions).map(serialize),
+      ]);
+      await putCheckpoint(thread, {
+        head,
+        checkpoint: dumped,
+        metadata: dumpedMetadata,
+        versions,
+        changed: newVersions ?? versions,
+        serialize,
+      });
     });
     return configOf(head, head.id);
   }
@@ -176,16 +180,18 @@ export class WaggleSaver extends BaseCheckpointSaver {
     task: string,
     path = "",
   ): Promise<void> {
-    const [thread, id] = [this.thread(config), getCheckpointId(config)];
+    const id = getCheckpointId(config);
     if (!id) throw new Rejected("putWrites() needs a checkpoint_id in config.configurable");
-    const serialized = await Promise.all(
-      writes.map(async ([channel, value], at): Promise<Write> => {
-        const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel]! : at;
-        return { task, path, index, channel, value: await this.serde.dumpsTyped(value) };
-      }),
-    );
-    if (serialized.length > 0)
-      await putWrites(thread, { namespace: namespaceOf(config), id, task }, serialized);
+    await this.save(config, async (thread) => {
+      const serialized = await Promise.all(
+        writes.map(async ([channel, value], at): Promise<Write> => {
+          const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel]! : at;
+          return { task, path, index, channel, value: await this.serde.dumpsTyped(value) };
+        }),
+      );
+      if (serialized.length > 0)
+        await putWrites(thread, { namespace: namespaceOf(config), id, task }, serialized);
+    });
   }
 
   /** Throws Denied while another run holds the thread. */
@@ -198,7 +204,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
     for (const thread of [ids].flat().map((id) => this.thread(id))) {
       // The claim protects a run that has started from an old checkpoint.
       const run = () => prune(thread, keepLatest);
-      await (this.holds.isHeldHere(thread.key) ? run() : this.holds.hold(thread.key, run));
+      await (this.holds.runOf(thread.key).block ? run() : this.holds.hold(thread.key, run));
     }
   }
 
@@ -223,11 +229,21 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   private thread(thread: ThreadOrConfig): Thread {
-    return this.named(keyName(threadId(thread)));
+    return this.named(keyName(threadId(thread)), typeof thread === "object" ? thread : undefined);
   }
 
-  private readonly named = (name: string): Thread =>
-    new Thread(this.connection, this.cache, name, (key) => this.holds.token(key));
+  private readonly named = (name: string, config?: RunnableConfig): Thread =>
+    new Thread(
+      this.connection,
+      this.cache,
+      name,
+      (key) => this.holds.runOf(key, config).block?.grant.token,
+    );
+
+  private save(config: RunnableConfig, write: (thread: Thread) => Promise<void>): Promise<void> {
+    const thread = this.thread(config);
+    return this.holds.runOf(thread.key, config).save(() => write(thread));
+  }
 
   private async candidates(
     config: RunnableConfig,
