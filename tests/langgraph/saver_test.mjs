@@ -303,6 +303,36 @@ scenario(
   (server) => server.start('[limits]\nstate_bytes_max = "2MiB"\n', "--timeout", "2s"),
 );
 
+/** Makes one commit fail, after so many others. */
+function failingOnce(saver, commits, error) {
+  const { client } = saver.connection;
+  const group = client.group.bind(client);
+  client.group = (...args) => (commits-- === 0 ? Promise.reject(error) : group(...args));
+  return saver;
+}
+
+scenario("a run saves nothing after a failed save", async ({ open }) => {
+  const saver = failingOnce(open(), 0, new Unavailable("outage"));
+  await assert.rejects(oneStep(saver).invoke({ messages: [1] }, CONFIG), /outage/);
+  assert.deepEqual(await listed(saver, CONFIG), []);
+  assert.deepEqual(await oneStep(saver).invoke({ messages: [2] }, CONFIG), { messages: [2] });
+});
+
+scenario("a deletion is repeated after a conflict", async ({ open, keys }) => {
+  await put(open(), "1", "value");
+  await failingOnce(open(), 0, new Conflict("written")).deleteThread("t");
+  assert.deepEqual(keys(), []);
+});
+
+scenario("a thread with text versions continues", async ({ open }) => {
+  const source = open();
+  source.getNextVersion = (current) => `${parseInt(current ?? 0) + 1}.5`.padStart(34, "0");
+  await oneStep(source).invoke({ messages: [0] }, CONFIG);
+  const graph = oneStep(open());
+  for (const word of [1, 2, 3, 4]) await graph.invoke({ messages: [word] }, CONFIG);
+  assert.deepEqual((await graph.getState(CONFIG)).values.messages, [0, 1, 2, 3, 4]);
+});
+
 scenario("a missing or changed key is named", async ({ open, run, keys }) => {
   for (const [glob, problem, verb, ...value] of [
     ["*/chunk/*", "is missing", "rm"],

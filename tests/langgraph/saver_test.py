@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Annotated, TypedDict
 from unittest import mock
 
+from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.graph import END, START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
@@ -186,6 +187,19 @@ class GraphTest(SaverCase):
         put(self.saver, "3", "own", config=copy)
         self.assertRaisesRegex(waggle.Conflict, "of its own", self.saver.copy_thread, "t", "copy")
         self.assertEqual([one.checkpoint["id"] for one in self.saver.list(None)], ["3", "1", "1"])
+
+    def test_a_thread_from_a_saver_with_text_versions_continues(self):
+        source = InMemorySaver()
+        one_step(source).invoke({"messages": [0]}, CONFIG)
+        for one in reversed([*source.list(CONFIG)]):
+            self.saver.put(one.parent_config or CONFIG, one.checkpoint, one.metadata,
+                           one.checkpoint["channel_versions"])
+        graph = one_step(self.saver, lambda state: {"messages": [len(state["messages"])]})
+        for word in range(1, 9, 2):
+            graph.invoke({"messages": [word]}, CONFIG)
+        self.assertEqual(graph.get_state(CONFIG).values["messages"], [*range(9)])
+        for version in ("9", "x"):
+            self.assertRaises(waggle.Rejected, self.saver.get_next_version, version, None)
 
 
 class HoldTest(SaverCase):
@@ -555,6 +569,29 @@ class FaultTest(SaverCase):
             self.assertEqual(latest(self.saver), noise(1))
             free("t")
             put(self.saver, "1", noise(1))
+
+    def test_a_run_saves_nothing_after_a_failed_save(self):
+        def fail():
+            raise waggle.Unavailable("outage")
+
+        builder = StateGraph(State).add_sequence(
+            [(name, lambda state: {"messages": ["step"]}) for name in "abc"]).add_edge(START, "a")
+        graph = builder.compile(self.saver)
+        for requests in range(3, 14):
+            config = {"configurable": {"thread_id": requests}}
+            with stalling_after(self.saver, requests, fail):
+                self.assertRaisesRegex(waggle.Unavailable, "outage", graph.invoke,
+                                       {"messages": []}, config)
+            steps = [one.metadata["step"] for one in self.saver.list(config)]
+            self.assertEqual(steps[::-1], [*range(-1, len(steps) - 1)])
+            result = graph.invoke(None if steps else {"messages": []}, config)
+            self.assertEqual(result["messages"], ["step"] * 3)
+
+    def test_a_deletion_is_repeated_after_a_conflict(self):
+        put(self.saver, "1", "value")
+        with stalling_after(self.saver, 0, mock.Mock(side_effect=waggle.Conflict("written"))):
+            self.saver.delete_thread("t")
+        self.assertEqual(self.keys(), [])
 
     def test_a_missing_or_changed_key_is_named(self):
         for glob, damage, problem in (("*/chunk/*", ["rm"], "is missing"),

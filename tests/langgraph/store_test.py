@@ -69,6 +69,17 @@ class StoreTest(Case):
             [*pool.map(lambda n: self.store.put(NOTES, "tea", {"n": n}), range(40))]
         self.assertIn(self.store.get(NOTES, "tea").value["n"], range(40))
 
+    def test_deletions_succeed_beside_puts(self):
+        with ThreadPoolExecutor(4) as pool:
+            [*pool.map(self.store.batch,
+                       [[PutOp(NOTES, "tea", {"n": n} if n % 2 else None)] for n in range(400)])]
+
+    def test_an_item_of_a_million_bytes_fits_in_any_script(self):
+        for letter, size in (("x", 1), ("é", 2), ("語", 3), ("😀", 4), ('"', 2), ("\ud800", 6)):
+            value = {"text": letter * (999_950 // size)}
+            self.store.put(NOTES, "large", value, ttl=10)
+            self.assertTrue(self.store.get(NOTES, "large").value == value, ascii(letter))
+
     def test_items_without_an_embedding_follow_the_ranked_ones(self):
         vectors = {"north": [1, 0], "east": [0, 1], "northeast": [1, 1]}
         store = self.opened(index={"dims": 2, "fields": ["way"],

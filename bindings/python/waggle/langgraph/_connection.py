@@ -1,17 +1,19 @@
 """Reads and writes at the coordinator, without a replica or an outbox."""
 
+import contextlib
 import json
 import os
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypedDict
 
 from .._agent_base import AgentBase, Path, connection_options
 from .._extension import _native
 from ..coordinator import SwarmCoordinator
-from ..errors import Denied, NotFound, Rejected, Unavailable
+from ..errors import Conflict, Denied, NotFound, Rejected, Unavailable
 from ..operations import Operations
 from ..values import Duration, Reply, checked, make_call, to_json, value_of
 
+ATTEMPTS = 100  # of a commit that conflicts with others
 _IDLE_CLIENTS_MAX = 8
 _KEYS_PER_READ = 256
 _PREFIX_BYTES_MAX = 128
@@ -104,6 +106,15 @@ class Connection(Operations[Reply]):
             self._idle.append(client)
             del self._idle[_IDLE_CLIENTS_MAX:]
         return checked(result)
+
+
+def despite_conflicts(write: Callable[[], object]) -> None:
+    """Even a deletion without a condition conflicts with a concurrent write."""
+    for _ in range(ATTEMPTS - 1):
+        with contextlib.suppress(Conflict):
+            write()
+            return
+    write()
 
 
 def version_of(record: Reply) -> int:

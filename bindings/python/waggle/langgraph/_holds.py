@@ -153,6 +153,12 @@ class Run:
     token: int | None
     held: HeldThread | None  # None also if the token is from another saver's `config`
     namespace: str | None = None  # None if it is not a graph's run
+    failure: Exception | None = None
+
+    def check(self) -> None:
+        """LangGraph goes on saving after a failed save, which would leave a gap in the thread."""
+        if self.failure:
+            raise self.failure
 
     @contextlib.contextmanager
     def saving(self, needs_loop: bool = False) -> Iterator[None]:
@@ -164,6 +170,7 @@ class Run:
         try:
             yield
         except Exception as error:
+            self.failure = self.failure or error
             if held and self.namespace is not None:
                 held._failures.setdefault(self.namespace, error)
             raise

@@ -15,11 +15,11 @@ from ..errors import Conflict, Denied, NotFound
 from ..values import Reply
 from . import _keys
 from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used_chunks
-from ._connection import Connection, stored_value
+from ._connection import ATTEMPTS, Connection, despite_conflicts, stored_value
+from ._holds import Run
 
 _FORMAT = 1
 _CHECKSUM_LENGTH = 35  # with the format and the colons
-_ATTEMPTS = 100
 _GROUP_BYTES = 384 * 1024  # a group holds 512 KiB, with its keys
 _GROUP_KEYS = 250
 _RECORD_BYTES_MAX = 32 * 1024  # a larger record is itself split into chunks
@@ -72,7 +72,7 @@ class Draft:
 
 class Thread:
     def __init__(self, connection: Connection, cache: KnownThreads, name: str,
-                 token_of: Callable[[str], int | None]) -> None:
+                 run_of: Callable[[str], Run]) -> None:
         self.connection = connection
         self.name = name
         self.key = f"{connection.prefix}thread/{name}"  # exists while the thread does
@@ -80,7 +80,7 @@ class Thread:
         self.generation_key = self.folder + "generation"
         self._marker_key = self.folder + "not_cleared"  # exists while the folder may have keys
         self._cache = cache
-        self._token_of = token_of
+        self._run_of = run_of
 
     def checkpoints_folder(self, namespace: str) -> str:
         return f"{self.folder}checkpoint/{_keys.digest(namespace)}/"
@@ -124,7 +124,8 @@ class Thread:
         """Commits the new chunks first and the record last. Starts over after a change."""
         known = self._cache.use(self.name)
         with known.writing:
-            for attempts_left in reversed(range(_ATTEMPTS)):
+            for attempts_left in reversed(range(ATTEMPTS)):
+                self._run_of(self.key).check()
                 try:
                     if not known.version:
                         self._survey(known)
@@ -137,7 +138,7 @@ class Thread:
 
     def delete(self) -> None:
         """The first commit ends the thread. The rest only frees its keys."""
-        self.delete_keys([[self.key, self.generation_key]], {})
+        despite_conflicts(lambda: self.delete_keys([[self.key, self.generation_key]], {}))
         self.clear()
 
     def clear(self) -> None:
@@ -221,7 +222,7 @@ class Thread:
         try:
             return self.connection._call("group", {
                 "entries": entries, "depends_on": depends_on or None,
-                "token": self._token_of(self.key)})
+                "token": self._run_of(self.key).token})
         except Denied as error:
             cause = {"claimed": "another run holds it; use hold() to wait for it",
                      "stale_token": "this run no longer holds it"}.get(error.reason or "")

@@ -25,7 +25,7 @@ from ._thread import KnownThreads, Thread
 _DEFAULT_TTL = 30
 
 
-class WaggleSaver(BaseCheckpointSaver[int]):
+class WaggleSaver(BaseCheckpointSaver[Any]):
     """Keeps checkpoints in a swarm. Thread-safe, and serves blocking and asyncio graphs alike."""
 
     def __init__(self, coordinator: Coordinator = None, *, serde: SerializerProtocol | None = None,
@@ -125,6 +125,16 @@ class WaggleSaver(BaseCheckpointSaver[int]):
             if serialized:
                 _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
 
+    def get_next_version(self, current: Any, channel: None = None) -> Any:
+        """Versions are numbers, except in a thread that was copied from a saver that uses text."""
+        if not isinstance(current, str):
+            return (current or 0) + 1
+        count, dot, rest = current.partition(".")
+        if count.isdecimal() and (later := f"{int(count) + 1:0{len(count)}}{dot}{rest}") > current:
+            return later
+        raise Rejected(f"cannot continue the channel version {current!r}; expected a number, or "
+                       "text that starts with a zero-padded one")
+
     def delete_thread(self, thread_id: str) -> None:
         """Raises Denied while another run holds the thread."""
         self._thread(thread_id).delete()
@@ -223,7 +233,7 @@ class WaggleSaver(BaseCheckpointSaver[int]):
         if self._cache.process != os.getpid():
             self._cache = KnownThreads()
         return Thread(self._connection, self._cache, name,
-                      lambda key: self._holds.run_of(key, config).token)
+                      lambda key: self._holds.run_of(key, config))
 
     def _run(self, config: RunnableConfig) -> Run:
         return self._holds.run_of(self._thread(config).key, config)

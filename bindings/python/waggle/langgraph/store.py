@@ -17,7 +17,8 @@ from langgraph.store.base import (BaseStore, GetOp, IndexConfig, Item, ListNames
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, WaggleError
 from ..values import Reply, to_json
 from . import _keys
-from ._connection import Connection, ConnectionOptions, Coordinator, stored_value, version_of
+from ._connection import (Connection, ConnectionOptions, Coordinator, despite_conflicts,
+                          stored_value, version_of)
 from ._matching import cosine_similarity, matches_filter, matches_path
 
 _LABELS_IN_KEY = 6  # deeper ones are only part of the namespace's digest
@@ -117,7 +118,7 @@ class WaggleStore(BaseStore):
     def _put(self, key: str, op: PutOp, vectors: list[list[float]]) -> None:
         if op.value is None:
             with contextlib.suppress(NotFound):
-                self._connection.delete(key)
+                despite_conflicts(lambda: self._connection.delete(key))
             return
         while True:
             stored, now = next(self._connection.read([key])), datetime.now(UTC).isoformat()
@@ -128,7 +129,7 @@ class WaggleStore(BaseStore):
                     "created_at": created, "updated_at": now, "ttl": op.ttl,
                     "vectors": [list(map(float, vector)) for vector in vectors]}
             with contextlib.suppress(Conflict):
-                return self._write(stored, to_json(item), op.ttl)
+                return self._write(stored, _to_text(item), op.ttl)
 
     def _write(self, stored: Reply, text: str, minutes: float | None) -> None:
         self._connection.put(stored["key"], text, ttl=None if minutes is None else 60 * minutes,
@@ -184,6 +185,15 @@ class WaggleStore(BaseStore):
 
     def _key(self, namespace: Sequence[str], key: str) -> str:
         return f"{self._folder(namespace)}={_keys.digest(*namespace)}/{_keys.name(str(key))}"
+
+
+def _to_text(item: dict[str, Any]) -> str:
+    """Escapes only lone surrogates, because an escape takes up to three times the UTF-8 bytes."""
+    text = to_json(item)
+    if "\\u" not in text:
+        return text
+    text = json.dumps(json.loads(text), ensure_ascii=False, separators=(",", ":"))
+    return text.encode(errors="backslashreplace").decode()
 
 
 def _parse(stored: Reply) -> dict[str, Any]:

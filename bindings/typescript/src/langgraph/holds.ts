@@ -55,12 +55,19 @@ class Block {
 
 /** What the writes of one run of a graph share. Any other call is a run of its own. */
 export class Run {
+  private failure: unknown;
+
   constructor(
     readonly scope: string,
     readonly block?: Block,
     /** Undefined if it is not a graph's run. */
     private readonly namespace?: string,
   ) {}
+
+  /** LangGraph may go on saving after a failed save, which would leave a gap in the thread. */
+  check(): void {
+    if (this.failure) throw this.failure;
+  }
 
   /** The hold does not end before `write` does. */
   async save(write: () => Promise<void>): Promise<void> {
@@ -70,6 +77,7 @@ export class Run {
     try {
       await saving;
     } catch (error) {
+      this.failure ??= error;
       if (namespace !== undefined && !block?.failures.has(namespace))
         block?.failures.set(namespace, error);
       throw error;

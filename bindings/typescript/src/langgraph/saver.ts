@@ -27,7 +27,7 @@ import { Connection } from "./connection.js";
 import { type HeldThread, Holds, type ThreadHoldOptions } from "./holds.js";
 import { compareText, keyName } from "./keys.js";
 import { keepAll, keepLatest, prune } from "./pruning.js";
-import type { CheckpointHead } from "./records.js";
+import type { CheckpointHead, Version } from "./records.js";
 import { ignoreConflict, KnownThreads, Thread } from "./thread.js";
 
 export interface SaverOptions extends ClientOptions {
@@ -194,6 +194,19 @@ export class WaggleSaver extends BaseCheckpointSaver {
     });
   }
 
+  /** Versions are numbers, except in a thread that was copied from a saver that uses text. */
+  override getNextVersion(current: string): string;
+  override getNextVersion(current: number | undefined): number;
+  override getNextVersion(current: Version | undefined): Version {
+    if (typeof current !== "string") return (current ?? 0) + 1;
+    const later = current.replace(/^\d+/, (n) => `${BigInt(n) + 1n}`.padStart(n.length, "0"));
+    if (later > current) return later;
+    throw new Rejected(
+      `cannot continue the channel version ${JSON.stringify(current)}; expected a number, or ` +
+        "text that starts with a zero-padded one",
+    );
+  }
+
   /** Throws Denied while another run holds the thread. */
   async deleteThread(id: string): Promise<void> {
     await this.thread(id).delete();
@@ -233,12 +246,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   private readonly named = (name: string, config?: RunnableConfig): Thread =>
-    new Thread(
-      this.connection,
-      this.cache,
-      name,
-      (key) => this.holds.runOf(key, config).block?.grant.token,
-    );
+    new Thread(this.connection, this.cache, name, (key) => this.holds.runOf(key, config));
 
   private save(config: RunnableConfig, write: (thread: Thread) => Promise<void>): Promise<void> {
     const thread = this.thread(config);

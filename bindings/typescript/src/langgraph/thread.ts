@@ -7,6 +7,7 @@ import { Conflict, Denied, type JsonObject, type KeyRecord } from "waggle-swarm"
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
 import { type Connection, ignoreNotFound } from "./connection.js";
+import type { Run } from "./holds.js";
 import { digest, ordered } from "./keys.js";
 import {
   type CheckpointRecord,
@@ -77,7 +78,7 @@ export class Thread {
     readonly connection: Connection,
     private readonly cache: KnownThreads,
     readonly name: string,
-    private readonly tokenOf: (key: string) => number | undefined,
+    private readonly runOf: (key: string) => Run,
   ) {
     this.key = `${connection.prefix}thread/${name}`;
     this.folder = `${connection.prefix}data/${name}/`;
@@ -134,6 +135,7 @@ export class Thread {
     const known = this.cache.use(this.name);
     const run = async () => {
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        this.runOf(this.key).check();
         try {
           if (!known.version) await this.survey(known);
           return await this.send(await prepare(known), known);
@@ -149,8 +151,15 @@ export class Thread {
 
   /** The first commit ends the thread. The rest only frees its keys. */
   async delete(): Promise<void> {
-    await this.deleteKeys([this.key, this.generationKey]);
-    await this.clear();
+    // Even a deletion without a condition conflicts with a concurrent write.
+    for (let attempt = 1; ; attempt++) {
+      try {
+        await this.deleteKeys([this.key, this.generationKey]);
+        return await this.clear();
+      } catch (error) {
+        if (!(error instanceof Conflict) || attempt === ATTEMPTS) throw error;
+      }
+    }
   }
 
   /** Frees the keys of a deleted thread. A writer that creates it again does this first. */
@@ -243,7 +252,7 @@ export class Thread {
   }
 
   private async commit(entries: JsonObject[], dependsOn?: Record<string, number>): Promise<number> {
-    const options = { depends_on: dependsOn, token: this.tokenOf(this.key) };
+    const options = { depends_on: dependsOn, token: this.runOf(this.key).block?.grant.token };
     try {
       return (await this.connection.client.group(entries as never, options)).revision;
     } catch (error) {
