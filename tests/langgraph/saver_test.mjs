@@ -6,6 +6,7 @@ import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import test from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
@@ -240,6 +241,24 @@ scenario("interrupted deletions, prunes and puts are swept", async ({ open, keys
   assert.deepEqual(keys(), []);
 });
 
+scenario("threads are listed, expire when idle, and are freed", async ({ open, keys }) => {
+  async function threads(options) {
+    const ids = [];
+    for await (const { threadId, updatedAt } of open().listThreads(options))
+      ids.push(updatedAt > 0 && threadId);
+    return ids;
+  }
+  const ids = ["", "ä".repeat(200), "*#%41", "a/b"];
+  for (const id of ids) await put(open(), "1", "kept", id);
+  await put(open({ threadTtl: 1000 }), "1", "brief", "idle");
+  while ((await threads()).includes("idle")) await sleep(100);
+  assert.deepEqual((await threads()).sort(), [...ids].sort());
+  assert.deepEqual(await threads({ after: ids[2], limit: 1 }), [ids[1]]);
+  await put(open({ threadTtl: "1h" }), "1", "new");
+  assert.deepEqual(keys("langgraph/data/idle/*"), []);
+  assert.throws(() => open({ threadTtl: 0 }), /above 0/);
+});
+
 scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {
   const stalled = open();
   const { client } = stalled.connection;
@@ -290,14 +309,14 @@ scenario("pruning keeps the state of a delta channel", async ({ open }) => {
 });
 
 scenario(
-  "a full swarm refuses a checkpoint whole, and still frees threads",
-  async ({ open }) => {
+  "a full swarm refuses a checkpoint whole, and frees its chunks",
+  async ({ open, keys }) => {
     const saver = open();
     await put(saver, "1", noise(1));
     const tooLarge = put(open({ timeout: "6s" }), "2", noise(2, 4 * 2 ** 20));
     await assert.rejects(tooLarge, /state_bytes_max/);
     assert.deepEqual(await latest(saver), noise(1));
-    await saver.prune("t");
+    assert(keys().length < 60);
     await put(saver, "2", noise(2));
   },
   (server) => server.start('[limits]\nstate_bytes_max = "2MiB"\n', "--timeout", "2s"),

@@ -508,6 +508,35 @@ class CleanUpTest(SaverCase):
                 self.assertEqual(found["channel_values"]["c"], noise(int(found["id"])))
             writing.result()
 
+    def test_threads_are_listed_in_pages(self):
+        async def listed(**options):
+            return [one.thread_id async for one in self.saver.alist_threads(**options)]
+
+        self.assertEqual([*self.saver.list_threads()], [])
+        ids = ["", "a/b", "*#%41", "ä" * 200, "ä" * 201, "😀"]
+        for id in (*ids, "deleted"):
+            put(self.saver, "1", "value", config={"configurable": {"thread_id": id}})
+        self.saver.delete_thread("deleted")
+        found = [*self.saver.list_threads()]
+        self.assertCountEqual([one.thread_id for one in found], ids)
+        self.assertEqual(min(found, key=lambda one: one.updated_at).thread_id, "")
+        for one, following in itertools.pairwise(found):
+            self.assertEqual(asyncio.run(listed(after=one.thread_id, limit=1)),
+                             [following.thread_id])
+
+    def test_an_idle_thread_expires_and_later_writers_free_it(self):
+        brief, threads = self.opened(thread_ttl=0.5), self.saver.list_threads
+        with brief.hold("t"):
+            put(brief, "1", "held")
+            with brief.hold("idle"):
+                put(brief, "1", noise(1), config={"configurable": {"thread_id": "idle"}})
+            self.until(lambda: [one.thread_id for one in threads()] == ["t"], "the expiry")
+            put(self.opened(thread_ttl="1h"), "2", "renewed")
+        self.assertEqual(self.keys("langgraph/data/idle/*"), [])
+        self.assertEqual(self.json("state", "get", "langgraph/thread/t")["metadata"],
+                         {"~ttl_ms": "3600000"})
+        self.assertRaises(waggle.Rejected, self.opened, thread_ttl=0)
+
     def test_a_sweep_leaves_the_keys_of_others_alone(self):
         self.out("state", "put", "langgraph/data/users/1", "mine")
         nested = self.opened(prefix="langgraph/data/")
@@ -562,12 +591,19 @@ class FaultTest(SaverCase):
     config = '[limits]\nstate_bytes_max = "2MiB"\n'
 
     def test_a_full_swarm_refuses_a_checkpoint_whole_and_still_frees_threads(self):
+        filler = self.directory / "filler"
+        filler.write_bytes(noise(3, 1_040_000))
         for free in (self.saver.prune, self.saver.delete_thread):
             put(self.saver, "1", noise(1))
             with self.assertRaisesRegex(waggle.Overloaded, "state_bytes_max"):
                 put(self.opened(timeout=3), "2", noise(2, 4 * 2**20))
             self.assertEqual(latest(self.saver), noise(1))
+            self.assertLess(self.state_bytes(), 500_000)
+            self.out("state", "put", "full", "--file", filler)
+            self.out("state", "put", "fuller", "--file", filler)
             free("t")
+            for key in ("full", "fuller"):
+                self.out("state", "rm", key)
             put(self.saver, "1", noise(1))
 
     def test_a_run_saves_nothing_after_a_failed_save(self):
@@ -586,6 +622,19 @@ class FaultTest(SaverCase):
             self.assertEqual(steps[::-1], [*range(-1, len(steps) - 1)])
             result = graph.invoke(None if steps else {"messages": []}, config)
             self.assertEqual(result["messages"], ["step"] * 3)
+
+    def test_a_refused_checkpoint_takes_its_early_writes_along(self):
+        def refuse_after_early_writes(saver, config, checkpoint, *arguments):
+            early = {"configurable": {**config["configurable"], "checkpoint_id": checkpoint["id"]}}
+            saver.put_writes(early, [("messages", noise(1))], "task")
+            with mock.patch.object(saver.serde, "dumps_typed", side_effect=waggle.Rejected("no")):
+                return save(saver, config, checkpoint, *arguments)
+
+        save = WaggleSaver.put
+        with mock.patch.object(WaggleSaver, "put", refuse_after_early_writes):
+            self.assertRaises(waggle.Rejected, one_step(self.saver).invoke, {"messages": []},
+                              CONFIG, durability="exit")
+        self.assertEqual(self.keys("*/writes/*") + self.keys("*/chunk/*"), [])
 
     def test_a_deletion_is_repeated_after_a_conflict(self):
         put(self.saver, "1", "value")

@@ -8,7 +8,7 @@ if find_spec("langgraph") is None:
 
 from ._chunks import DamagedCheckpoint
 from ._holds import HeldThread
-from .saver import WaggleSaver
+from .saver import ThreadInfo, WaggleSaver
 from .store import WaggleStore
 
-__all__ = ["DamagedCheckpoint", "HeldThread", "WaggleSaver", "WaggleStore"]
+__all__ = ["DamagedCheckpoint", "HeldThread", "ThreadInfo", "WaggleSaver", "WaggleStore"]

@@ -15,7 +15,7 @@ import weakref
 from collections.abc import AsyncIterator, Iterator, Mapping
 from concurrent.futures import Future
 from contextvars import ContextVar
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from .._extension import _native
@@ -154,6 +154,8 @@ class Run:
     held: HeldThread | None  # None also if the token is from another saver's `config`
     namespace: str | None = None  # None if it is not a graph's run
     failure: Exception | None = None
+    saved: str = ""  # the id of its latest checkpoint
+    early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
 
     def check(self) -> None:
         """LangGraph goes on saving after a failed save, which would leave a gap in the thread."""

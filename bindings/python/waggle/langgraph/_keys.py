@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ..errors import Rejected
 
@@ -27,6 +27,11 @@ def name(text: str) -> str:
     """Readable, unique, and without slashes or wildcards."""
     quoted = quote(_utf8(text), safe="")
     return quoted if len(quoted) <= _NAME_BYTES_MAX else f"{quoted[:63]}#{digest(text)}"
+
+
+def text_of(name: str) -> str | None:
+    """The inverse of name(), or None if that has shortened the text."""
+    return None if "#" in name else unquote(name)
 
 
 def ordered(text: str) -> str:

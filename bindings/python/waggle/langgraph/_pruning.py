@@ -1,7 +1,7 @@
 """Deletes some of a thread's checkpoints, and then everything that only they used."""
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 
 from ..errors import Conflict
 from ._chunks import DamagedCheckpoint, used_chunks
@@ -31,14 +31,17 @@ def keep_latest(records: dict[str, Record]) -> Iterable[str]:
     return kept
 
 
-def prune(thread: Thread, keep: Selector) -> None:
-    """Starts over if the thread is written meanwhile, and raises Conflict if that goes on."""
+def prune(thread: Thread, keep: Selector, abandoned: Collection[str] = ()) -> None:
+    """Starts over if the thread is written meanwhile, and raises Conflict if that goes on.
+
+    `abandoned` has the ids of checkpoints that will not arrive if they have not yet.
+    """
     for attempts_left in reversed(range(_ATTEMPTS)):
         try:
             [version] = thread.connection.versions(thread.key)
             if not version:
                 return thread.clear()
-            if unused := _unused_keys(thread, keep):
+            if unused := _unused_keys(thread, keep, abandoned):
                 # Without the generation key, no writer counts on a chunk that it has seen.
                 thread.delete_keys([[thread.generation_key], *unused], {thread.key: version})
             return
@@ -47,7 +50,7 @@ def prune(thread: Thread, keep: Selector) -> None:
                 raise
 
 
-def _unused_keys(thread: Thread, keep: Selector) -> list[list[str]]:
+def _unused_keys(thread: Thread, keep: Selector, abandoned: Collection[str]) -> list[list[str]]:
     """Each checkpoint with its pending writes, newest first, so that all that remain are whole."""
     used: set[bytes] = set()
 
@@ -74,7 +77,8 @@ def _unused_keys(thread: Thread, keep: Selector) -> list[list[str]]:
         own = set()
         record = thread.parse(stored, own)
         namespace, id = record["namespace"], record["id"]
-        is_early = id > newest.get(namespace, "")  # writes can arrive before their checkpoint
+        # Writes can arrive before their checkpoint.
+        is_early = id > newest.get(namespace, "") and id not in abandoned
         if is_early or (id in namespaces[namespace] and (namespace, id) not in unused):
             use(record, own)
         else:

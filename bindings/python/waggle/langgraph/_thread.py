@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from ..errors import Conflict, Denied, NotFound
+from ..errors import Conflict, Denied, NotFound, WaggleError
 from ..values import Reply
 from . import _keys
 from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used_chunks
@@ -25,6 +25,7 @@ _GROUP_KEYS = 250
 _RECORD_BYTES_MAX = 32 * 1024  # a larger record is itself split into chunks
 _CACHED_THREADS_MAX = 1024
 _CACHED_CHUNKS_MAX = 200_000
+_THREADS_PER_SWEEP = 8  # so about one folder in eight is an expired thread's, at most
 _OWN_KEY = re.compile("generation|chunk/[0-9a-f]{32}|(checkpoint|writes)/[0-9a-f]{32}/.*")
 
 Record: TypeAlias = dict[str, Any]
@@ -49,6 +50,7 @@ class KnownThreads:
         self._threads: dict[str, Known] = {}  # the least recently used first
         self._lock = threading.Lock()
         self.process = os.getpid()  # a forked child must not use the locks
+        self.last_swept: str | None = None  # a marker key
 
     def use(self, name: str) -> Known:
         with self._lock:
@@ -72,7 +74,7 @@ class Draft:
 
 class Thread:
     def __init__(self, connection: Connection, cache: KnownThreads, name: str,
-                 run_of: Callable[[str], Run]) -> None:
+                 run_of: Callable[[str], Run], ttl: float | None) -> None:
         self.connection = connection
         self.name = name
         self.key = f"{connection.prefix}thread/{name}"  # exists while the thread does
@@ -81,6 +83,8 @@ class Thread:
         self._marker_key = self.folder + "not_cleared"  # exists while the folder may have keys
         self._cache = cache
         self._run_of = run_of
+        self._ttl = ttl
+        self.has_loose_chunks = False  # a write has committed chunks, but not its record
 
     def checkpoints_folder(self, namespace: str) -> str:
         return f"{self.folder}checkpoint/{_keys.digest(namespace)}/"
@@ -135,6 +139,9 @@ class Thread:
                     if not attempts_left:
                         raise Conflict(f"thread '{self.name}' changes all the time; write it "
                                        "under hold()", error.reply) from None
+                except WaggleError:
+                    known.version = 0  # the next write then frees expired threads
+                    raise
 
     def delete(self) -> None:
         """The first commit ends the thread. The rest only frees its keys."""
@@ -175,8 +182,24 @@ class Thread:
         return DamagedCheckpoint(f"thread '{self.name}' is damaged: '{key}' {problem}; restore the "
                                  "key from its history, or delete the thread")
 
+    def _free_expired(self) -> None:
+        """Expiry deletes only a thread's key. This looks at the next few folders, in a circle."""
+        data = self.connection.prefix + "data/"
+        markers = [*itertools.islice(itertools.chain.from_iterable(
+            self.connection.keys(data + "*/not_cleared", after=after, page=_THREADS_PER_SWEEP)
+            for after in (self._cache.last_swept or self._marker_key, None)), _THREADS_PER_SWEEP)]
+        self._cache.last_swept = markers[-1] if markers else None
+        threads = [Thread(self.connection, self._cache, name, self._run_of, None)
+                   for name in {key[len(data):].split("/")[0] for key in markers}]
+        for thread, version in zip(threads, self.connection.versions(*(t.key for t in threads))):
+            if not version:
+                with contextlib.suppress(Denied):
+                    thread.clear()
+
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
+        if self._ttl:
+            self._free_expired()
         version, generation = self.connection.versions(self.key, self.generation_key)
         if not version or not generation:
             entries = [self._touch(version),
@@ -200,7 +223,7 @@ class Thread:
                 continue
             if size >= _GROUP_BYTES or len(entries) >= _GROUP_KEYS:
                 self._advance(known, entries)
-                entries, size = [], 0
+                entries, size, self.has_loose_chunks = [], 0, True
             entries.append({"op": "put", "key": self.chunk_key(hashed), "value": bytes(chunk)})
             size += len(chunk) + len(entries[-1]["key"])
         entries.append({"op": "put", "key": draft.key, "value": _with_checksum(draft.key, text),
@@ -216,7 +239,8 @@ class Thread:
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""
-        return {"op": "put", "key": self.key, "value": uuid.uuid4().hex, "if_version": version}
+        return {"op": "put", "key": self.key, "value": uuid.uuid4().hex, "if_version": version,
+                "ttl": self._ttl}
 
     def _commit(self, entries: list[dict[str, Any]], depends_on: dict[str, int]) -> Reply:
         try:

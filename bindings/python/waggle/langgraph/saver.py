@@ -4,8 +4,10 @@ import asyncio
 import contextlib
 import os
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
 from itertools import groupby, islice
-from typing import Any, Self, Unpack
+from typing import Any, Self, TypeVar, Unpack
 
 from langchain_core.runnables import RunnableConfig
 from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, ChannelVersions,
@@ -13,8 +15,8 @@ from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, Chan
                                        get_checkpoint_id, get_checkpoint_metadata)
 from langgraph.checkpoint.serde.base import SerializerProtocol
 
-from ..errors import Conflict, Denied, Rejected
-from ..values import Duration
+from ..errors import Conflict, Denied, Rejected, WaggleError
+from ..values import Duration, seconds
 from . import _checkpoints, _keys, _pruning
 from ._checkpoints import Found, Loaded, Write
 from ._chunks import DamagedCheckpoint, Typed
@@ -24,14 +26,30 @@ from ._thread import KnownThreads, Thread
 
 _DEFAULT_TTL = 30
 
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class ThreadInfo:
+    """A thread's id, and the time of its last write."""
+
+    thread_id: str
+    updated_at: datetime
+
 
 class WaggleSaver(BaseCheckpointSaver[Any]):
     """Keeps checkpoints in a swarm. Thread-safe, and serves blocking and asyncio graphs alike."""
 
     def __init__(self, coordinator: Coordinator = None, *, serde: SerializerProtocol | None = None,
-                 **options: Unpack[ConnectionOptions]) -> None:
-        """`coordinator` is an address, a SwarmCoordinator, or an agent whose settings to use."""
+                 thread_ttl: Duration | None = None, **options: Unpack[ConnectionOptions]) -> None:
+        """`coordinator` is an address, a SwarmCoordinator, or an agent whose settings to use.
+
+        A thread that this saver wrote last expires after `thread_ttl` without writes.
+        """
         super().__init__(serde=serde)
+        self._thread_ttl = None if thread_ttl is None else seconds(thread_ttl)
+        if self._thread_ttl is not None and not self._thread_ttl > 0:
+            raise Rejected(f"thread_ttl must be above 0, or None; got {thread_ttl!r}")
         self._connection = Connection(coordinator, **options)
         self._holds = Holds(self._connection)
         self._cache = KnownThreads()
@@ -95,6 +113,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                   if self._matches(found, filter) and (loaded := found.load()))
         return islice(tuples, None if limit is None else max(limit, 0))
 
+    def list_threads(self, *, after: str | None = None, limit: int | None = None
+                     ) -> Iterator[ThreadInfo]:
+        """Lists threads in a fixed order. To continue a listing, pass its last id as `after`."""
+        return islice(self._threads(after), None if limit is None else max(limit, 0))
+
     def put(self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata,
             new_versions: ChannelVersions) -> RunnableConfig:
         def serialize(channel: str) -> Typed | None:
@@ -108,22 +131,26 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 "id": checkpoint["id"], "parent": str(parent) if parent else None,
                 "run": run and str(run),
                 "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
-        with self._saving(config) as thread:
+        with self._saving(config) as (thread, run):
             _checkpoints.put_checkpoint(
                 thread, head, checkpoint["channel_versions"], new_versions, serialize,
                 self.serde.dumps_typed(rest), self.serde.dumps_typed(merged))
+            run.saved = checkpoint["id"]
+            run.early.discard(run.saved)
         return _config(head, head["id"])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,
                    task_path: str = "") -> None:
         if not (id := get_checkpoint_id(config)):
             raise Rejected('put_writes() needs a "checkpoint_id" in config["configurable"]')
-        with self._saving(config) as thread:
+        with self._saving(config) as (thread, run):
             serialized = [Write(task_id, task_path, WRITES_IDX_MAP.get(channel, index), channel,
                                 self.serde.dumps_typed(value))
                           for index, (channel, value) in enumerate(writes)]
             if serialized:
                 _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
+                if str(id) > run.saved:
+                    run.early.add(str(id))
 
     def get_next_version(self, current: Any, channel: None = None) -> Any:
         """Versions are numbers, except in a thread that was copied from a saver that uses text."""
@@ -173,7 +200,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 self._copy(found, loaded, target, str(target_thread_id))
 
     def sweep(self) -> None:
-        """Frees what interrupted writes, deletions and prunes have left.
+        """Frees expired threads, and what interrupted writes, deletions and prunes have left.
 
         It disturbs no run, and skips a thread that is being written. If it cannot read a thread,
         it raises that error after it has swept the others.
@@ -197,8 +224,12 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
     async def alist(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None,
                     before: RunnableConfig | None = None, limit: int | None = None
                     ) -> AsyncIterator[CheckpointTuple]:
-        tuples = self.list(config, filter=filter, before=before, limit=limit)
-        while one := await asyncio.to_thread(lambda: next(tuples, None)):
+        async for one in _in_thread(self.list(config, filter=filter, before=before, limit=limit)):
+            yield one
+
+    async def alist_threads(self, *, after: str | None = None, limit: int | None = None
+                            ) -> AsyncIterator[ThreadInfo]:
+        async for one in _in_thread(self.list_threads(after=after, limit=limit)):
             yield one
 
     async def aput(self, config: RunnableConfig, checkpoint: Checkpoint,
@@ -233,15 +264,37 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         if self._cache.process != os.getpid():
             self._cache = KnownThreads()
         return Thread(self._connection, self._cache, name,
-                      lambda key: self._holds.run_of(key, config))
+                      lambda key: self._holds.run_of(key, config), self._thread_ttl)
 
     def _run(self, config: RunnableConfig) -> Run:
         return self._holds.run_of(self._thread(config).key, config)
 
     @contextlib.contextmanager
-    def _saving(self, config: RunnableConfig) -> Iterator[Thread]:
-        with self._run(config).saving():
-            yield self._thread(config)
+    def _saving(self, config: RunnableConfig) -> Iterator[tuple[Thread, Run]]:
+        """Frees what a refused write has left, because that may be what fills the swarm."""
+        thread, run = self._thread(config), self._run(config)
+        try:
+            with run.saving():
+                yield thread, run
+        except WaggleError as error:
+            abandoned, run.early = run.early, set()
+            if (thread.has_loose_chunks or abandoned) and error.code != "unavailable":
+                with contextlib.suppress(WaggleError):
+                    _pruning.prune(self._named(thread.name), _pruning.keep_all, abandoned)
+            raise
+
+    def _threads(self, after: str | None) -> Iterator[ThreadInfo]:
+        folder = self._connection.prefix + "thread/"
+        start = None if after is None else self._thread(after).key
+        for stored in self._connection.scan(folder + "*", after=start, page=256):
+            if "/" in (name := stored["key"][len(folder):]):  # it belongs to another prefix
+                continue
+            if (id := _keys.text_of(name)) is None:
+                keys = self._connection.keys(self._named(name).folder + "checkpoint/*", page=2)
+                found = filter(None, _checkpoints.in_order(self._connection, keys, self._named))
+                id = next((one.record["thread"] for one in found), None)
+            if id is not None:
+                yield ThreadInfo(id, datetime.fromisoformat(stored["committed_at"]))
 
     def _select(self, config: RunnableConfig | None, before: RunnableConfig | None
                 ) -> Iterator[Found]:
@@ -296,6 +349,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         versions = {name: channel["version"] for name, channel in record["channels"].items()}
         _checkpoints.put_checkpoint(target, {**record, "thread": target_id}, versions, versions,
                                     loaded.channels.get, loaded.checkpoint, loaded.metadata)
+
+
+async def _in_thread(items: Iterator[T]) -> AsyncIterator[T]:
+    while one := await asyncio.to_thread(lambda: next(items, None)):
+        yield one
 
 
 def _thread_id(thread: object) -> str:

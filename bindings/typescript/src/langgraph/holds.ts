@@ -55,6 +55,10 @@ class Block {
 
 /** What the writes of one run of a graph share. Any other call is a run of its own. */
 export class Run {
+  /** The id of its latest checkpoint. */
+  saved = "";
+  /** Later ids, whose pending writes came first. */
+  early = new Set<string>();
   private failure: unknown;
 
   constructor(

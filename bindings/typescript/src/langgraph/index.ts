@@ -2,4 +2,4 @@
 
 export { DamagedCheckpoint } from "./chunks.js";
 export type { HeldThread, ThreadHoldOptions } from "./holds.js";
-export { type SaverOptions, type ThreadOrConfig, WaggleSaver } from "./saver.js";
+export { type SaverOptions, type ThreadInfo, type ThreadOrConfig, WaggleSaver } from "./saver.js";

@@ -1,6 +1,7 @@
 // Turns ids, which are any text of any length, into parts of keys.
 
 import { createHash } from "node:crypto";
+import { unescape } from "node:querystring";
 
 import { Rejected } from "waggle-swarm";
 
@@ -30,6 +31,11 @@ export function keyName(text: string): string {
   const bytes = utf8(text).toString("latin1");
   const quoted = bytes.replace(/[^\w.~-]/g, (byte) => `%${hex(byte).toUpperCase()}`);
   return quoted.length <= NAME_BYTES_MAX ? quoted : `${quoted.slice(0, 63)}#${digest(text)}`;
+}
+
+/** The inverse of keyName(), or undefined if that has shortened the text. */
+export function textOf(name: string): string | undefined {
+  return name.includes("#") ? undefined : unescape(name);
 }
 
 /** Sorts as the text does, except among long texts that agree up to SHORTENED. */

@@ -28,13 +28,20 @@ export const keepLatest: Selector = (records) => {
   return [...kept];
 };
 
-/** Starts over if the thread is written meanwhile, and throws Conflict if that goes on. */
-export async function prune(thread: Thread, keep: Selector): Promise<void> {
+/**
+ * Starts over if the thread is written meanwhile, and throws Conflict if that goes on. `abandoned`
+ * has the ids of checkpoints that will not arrive if they have not yet.
+ */
+export async function prune(
+  thread: Thread,
+  keep: Selector,
+  abandoned?: Set<string>,
+): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
       const [version] = await thread.connection.versions(thread.key);
       if (!version) return await thread.clear();
-      const unused = await unusedKeys(thread, keep);
+      const unused = await unusedKeys(thread, keep, abandoned);
       // Without the generation key, no writer counts on a chunk that it has seen.
       if (unused.length > 0)
         await thread.deleteKeys([thread.generationKey, ...unused], { [thread.key]: version });
@@ -48,7 +55,11 @@ export async function prune(thread: Thread, keep: Selector): Promise<void> {
 }
 
 /** Checkpoints come first and the newest of them first, so all that remain are whole. */
-async function unusedKeys(thread: Thread, keep: Selector): Promise<string[]> {
+async function unusedKeys(
+  thread: Thread,
+  keep: Selector,
+  abandoned?: Set<string>,
+): Promise<string[]> {
   const { connection, folder } = thread;
   const ownChunks = new WeakMap<ThreadRecord, Set<string>>();
   async function* readAll<Kind extends ThreadRecord>(glob: string) {
@@ -83,7 +94,8 @@ async function unusedKeys(thread: Thread, keep: Selector): Promise<string[]> {
   for await (const { key, record } of readAll("writes/*")) {
     // A task's writes can arrive before their checkpoint.
     const isEarly = compareText(record.id, namespaces.get(record.namespace)?.[0]?.id ?? "") > 0;
-    if (isEarly || keptIds.get(record.namespace)?.has(record.id)) await use(record);
+    if ((isEarly && !abandoned?.has(record.id)) || keptIds.get(record.namespace)?.has(record.id))
+      await use(record);
     else unused.push(key);
   }
   for await (const key of thread.ownKeys("chunk/*"))

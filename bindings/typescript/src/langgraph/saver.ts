@@ -18,14 +18,14 @@ import {
   TASKS,
   WRITES_IDX_MAP,
 } from "@langchain/langgraph-checkpoint";
-import { type ClientOptions, Denied, Rejected } from "waggle-swarm";
+import { type ClientOptions, Denied, type Duration, Rejected, WaggleError } from "waggle-swarm";
 
 import { Found, inOrder, type Loaded, newestKeys, putCheckpoint } from "./checkpoints.js";
 import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js";
 import { DamagedCheckpoint } from "./chunks.js";
 import { Connection } from "./connection.js";
-import { type HeldThread, Holds, type ThreadHoldOptions } from "./holds.js";
-import { compareText, keyName } from "./keys.js";
+import { type HeldThread, Holds, type Run, type ThreadHoldOptions } from "./holds.js";
+import { compareText, keyName, textOf } from "./keys.js";
 import { keepAll, keepLatest, prune } from "./pruning.js";
 import type { CheckpointHead, Version } from "./records.js";
 import { ignoreConflict, KnownThreads, Thread } from "./thread.js";
@@ -34,6 +34,14 @@ export interface SaverOptions extends ClientOptions {
   /** The prefix of all keys; "langgraph/" by default. */
   prefix?: string;
   serde?: SerializerProtocol;
+  /** A thread that this saver wrote last expires after this time without writes. */
+  threadTtl?: Duration;
+}
+
+export interface ThreadInfo {
+  threadId: string;
+  /** The time of its last write. */
+  updatedAt: Date;
 }
 
 /** A thread's id, or the config of a run. */
@@ -60,9 +68,13 @@ export class WaggleSaver extends BaseCheckpointSaver {
   private readonly connection: Connection;
   private readonly holds: Holds;
   private readonly cache = new KnownThreads();
+  private readonly threadTtl: Duration | undefined;
 
-  constructor({ prefix, serde, ...options }: SaverOptions) {
+  constructor({ prefix, serde, threadTtl, ...options }: SaverOptions) {
     super(serde);
+    this.threadTtl = threadTtl ?? undefined;
+    if (this.threadTtl !== undefined && !(parseFloat(`${threadTtl}`) > 0))
+      throw new Rejected(`threadTtl must be a duration above 0; got ${JSON.stringify(threadTtl)}`);
     this.connection = new Connection(options, prefix);
     this.holds = new Holds(options);
   }
@@ -132,6 +144,25 @@ export class WaggleSaver extends BaseCheckpointSaver {
     }
   }
 
+  /** Lists threads in a fixed order. To continue a listing, pass its last id as `after`. */
+  async *listThreads({
+    after,
+    limit = Infinity,
+  }: { after?: string; limit?: number } = {}): AsyncGenerator<ThreadInfo> {
+    const { connection } = this;
+    const folder = `${connection.prefix}thread/`;
+    const start = after === undefined ? undefined : this.thread(after).key;
+    if (limit <= 0) return;
+    for await (const stored of connection.scan(`${folder}*`, { after: start, page: 256 })) {
+      const name = stored.key.slice(folder.length);
+      if (name.includes("/")) continue; // it belongs to another prefix
+      const id = textOf(name) ?? (await this.storedId(this.named(name)));
+      if (id === undefined) continue;
+      yield { threadId: id, updatedAt: new Date(stored.committed_at!) };
+      if (--limit <= 0) return;
+    }
+  }
+
   async put(
     config: RunnableConfig,
     checkpoint: Checkpoint,
@@ -155,7 +186,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
         serialized.set(channel, this.serde.dumpsTyped(values[channel]));
       return serialized.get(channel);
     };
-    await this.save(config, async (thread) => {
+    await this.save(config, async (thread, run) => {
       // The run goes on while this call waits, and may change the objects.
       const [dumped, dumpedMetadata] = await Promise.all([
         this.serde.dumpsTyped(rest),
@@ -170,6 +201,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
         changed: newVersions ?? versions,
         serialize,
       });
+      run.saved = head.id;
+      run.early.delete(head.id);
     });
     return configOf(head, head.id);
   }
@@ -182,7 +215,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
   ): Promise<void> {
     const id = getCheckpointId(config);
     if (!id) throw new Rejected("putWrites() needs a checkpoint_id in config.configurable");
-    await this.save(config, async (thread) => {
+    await this.save(config, async (thread, run) => {
       const serialized = await Promise.all(
         writes.map(async ([channel, value], at): Promise<Write> => {
           const index = Object.hasOwn(WRITES_IDX_MAP, channel) ? WRITES_IDX_MAP[channel]! : at;
@@ -191,6 +224,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
       );
       if (serialized.length > 0)
         await putWrites(thread, { namespace: namespaceOf(config), id, task }, serialized);
+      if (id > run.saved) run.early.add(id);
     });
   }
 
@@ -222,8 +256,9 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   /**
-   * Frees what interrupted writes, deletions and prunes have left. It disturbs no run, and skips a
-   * thread that is being written. If it cannot read a thread, it throws after the others.
+   * Frees expired threads, and what interrupted writes, deletions and prunes have left. It disturbs
+   * no run, and skips a thread that is being written. If it cannot read a thread, it throws after
+   * the others.
    */
   async sweep(): Promise<void> {
     const folder = `${this.connection.prefix}data/`;
@@ -246,11 +281,38 @@ export class WaggleSaver extends BaseCheckpointSaver {
   }
 
   private readonly named = (name: string, config?: RunnableConfig): Thread =>
-    new Thread(this.connection, this.cache, name, (key) => this.holds.runOf(key, config));
+    new Thread(
+      this.connection,
+      this.cache,
+      name,
+      (key) => this.holds.runOf(key, config),
+      this.threadTtl,
+    );
 
-  private save(config: RunnableConfig, write: (thread: Thread) => Promise<void>): Promise<void> {
+  /** Frees what a refused write has left, because that may be what fills the swarm. */
+  private async save(
+    config: RunnableConfig,
+    write: (thread: Thread, run: Run) => Promise<void>,
+  ): Promise<void> {
     const thread = this.thread(config);
-    return this.holds.runOf(thread.key, config).save(() => write(thread));
+    const run = this.holds.runOf(thread.key, config);
+    try {
+      await run.save(() => write(thread, run));
+    } catch (error) {
+      if (!(error instanceof WaggleError)) throw error;
+      const abandoned = run.early;
+      run.early = new Set();
+      if ((thread.hasLooseChunks || abandoned.size > 0) && error.code !== "unavailable")
+        await prune(this.named(thread.name), keepAll, abandoned).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  private async storedId({ folder }: Thread): Promise<string | undefined> {
+    const keys = this.connection.keys(`${folder}checkpoint/*`, { page: 2 });
+    for await (const found of inOrder(this.connection, keys, this.named))
+      if (found) return found.record.thread;
+    return undefined;
   }
 
   private async candidates(

@@ -2,7 +2,7 @@
 
 import { randomUUID } from "node:crypto";
 
-import { Conflict, Denied, type JsonObject, type KeyRecord } from "waggle-swarm";
+import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from "waggle-swarm";
 
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
@@ -22,6 +22,7 @@ const GROUP_KEYS = 250;
 const RECORD_BYTES_MAX = 32 * 1024; // a larger record is itself split into chunks
 const CACHED_THREADS_MAX = 1024;
 const CACHED_CHUNKS_MAX = 200_000;
+const THREADS_PER_SWEEP = 8; // so about one folder in eight is an expired thread's, at most
 const OWN_KEY = /^(generation$|chunk\/[0-9a-f]{32}$|(checkpoint|writes)\/[0-9a-f]{32}\/)/;
 
 /** What exists for as long as the thread's key and its generation key have these versions. */
@@ -44,6 +45,8 @@ export interface Draft {
 
 /** A bounded cache, so that a writer sends only the chunks that are new. */
 export class KnownThreads {
+  /** A marker key. */
+  lastSwept: string | undefined;
   private readonly threads = new Map<string, Known>(); // the least recently used first
 
   use(name: string): Known {
@@ -71,6 +74,8 @@ export class Thread {
   readonly key: string;
   readonly folder: string;
   readonly generationKey: string;
+  /** A write has committed chunks, but not its record. */
+  hasLooseChunks = false;
   /** It exists while the folder may have keys. */
   private readonly markerKey: string;
 
@@ -79,6 +84,7 @@ export class Thread {
     private readonly cache: KnownThreads,
     readonly name: string,
     private readonly runOf: (key: string) => Run,
+    private readonly ttl?: Duration,
   ) {
     this.key = `${connection.prefix}thread/${name}`;
     this.folder = `${connection.prefix}data/${name}/`;
@@ -140,8 +146,8 @@ export class Thread {
           if (!known.version) await this.survey(known);
           return await this.send(await prepare(known), known);
         } catch (error) {
+          known.version = 0; // also so that the next write frees expired threads
           ignoreConflict(error);
-          known.version = 0;
         }
       }
       throw new Conflict(`thread '${this.name}' changes all the time; write it under hold()`);
@@ -200,8 +206,29 @@ export class Thread {
     );
   }
 
+  /** Expiry deletes only a thread's key. This looks at the next few folders, in a circle. */
+  private async freeExpired(): Promise<void> {
+    const { connection, cache } = this;
+    const [data, markers] = [`${connection.prefix}data/`, [] as string[]];
+    for (const after of [cache.lastSwept ?? this.markerKey, undefined]) {
+      const page = THREADS_PER_SWEEP - markers.length;
+      if (page === 0) break;
+      for await (const key of connection.keys(`${data}*/not_cleared`, { after, page }))
+        if (markers.push(key) === THREADS_PER_SWEEP) break;
+    }
+    cache.lastSwept = markers.at(-1);
+    const names = new Set(markers.map((key) => key.slice(data.length).split("/")[0]!));
+    const threads = [...names].map((name) => new Thread(connection, cache, name, this.runOf));
+    const versions = await connection.versions(...threads.map(({ key }) => key));
+    for (const thread of threads.filter((_, at) => !versions[at]))
+      await thread.clear().catch((error) => {
+        if (!(error instanceof Denied)) throw error;
+      });
+  }
+
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
   private async survey(known: Known): Promise<void> {
+    if (this.ttl) await this.freeExpired();
     let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
     if (!version || !generation) {
       const entries = [this.touch(version)];
@@ -229,6 +256,7 @@ export class Thread {
       if (size >= GROUP_BYTES || entries.length >= GROUP_KEYS) {
         await this.advance(known, entries.splice(0));
         size = 0;
+        this.hasLooseChunks = true;
       }
       const chunkKey = this.chunkKey(hash);
       entries.push({ op: "put", key: chunkKey, base64: toBase64(chunk) });
@@ -248,7 +276,8 @@ export class Thread {
 
   /** Each commit changes the thread's key, so a claim on that key fences them all. */
   private touch(version: number): JsonObject {
-    return { op: "put", key: this.key, value: randomUUID(), if_version: version };
+    const expiry: JsonObject = this.ttl ? { ttl: this.ttl } : {};
+    return { op: "put", key: this.key, value: randomUUID(), if_version: version, ...expiry };
   }
 
   private async commit(entries: JsonObject[], dependsOn?: Record<string, number>): Promise<number> {
