@@ -127,7 +127,9 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
                     request.checkpoint->bytes.size(), step_.options().limits.value_bytes));
   if (request.checkpoint && ledger_.full())
     return claim_refusal(Code::kOverloaded, Reason::kStateFull, ledger_.state_full_text());
-  if (!step_.writable())
+  // A claim that could not end on a low disk would block the deletion of its keys.
+  const bool adds = request.verb == ClaimVerb::kTake || request.checkpoint.has_value();
+  if (!(adds ? step_.writable() : step_.may_delete()))
     return claim_refusal(Code::kUnavailable, Reason::kDiskFull, step_.read_only_reason());
   end_expired();
   const Claim* claim = table_.find(request.pattern);
@@ -541,7 +543,7 @@ void ClaimService::serve_claim_waiters() {
                                   : "other agents are ahead in the queue";
     notify_waiter(timed_out, std::move(result));
   }
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   while (std::optional<WaitingClaim> next = table_.next_in_line(step_.now())) {
     if (!step_.sessions().all().contains(next->session)) continue;
     Claim claim = next->wanted;
@@ -587,11 +589,11 @@ void ClaimService::restore() {
 }
 
 Instant ClaimService::next_wake() const {
-  return step_.writable() ? table_.next_wake() : Instant::never();
+  return step_.may_delete() ? table_.next_wake() : Instant::never();
 }
 
 void ClaimService::tick() {
-  if (!step_.writable() || table_.next_wake() > step_.now()) return;
+  if (!step_.may_delete() || table_.next_wake() > step_.now()) return;
   end_expired();
   serve_waiters();
 }
@@ -622,7 +624,7 @@ void ClaimService::on_session_opened(const Session& session) {
     }
   }
   // While the store is read-only they are left to expire.
-  if (superseded.empty() || !step_.writable()) return;
+  if (superseded.empty() || !step_.may_delete()) return;
   for (const Claim& claim : superseded)
     end(claim, ClaimEnd::kLost, "taken over by a later process");
   serve_waiters();
@@ -634,7 +636,7 @@ void ClaimService::on_session_ended(const Session& ended, const Session* success
   table_.line().stop_waiting(claimant);
   delegate_->waiters().stop_waiting(claimant);
   // A holder that cannot come back loses its claims at once.
-  const bool end_now = step_.writable() && (ended.left || ended.revoked || successor != nullptr);
+  const bool end_now = step_.may_delete() && (ended.left || ended.revoked || successor != nullptr);
   const char* why = "its holder was taken over by a later process";
   if (ended.revoked) why = "its holder's key was revoked";
   if (ended.left) why = ended.lost ? "its holder was lost" : "its holder left";
@@ -674,7 +676,7 @@ void ClaimService::on_withdrawn(const Session& session, RequestId request) {
   }
   // An agent returns a grant that crossed its withdrawal, or loses it by leaving. A claim that is
   // tied to no session would stay behind.
-  if (request && !changed && step_.writable()) {
+  if (request && !changed && step_.may_delete()) {
     const std::vector<const Claim*> held = table_.held_by(claimant);
     if (const auto granted = std::ranges::find(held, request, &Claim::asked);
         granted != held.end() && !(*granted)->of_session) {
@@ -694,13 +696,13 @@ void ClaimService::on_key_revoked(const Identity& who) {
     if (holder == nullptr || holder->process != claim->holder.process) claims.push_back(*claim);
   }
   for (const Claim& claim : claims) {
-    if (step_.writable()) {
+    if (step_.may_delete()) {
       end(claim, ClaimEnd::kLost, "its holder's key was revoked");
     } else {
       table_.ends_at(claim.pattern, step_.now(), true);
     }
   }
-  if (claims.empty() || !step_.writable()) return;
+  if (claims.empty() || !step_.may_delete()) return;
   serve_waiters();
 }
 

@@ -20,7 +20,7 @@ struct Shortage {
     Mutation mutation =
         CoreBench::put(seq + 1, key, "", agent, bench.core.swarm(swarm)->head().value());
     mutation.entries.front().op = std::move(op);
-    const Outcome outcome = bench.submit("a", agent, {mutation}).at(0).outcome;
+    const Outcome outcome = bench.submit("a", agent, {mutation}, seq).at(0).outcome;
     BOOST_TEST((outcome.code == Code::kCommitted) == (outcome.reason == Reason::kNone));
     if (outcome.final()) ++seq;
     return outcome.reason;
@@ -49,6 +49,21 @@ BOOST_AUTO_TEST_CASE(a_low_disk_takes_deletions_and_compaction_until_it_is_full)
   BOOST_TEST(bench.rows<CompactRow>().at(0)->history);
   bench.feed(SpaceChanged{false, "full", false});
   BOOST_TEST((write("b", DeleteOp{}) == Reason::kDiskFull));
+}
+
+BOOST_AUTO_TEST_CASE(a_claim_ends_on_a_low_disk_so_that_its_keys_can_be_deleted) {
+  BOOST_TEST((put("a") == Reason::kNone));
+  bench.receive("a", CoreBench::takes(agent, "a"));
+  bench.close();
+  bench.feed(SpaceChanged{false, "low", true});
+  ClaimRequest other = CoreBench::takes(agent, "b");
+  other.request = RequestId(2);
+  bench.receive("a", other);
+  bench.close();
+  BOOST_TEST((bench.to<ClaimResult>("a")->reason == Reason::kDiskFull));
+  BOOST_TEST((write("a", DeleteOp{}) == Reason::kClaimed));
+  for (int second = 0; second < 11; ++second) bench.wait(1'000);
+  BOOST_TEST((write("a", DeleteOp{}) == Reason::kNone));
 }
 
 BOOST_AUTO_TEST_CASE(the_state_grows_by_no_more_than_the_room_between_two_measurements) {
