@@ -28,7 +28,7 @@ namespace {
 
 constexpr std::size_t kIdleCheckpointBytes = std::size_t{4} << 20;
 // How long one call of maintain() goes on while the checkpoints are behind.
-constexpr std::chrono::milliseconds kCatchUpTime{100};
+constexpr std::chrono::milliseconds kCatchUpTime{200};
 constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 20;
 
 std::size_t logged_bytes(const Batch& batch) {
@@ -62,6 +62,9 @@ class Store final : public RocksdbStore {
     return history_->read(read, result);
   }
   [[nodiscard]] Status maintain(std::int64_t wall_millis) override;
+  void set_disk_low(bool low) override {
+    if (log_) log_->set_disk_low(low);
+  }
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }

@@ -68,6 +68,8 @@ class RocksdbStore : public CommitStore {
   // Does a bounded share of the checkpoints and compactions that are due. Commits do the same for
   // checkpoints, so this matters for an idle store. After an error every commit is refused.
   [[nodiscard]] virtual Status maintain(std::int64_t wall_millis) = 0;
+  // Postpones the work that takes space. Any thread may call it.
+  virtual void set_disk_low(bool low) = 0;
   // Rewrites all files, which drops what was overwritten. Takes as long as the store is large.
   [[nodiscard]] virtual Status compact() = 0;
   // A copy of the store as it is, in a directory that does not exist yet. On the same file system

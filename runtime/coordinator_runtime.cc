@@ -61,7 +61,7 @@ constexpr Millis kBetweenStartsMax{60'000};
 
 // Deletions are logged and flushed like other writes, so they stop too, at a part of the reserve.
 std::uint64_t deletion_reserve(std::uint64_t reserve) {
-  return std::min(reserve / 4, std::uint64_t{64} << 20);
+  return std::min(reserve / 4, std::uint64_t{40} << 20);
 }
 
 // Discarding a history first copies its live values, which are at most as large as the log.
@@ -420,6 +420,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
   const Result<std::uint64_t> space = free_bytes(options.data);
   if (!space) return;
   const bool enough = *space >= options.disk_reserve_bytes;
+  service.on_disk->set_disk_low(!enough);
   const std::uint64_t for_deletions = deletion_reserve(options.disk_reserve_bytes);
   const bool deletes = *space >= for_deletions;
   if (enough == writable && deletes == may_delete) return;

@@ -34,9 +34,9 @@ void Retention::compact(const Session& session, const CompactRequest& request,
   } else if (request.history && ledger_.state().bytes() > step_.history_room()) {
     result.code = Code::kUnavailable;
     result.text = fmt::format(
-        "discarding the history first copies the current values in it, and the disk has room for "
-        "only {} bytes of them; delete more keys or free some space",
-        step_.history_room());
+        "discarding the history first copies the current values in it; the swarm has {} MiB, and "
+        "the disk has room for {} MiB, so delete more keys or free some space",
+        (ledger_.state().bytes() >> 20) + 1, step_.history_room() >> 20);
   } else {
     Revision floor = request.floor;
     if (!floor) {

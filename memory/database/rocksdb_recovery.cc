@@ -20,7 +20,7 @@ namespace {
 // A scan in key order replays the log in parts. Each takes about this many samples' worth of
 // memory.
 constexpr std::size_t kReplayBytesPerSample = std::size_t{256} << 10;
-constexpr std::size_t kSamplesPerPart = 128;
+constexpr std::size_t kSamplesPerPart = 64;
 constexpr std::size_t kMaxParts = 8;  // each reads the whole log
 
 using VisitEntry = std::function<void(const SwarmId&, LogEntry&)>;

@@ -9,7 +9,8 @@
 //   4. Delete the entries.
 //
 // It can be abandoned after any step: replay is idempotent, and the next checkpoint covers at least
-// the expired entries.
+// the expired entries. Where those are many, as after the history was discarded, steps 1 and 3 are
+// repeated for each of several parts of the keys.
 
 #include <cstddef>
 #include <cstdint>
@@ -34,7 +35,9 @@ class Checkpoint {
         bounds_(bounds),
         bytes_(bytes),
         cutoff_millis_(cutoff_millis),
-        through_(bounds.start) {}
+        through_(bounds.start),
+        parts_(
+            std::min(kMaxParts, (bounds.expired.offset - bounds.start.offset) / kPartBytes + 1)) {}
 
   // Reads or writes about `budget` bytes. The batch must be committed before the next step.
   // Returns true when the checkpoint is complete.
@@ -44,6 +47,9 @@ class Checkpoint {
   [[nodiscard]] std::uint64_t obsolete_bytes() const { return obsolete_bytes_; }
 
  private:
+  static constexpr std::uint64_t kPartBytes = std::uint64_t{16} << 20;
+  static constexpr std::uint64_t kMaxParts = 8;
+
   [[nodiscard]] bool covers(const LogEntry& entry) const;
   [[nodiscard]] Status read_entries(std::size_t budget);
   [[nodiscard]] Status write_records(std::size_t budget, rocksdb::WriteBatch& batch);
@@ -53,6 +59,8 @@ class Checkpoint {
   const std::uint64_t bytes_;
   const std::int64_t cutoff_millis_;
   LogPosition through_;
+  const std::uint64_t parts_;
+  std::uint64_t part_ = 0;
   bool reading_ = true;
   LogReplay replay_;
   std::vector<KeyReplay*> sorted_;  // RocksDB inserts ascending keys much faster

@@ -183,19 +183,22 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     log.entry_removed_bytes += forget->removed_bytes;
     log.push(describe(*forget), forget->tombstone.get(), nullptr, batch);
   } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
-    log_of(swarm->swarm).discard_history(batch);
+    discard_history(swarm->swarm, batch);
   } else if (const auto* compact = std::get_if<CompactRow>(&row)) {
-    if (compact->history) log_of(compact->swarm).discard_history(batch);
+    if (compact->history) discard_history(compact->swarm, batch);
     request_rewrite(purges_, batch);
   }
 }
 
-void LogWriter::OpenLog::discard_history(rocksdb::WriteBatch& batch) {
-  finish_entry(batch);
-  verifier = DeltaVerifier();
-  bounds.expired = end;
-  discarded_at = end.offset;
-  rows.put_bounds(bounds, batch);
+void LogWriter::discard_history(const SwarmId& swarm, rocksdb::WriteBatch& batch) {
+  // It must start again with the new bounds.
+  if (checkpoint_ && checkpoint_->swarm() == swarm) checkpoint_.reset();
+  OpenLog& log = log_of(swarm);
+  log.finish_entry(batch);
+  log.verifier = DeltaVerifier();
+  log.bounds.expired = log.end;
+  log.discarded_at = log.end.offset;
+  log.rows.put_bounds(log.bounds, batch);
 }
 
 void LogWriter::add_record(const RecordRow& row, rocksdb::WriteBatch& batch) {
@@ -319,7 +322,7 @@ Status LogWriter::advance_checkpoint(std::int64_t wall_millis, std::size_t budge
 
 void LogWriter::start_checkpoint(std::int64_t wall_millis) {
   const std::int64_t cutoff = wall_millis - limits_.age_millis;
-  if (const std::uint64_t total = bytes(); total > limits_.bytes) {
+  if (const std::uint64_t total = bytes(); total > limits_.bytes && !disk_is_low_) {
     OpenLog& log = std::ranges::max_element(logs_, {}, [](const auto& item) {
                      return item.second.bytes();
                    })->second;
@@ -331,8 +334,8 @@ void LogWriter::start_checkpoint(std::int64_t wall_millis) {
   OpenLog* due = nullptr;
   for (auto& [swarm, log] : logs_) {
     const bool unfinished = log.bounds.start.offset < log.bounds.expired.offset;
-    const bool age_due =
-        std::abs(wall_millis - log.age_checked_millis) >= limits_.age_millis / kAgeChecksPerPeriod;
+    const bool age_due = !disk_is_low_ && std::abs(wall_millis - log.age_checked_millis) >=
+                                              limits_.age_millis / kAgeChecksPerPeriod;
     if (log.bytes() == 0 || !(unfinished || age_due)) continue;
     if (due == nullptr || log.age_checked_millis < due->age_checked_millis) due = &log;
   }

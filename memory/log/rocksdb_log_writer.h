@@ -4,6 +4,7 @@
 // the log within its limits. It only fills write batches; each must be committed before the next
 // call, and after an error the store must stop.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -33,10 +34,16 @@ class LogWriter {
   [[nodiscard]] Status maintain(std::int64_t wall_millis, std::size_t budget,
                                 rocksdb::WriteBatch& batch);
 
+  // A checkpoint takes space before it frees any, so on a low disk only discarded history gets one.
+  // Any thread may call it.
+  void set_disk_low(bool low) { disk_is_low_ = low; }
+
   [[nodiscard]] std::uint64_t bytes() const;
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
   // True while the logs are far over their limit, or is_discarding().
-  [[nodiscard]] bool is_behind() const { return is_far_over_limit() || is_discarding(); }
+  [[nodiscard]] bool is_behind() const {
+    return (is_far_over_limit() && !disk_is_low_) || is_discarding();
+  }
   // True until checkpoints have dropped the history that was discarded or is of a deleted swarm.
   [[nodiscard]] bool is_discarding() const;
   // The number of CompactRows, and of RecordRows that purged a key.
@@ -63,11 +70,11 @@ class LogWriter {
     void push(const LogRow& row, const std::function<bool(std::string_view key)>& dropped,
               rocksdb::WriteBatch& batch);
     void finish_entry(rocksdb::WriteBatch& batch);
-    void discard_history(rocksdb::WriteBatch& batch);
   };
 
   [[nodiscard]] OpenLog& log_of(const SwarmId& swarm);
   void add(const Row& row, rocksdb::WriteBatch& batch);
+  void discard_history(const SwarmId& swarm, rocksdb::WriteBatch& batch);
   void add_record(const RecordRow& row, rocksdb::WriteBatch& batch);
   [[nodiscard]] Status advance_checkpoint(std::int64_t wall_millis, std::size_t budget,
                                           rocksdb::WriteBatch& batch);
@@ -84,6 +91,7 @@ class LogWriter {
   ReceiptSweeper receipts_;
   std::size_t unswept_rows_ = 0;  // owed to the sweep by the commits since its last step
   bool opened_ = false;
+  std::atomic<bool> disk_is_low_ = false;
   std::map<SwarmId, OpenLog> logs_;
   std::optional<Checkpoint> checkpoint_;
   std::size_t unpaid_bytes_ = 0;  // appended since the last share of checkpoint work
