@@ -43,6 +43,10 @@ struct LogFiles : Scratch {
     for (const std::string& file : files(ending)) total += read_file(file).size();
     return total;
   }
+  [[nodiscard]] std::uint64_t log_bytes() const {
+    const std::vector<NamedCount> counters = opened->statistics();
+    return std::ranges::find(counters, "store_log_bytes", &NamedCount::name)->count;
+  }
   [[nodiscard]] bool holds(const std::string& text) const {
     return std::ranges::any_of(files(".blob"),
                                [&](const auto& file) { return read_file(file).contains(text); });
@@ -122,6 +126,49 @@ BOOST_AUTO_TEST_CASE(a_quiet_store_shrinks_once_the_history_of_a_deletion_has_ex
   BOOST_TEST(comes_true([&] { return opened->maintain(much_later) && size() < 500'000; }));
 }
 
+BOOST_AUTO_TEST_CASE(a_large_history_is_discarded_in_parts_that_a_restart_may_interrupt) {
+  opened.reset();
+  options.history = {};
+  options.write_buffer_bytes = RocksdbOptions().write_buffer_bytes;
+  opened = open_store(options);
+  for (std::uint64_t i = 0; i < 400; ++i)
+    put("busy", std::to_string(i % 300), std::string(100'000, static_cast<char>('a' + i % 26)));
+  const std::vector<std::string> before = lines_of(opened->load_coordinator().value());
+  BOOST_REQUIRE(opened->commit(synced({CompactRow{SwarmId("busy"), true}})) == CommitResult::kDone);
+  // Each commit does a small step.
+  for (int step = 0; step < 600; ++step) put("quiet", "key", "text");
+  BOOST_TEST(log_bytes() > 40'000'000U);
+  opened.reset();
+  opened = open_store(options);
+  opened->set_disk_low(true);
+  BOOST_REQUIRE(opened->load_coordinator().has_value());
+  BOOST_TEST(comes_true([&] { return log_bytes() < 1'000'000; }));
+  const std::vector<std::string> after = lines_of(opened->load_coordinator().value());
+  for (const std::string& line : before) BOOST_TEST(std::ranges::count(after, line) == 1, line);
+}
+
+BOOST_AUTO_TEST_CASE(a_low_disk_postpones_the_checkpoints_of_a_log_over_its_limit) {
+  opened->set_disk_low(true);
+  fill(300);
+  BOOST_REQUIRE(opened->maintain(0).has_value());
+  BOOST_TEST(log_bytes() > 3'000'000U);
+  opened->set_disk_low(false);
+  BOOST_TEST(comes_true([&] { return log_bytes() <= options.history.bytes; }));
+}
+
+BOOST_AUTO_TEST_CASE(a_purge_removes_a_write_ahead_log_that_a_rollback_could_not_read) {
+  opened.reset();
+  opened = open_store(options);
+  put("busy", "secret", "text");
+  opened.reset();
+  const std::string damaged = largest(".log");
+  flip_bit(damaged, 1);
+  options.accept_rollback = true;
+  opened = open_store(options);
+  put("busy", "secret", "", true);
+  BOOST_TEST(comes_true([&] { return !fs::exists(damaged); }));
+}
+
 BOOST_AUTO_TEST_CASE(a_log_that_is_replayed_in_parts_gives_a_snapshot_of_every_key) {
   opened.reset();
   options.history = {};
@@ -129,8 +176,8 @@ BOOST_AUTO_TEST_CASE(a_log_that_is_replayed_in_parts_gives_a_snapshot_of_every_k
   opened = open_store(options);
   Hash128 digest;
   std::vector<Row> rows{StoreRow{Epoch(7), {}}};
-  // Each key counts as about 300 bytes, and a part takes 32 MiB.
-  constexpr std::uint64_t kKeys = 150'000;
+  // Each key counts as about 300 bytes, and a part takes 16 MiB.
+  constexpr std::uint64_t kKeys = 80'000;
   for (std::uint64_t i = 0; i < kKeys; ++i) {
     const RecordRow row = record_row("busy", std::to_string(i * 7919 % kKeys),
                                      text_record(std::string(100, 'x'), i + 1));
