@@ -169,6 +169,8 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
   std::unique_lock lock(mutex_);
   owner_ = nullptr;
   state_.role = ShardRole::kCatchingUp;
+  // With a hung disk, this thread gets no further than destroying the owner.
+  for (const auto& [task, cause] : owner->lease().failures().current()) state_.problem = cause;
   std::string successor = std::exchange(successor_, {});
   lock.unlock();
   // After a move this node loads the shard again.

@@ -11,7 +11,9 @@ namespace {
 
 HealthCheck unreachable_check(const Error& error) {
   return {"reachable", "availability", CheckStatus::kCritical, error.text,
-          "Check the address, the keys and the coordinator's log."};
+          error.code == Code::kOverloaded
+              ? "Raise the limit that is named, or stop some agents."
+              : "Check the address, the keys and the coordinator's log."};
 }
 
 std::vector<HealthCheck> checks_of(const Result<QueryResult>& status) {

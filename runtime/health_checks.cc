@@ -80,7 +80,8 @@ constexpr HealthRule kHealthRules[] = {
      "Give slow agents more CPU or bandwidth, or subscribe them to fewer keys."},
     {"overload", "performance", "recent_overloads", nullptr, exceeds<0>,
      "requests refused as overloaded in the last minute: {}",
-     "Find the sender with `waggle agent ls`; slow it down or raise the [limits] settings."},
+     "Find the sender with `waggle agent ls`; slow it down or raise the [limits] settings. "
+     "If `state_size` or `memory` warns too, start there."},
     {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
      "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,

@@ -155,7 +155,7 @@ class AgentBase(Operations[R]):
 
     def _no_answer(self) -> Timeout:
         return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "
-                       "applies once the coordinator answers")
+                       "applies once the coordinator answers and has room (see `waggle health`)")
 
     @contextlib.contextmanager
     def _block(self, grant: Reply) -> Iterator[None]:
