@@ -19,6 +19,7 @@ namespace {
 
 // After a restart, a worker has this long to report even if its deadline has passed.
 constexpr std::int64_t kDeadlineGraceMillis = 5'000;
+constexpr Millis kEvictionAlarmInterval{3'600'000};
 // Ended tasks may take this fraction of limits.state_bytes_max, so that new work has room.
 constexpr std::uint64_t kEndedTaskQuotaDivisor = 4;
 constexpr std::size_t kEvictionsAtOnce = 4'096;
@@ -95,12 +96,26 @@ std::uint64_t TaskService::ended_bytes_max() const {
                   step_.options().state_bytes_max / kEndedTaskQuotaDivisor);
 }
 
+void TaskService::warn_of_early_eviction() {
+  if (step_.now() < next_eviction_alarm_) return;
+  next_eviction_alarm_ = step_.now() + kEvictionAlarmInterval;
+  step_.deliver(
+      Alarm{fmt::format("swarm '{}' deletes ended tasks and their results before "
+                        "limits.ended_task_time, because they "
+                        "exceed {} bytes; raise limits.ended_task_bytes, which may be a quarter of "
+                        "limits.state_bytes_max",
+                        ledger_.id().value(), ended_bytes_max())});
+}
+
 void TaskService::evict_ended() {
   // The pins of waits are not stored, so after a start their senders need time to ask again.
   if (!step_.may_delete() || step_.restarted_within(ledger_.id(), kWaitLease)) return;
   std::uint64_t bytes_max = ended_bytes_max();
   // Making some room spares the next reports a second commit.
-  if (ended_.bytes() > bytes_max) bytes_max -= bytes_max / 64;
+  if (ended_.bytes() > bytes_max) {
+    warn_of_early_eviction();
+    bytes_max -= bytes_max / 64;
+  }
   const std::vector<std::string> due = ended_.take_due(
       step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
   ledger_.commit_in_chunks(due, [this](const std::string& id) {

@@ -115,6 +115,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] std::uint64_t ended_bytes_max() const;
   // Deletes the oldest ended tasks beyond the retention limits. Commits.
   void evict_ended();
+  void warn_of_early_eviction();
   // When the task may start, if its backoff has at most `backoff_max` left.
   [[nodiscard]] Instant start_time(const Task& task, std::int64_t backoff_max) const;
   // Moves the start times in queue_ if the wall clock was set, or the machine has slept.
@@ -127,8 +128,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   Ledger& ledger_;
   const WriteRules& rules_;
   ClaimService& claims_;
-  TaskMap active_;              // open and dead tasks, without their bodies
-  TaskQueue queue_;             // the same tasks; dead ones are marked as held
+  TaskMap active_;   // open and dead tasks, without their bodies
+  TaskQueue queue_;  // the same tasks; dead ones are marked as held
+  Instant next_eviction_alarm_{0};
   EndedTasks ended_;            // active tasks and waits pin those whose results they may need
   std::set<std::string> done_;  // all retained tasks that are done
   // The task that each request was given, so that a retry gets the same one.

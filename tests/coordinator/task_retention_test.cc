@@ -48,6 +48,22 @@ BOOST_AUTO_TEST_CASE(ended_tasks_fill_neither_the_state_nor_a_key_quota) {
   BOOST_TEST(bench.put("a", "k") == "committed");
 }
 
+BOOST_AUTO_TEST_CASE(results_that_are_deleted_early_raise_one_alarm) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.ended_task_bytes = 25'000;
+  TaskBench bench(options);
+  std::size_t alarms = 0;
+  for (int i = 0; i < 6; ++i) {
+    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(10'000, 'x')));
+    bench.complete(std::to_string(i));
+    for (const Delivery& delivery : bench.last.deliver)
+      if (const auto* alarm = get_if<Alarm>(&delivery))
+        alarms += alarm->text.contains("limits.ended_task_bytes") ? 1 : 0;
+    BOOST_TEST(alarms == (bench.exists("~task/0") ? 0U : 1U));
+  }
+  BOOST_TEST(!bench.exists("~task/0"));
+}
+
 BOOST_AUTO_TEST_CASE(a_result_outlives_its_time_until_its_dependent_ends) {
   TaskBench before;
   before.add("part");
