@@ -10,6 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
+import { BaseCheckpointSaver } from "@langchain/langgraph-checkpoint";
 import { Conflict, Denied, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
 
@@ -306,6 +307,42 @@ scenario("pruning keeps the state of a delta channel", async ({ open }) => {
     assert.deepEqual((await graph.getState(CONFIG)).values.messages, said);
   }
   assert((await listed(saver, CONFIG)).length < 15);
+});
+
+scenario("the history of delta channels is that of LangGraph's own walk", async ({ open }) => {
+  const saver = open();
+  async function add(id, checkpoint_id, channel_values = {}) {
+    const config = await saver.put(
+      { configurable: { ...CONFIG.configurable, checkpoint_id } },
+      { v: 4, id, channel_values, channel_versions: { c: id } },
+      { counters_since_delta_snapshot: { c: 1 } },
+      { c: id },
+    );
+    await saver.putWrites(
+      config,
+      [
+        ["c", id],
+        ["other", id],
+      ],
+      "second",
+      "b",
+    );
+    await saver.putWrites(config, [["c", noise(id, 2000)]], "first", "a");
+    return config;
+  }
+  const configs = [];
+  for (let n = 10; n < 24; n++)
+    configs.push(await add(`${n}`, n > 10 ? `${n - 1}` : undefined, n === 17 ? { c: "seed" } : {}));
+  const fork = await add("20 fork", "15");
+  for (const config of [configs[0], configs[6], configs[9], fork, CONFIG])
+    for (const channels of [["c"], ["c", "other"]])
+      assert.deepEqual(
+        await saver.getDeltaChannelHistory({ config, channels }),
+        await BaseCheckpointSaver.prototype.getDeltaChannelHistory.call(saver, {
+          config,
+          channels,
+        }),
+      );
 });
 
 scenario(

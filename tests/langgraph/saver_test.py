@@ -166,6 +166,32 @@ class GraphTest(SaverCase):
         self.assertEqual([graph.get_state(fork).values["messages"] for fork in forks],
                          [["root", "a"], ["root", "b"]])
 
+    def test_the_history_of_delta_channels_follows_forks_and_stops_at_values(self):
+        def add(id, parent, value=None):
+            config = put(self.saver, id, value, parent, {"counters_since_delta_snapshot": {"c": 1}})
+            self.saver.put_writes(config, [("c", id), ("other", id)], "second", "b")
+            self.saver.put_writes(config, [("c", noise(id, 2000))], "first", "a")
+            return config
+
+        def check(config, ancestors, **seed):
+            writes = [write for id in ancestors
+                      for write in (("first", "c", noise(id, 2000)), ("second", "c", id))]
+            self.assertEqual(self.saver.get_delta_channel_history(config=config, channels=["c"]),
+                             {"c": {"writes": writes, **seed}})
+
+        ids = [f"{n:02}" for n in range(70)]
+        configs = [add(id, parent, "seed" if id == "40" else None)
+                   for id, parent in zip(ids, [None, *ids])]
+        fork = add("50 fork", "20")
+        check(configs[39], ids[:39])
+        check(configs[43], ids[40:43], seed="seed")
+        check(fork, ids[:21])
+        check(CONFIG, ids[40:69], seed="seed")
+        both = self.saver.get_delta_channel_history(config=CONFIG, channels=["c", "other"])
+        self.assertEqual([write[2] for write in both["other"]["writes"]], ids[:69])
+        with stalling_after(self.saver, 9, lambda: self.fail("too many requests")):
+            check(configs[39], ids[:39])
+
     def test_a_sealed_thread_needs_its_group_key_and_is_deleted_whole(self):
         self.out("keys", "group", "team.group", "--for", "langgraph/*", coordinator=False)
         saver = self.opened(group_keys=[self.directory / "team.group"])

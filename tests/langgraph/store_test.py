@@ -64,6 +64,21 @@ class StoreTest(Case):
         self.assertEqual(self.store.batch(ops), [None, None, None])
         self.assertEqual(self.store.get(NOTES, "tea").value, {"n": 2})
 
+    def test_large_batches_succeed_beside_each_other(self):
+        def batch(value):
+            self.store.batch([PutOp(NOTES, str(n), value) for n in range(600)])
+
+        self.store.put(NOTES, "0", {})
+        created = self.store.get(NOTES, "0").created_at
+        with ThreadPoolExecutor(2) as pool:
+            [*pool.map(batch, [{"text": "é" * 1000}] * 2)]
+        self.store.batch([PutOp(NOTES, str(n), {"text": "x" * 300_000 * n}, ttl=10)
+                          for n in range(4)])
+        self.assertEqual(len(self.store.search(NOTES, limit=1000, refresh_ttl=False)), 600)
+        self.assertEqual(self.store.get(NOTES, "0").created_at, created)
+        batch(None)
+        self.assertEqual(self.store.search(NOTES), [])
+
     def test_concurrent_puts_of_one_item_all_succeed(self):
         with ThreadPoolExecutor(4) as pool:
             [*pool.map(lambda n: self.store.put(NOTES, "tea", {"n": n}), range(40))]

@@ -5,7 +5,8 @@ list of chunk hashes instead, whose chunks make up the data of the next smaller 
 """
 
 import hashlib
-from base64 import b64decode, b64encode
+from base64 import b64encode
+from binascii import a2b_base64
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypeAlias, TypedDict
 
@@ -48,7 +49,7 @@ def split(value: Typed, chunks: dict[bytes, memoryview]) -> Reference:
 
 def join(references: list[Reference], fetch: Fetch) -> list[Typed]:
     """Fetches the chunks of all values together, one level at a time."""
-    values = [b64decode(one["data"]) for one in references]
+    values = [a2b_base64(one["data"]) for one in references]
     for depth in range(max((one["depth"] for one in references), default=0), 0, -1):
         lists = {at: _hashes(values[at]) for at, one in enumerate(references)
                  if one["depth"] >= depth}
@@ -61,7 +62,7 @@ def join(references: list[Reference], fetch: Fetch) -> list[Typed]:
 def used_chunks(reference: Reference, fetch: Fetch) -> set[bytes]:
     """Reads only the lists of hashes, and not the value."""
     used: set[bytes] = set()
-    data = b64decode(reference["data"])
+    data = a2b_base64(reference["data"])
     for depth in range(reference["depth"], 0, -1):
         hashes = _hashes(data)
         used.update(hashes)

@@ -14,6 +14,8 @@ from ..operations import Operations
 from ..values import Duration, Reply, checked, make_call, to_json, value_of
 
 ATTEMPTS = 100  # of a commit that conflicts with others
+GROUP_BYTES = 384 * 1024  # a group holds 512 KiB, with its keys
+GROUP_KEYS = 250
 _IDLE_CLIENTS_MAX = 8
 _KEYS_PER_READ = 256
 _PREFIX_BYTES_MAX = 128

@@ -19,7 +19,9 @@ def _utf8(text: str) -> bytes:
 
 
 def digest(*parts: str) -> str:
-    framed = b"".join(b"%d:%s" % (len(data), data) for data in map(_utf8, parts))
+    framed = b""
+    for data in map(_utf8, parts):
+        framed += b"%d:%s" % (len(data), data)
     return hashlib.sha256(framed).hexdigest()[:32]
 
 

@@ -15,13 +15,12 @@ from ..errors import Conflict, Denied, NotFound, WaggleError
 from ..values import Reply
 from . import _keys
 from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used_chunks
-from ._connection import ATTEMPTS, Connection, despite_conflicts, stored_value
+from ._connection import (ATTEMPTS, GROUP_BYTES, GROUP_KEYS, Connection, despite_conflicts,
+                          stored_value)
 from ._holds import Run
 
 _FORMAT = 1
 _CHECKSUM_LENGTH = 35  # with the format and the colons
-_GROUP_BYTES = 384 * 1024  # a group holds 512 KiB, with its keys
-_GROUP_KEYS = 250
 _RECORD_BYTES_MAX = 32 * 1024  # a larger record is itself split into chunks
 _CACHED_THREADS_MAX = 1024
 _CACHED_CHUNKS_MAX = 200_000
@@ -165,15 +164,15 @@ class Thread:
     def delete_keys(self, units: Iterable[list[str]], depends_on: dict[str, int]) -> None:
         """In order, and each unit in one commit if it fits. A full swarm still takes these."""
         def flush() -> None:
-            for start in range(0, len(keys), _GROUP_KEYS):
-                entries = [{"op": "delete", "key": key} for key in keys[start:][:_GROUP_KEYS]]
+            for start in range(0, len(keys), GROUP_KEYS):
+                entries = [{"op": "delete", "key": key} for key in keys[start:][:GROUP_KEYS]]
                 with contextlib.suppress(NotFound):  # they were all absent
                     self._commit(entries, depends_on)
             keys.clear()
 
         keys: list[str] = []
         for unit in units:
-            if len(keys) + len(unit) > _GROUP_KEYS:
+            if len(keys) + len(unit) > GROUP_KEYS:
                 flush()
             keys += unit
         flush()
@@ -221,7 +220,7 @@ class Thread:
         for hashed, chunk in chunks.items():
             if hashed in known.chunks:
                 continue
-            if size >= _GROUP_BYTES or len(entries) >= _GROUP_KEYS:
+            if size >= GROUP_BYTES or len(entries) >= GROUP_KEYS:
                 self._advance(known, entries)
                 entries, size, self.has_loose_chunks = [], 0, True
             entries.append({"op": "put", "key": self.chunk_key(hashed), "value": bytes(chunk)})

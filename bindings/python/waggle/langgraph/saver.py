@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import os
-from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from itertools import groupby, islice
@@ -87,24 +87,23 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         return self._holds.ahold(self._thread(thread).key, _run_config(thread), ttl, wait)
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        thread, namespace, id = self._thread(config), _namespace(config), get_checkpoint_id(config)
-        self._holds.bind_run(thread.key, config)
-        while True:  # until no deletion or replacement comes between the reads
-            if id:
-                found = _checkpoints.find(thread, thread.checkpoint_key(namespace, str(id)))
-                if found is None:
-                    return None
-            else:
-                # Unlike a listing, this read fails without the permission.
-                if not thread.exists():
-                    return None
-                keys = _checkpoints.newest_keys(thread, namespace, None, page=2)
-                newest = [*islice(_checkpoints.in_order(self._connection, keys, self._named), 1)]
-                if not newest:
-                    return None
-                found = newest[0]
-            if found and (loaded := found.load()):
-                return self._tuple(found, loaded)
+        def read(found: Found) -> CheckpointTuple | None:
+            return self._tuple(found, loaded) if (loaded := found.load()) else None
+
+        self._holds.bind_run(self._thread(config).key, config)
+        return self._read(config, read)
+
+    def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
+                                  ) -> Mapping[str, Any]:
+        """Like LangGraph's own walk along the ancestors, but with a few requests for all."""
+        result: dict[str, Any] = {name: {"writes": []} for name in channels}
+        if channels and (history := self._read(config, lambda found: found.history(channels))):
+            load = self.serde.loads_typed
+            for name, seed in history.seeds.items():
+                result[name]["seed"] = load(seed)
+            for one in history.writes:
+                result[one.channel]["writes"].append((one.task, one.channel, load(one.value)))
+        return result
 
     def list(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None,
              before: RunnableConfig | None = None, limit: int | None = None
@@ -221,6 +220,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         return await asyncio.to_thread(self.get_tuple, config)
 
+    async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
+                                         ) -> Mapping[str, Any]:
+        return await asyncio.to_thread(self.get_delta_channel_history, config=config,
+                                       channels=channels)
+
     async def alist(self, config: RunnableConfig | None, *, filter: dict[str, Any] | None = None,
                     before: RunnableConfig | None = None, limit: int | None = None
                     ) -> AsyncIterator[CheckpointTuple]:
@@ -265,6 +269,24 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             self._cache = KnownThreads()
         return Thread(self._connection, self._cache, name,
                       lambda key: self._holds.run_of(key, config), self._thread_ttl)
+
+    def _read(self, config: RunnableConfig, read: Callable[[Found], T | None]) -> T | None:
+        """Reads from the config's checkpoint, or from the latest if it names none."""
+        thread, namespace, id = self._thread(config), _namespace(config), get_checkpoint_id(config)
+        while True:  # until no deletion or replacement comes between the reads
+            if id:
+                found = _checkpoints.find(thread, thread.checkpoint_key(namespace, str(id)))
+                if found is None:
+                    return None
+            else:
+                keys = _checkpoints.newest_keys(thread, namespace, None, page=2)
+                newest = [*islice(_checkpoints.in_order(self._connection, keys, self._named), 1)]
+                found = newest[0] if newest else None
+                # Unlike a listing, exists() fails without the permission.
+                if not found and not (thread.exists() and newest):
+                    return None
+            if found and (result := read(found)):
+                return result
 
     def _run(self, config: RunnableConfig) -> Run:
         return self._holds.run_of(self._thread(config).key, config)

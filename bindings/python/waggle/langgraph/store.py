@@ -17,8 +17,8 @@ from langgraph.store.base import (BaseStore, GetOp, IndexConfig, Item, ListNames
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, Unavailable, WaggleError
 from ..values import Reply, to_json
 from . import _keys
-from ._connection import (Connection, ConnectionOptions, Coordinator, despite_conflicts,
-                          stored_value, version_of)
+from ._connection import (GROUP_BYTES, GROUP_KEYS, Connection, ConnectionOptions, Coordinator,
+                          despite_conflicts, stored_value, version_of)
 from ._matching import cosine_similarity, matches_filter, matches_path
 
 _LABELS_IN_KEY = 6  # deeper ones are only part of the namespace's digest
@@ -26,6 +26,24 @@ _ITEMS = f"*={32 * '?'}/*"  # matches the keys of items below a folder
 _REFRESH_PAUSE_SECONDS = 30
 
 _Vectors = dict[str, list[float]]  # by text
+
+
+class _Put:
+    """An item to write, encoded except for its timestamps."""
+
+    def __init__(self, key: str, op: PutOp, vectors: list[list[float]]) -> None:
+        self.key, self._minutes = key, op.ttl
+        self._text = _to_text({"namespace": op.namespace, "key": str(op.key), "value": op.value,
+                               "ttl": op.ttl, "vectors": [[*map(float, one)] for one in vectors]})
+        self.size = len(key) + len(self._text.encode())
+
+    def arguments(self, stored: Reply, now: str) -> dict[str, Any]:
+        created = now
+        if stored["exists"]:
+            with contextlib.suppress(WaggleError):  # this put repairs it
+                created = _parse(stored)["created_at"]
+        text = f'{self._text[:-1]},"created_at":{json.dumps(created)},"updated_at":"{now}"}}'
+        return _put_arguments(stored, text, self._minutes)
 
 
 class WaggleStore(BaseStore):
@@ -102,8 +120,24 @@ class WaggleStore(BaseStore):
                 results.append(None)
             else:
                 raise Rejected(f"unknown operation {type(op).__name__}")
-        for key, put in puts.items():
-            self._put(key, put, [documents[text] for text in self._indexed_texts(put)])
+        # Deletions have groups of their own, which a full swarm still takes.
+        deletions = [{"op": "delete", "key": key} for key, op in puts.items() if op.value is None]
+        for start in range(0, len(deletions), GROUP_KEYS):
+            with contextlib.suppress(NotFound):  # they were all absent
+                despite_conflicts(lambda: self._connection.group(deletions[start:][:GROUP_KEYS]))
+        group: list[_Put] = []
+        size = 0
+        for key, op in puts.items():
+            if op.value is None:
+                continue
+            put = _Put(key, op, [documents[text] for text in self._indexed_texts(op)])
+            if group and (size + put.size > GROUP_BYTES or len(group) == GROUP_KEYS):
+                self._put(group)
+                group, size = [], 0
+            group.append(put)
+            size += put.size
+        if group:
+            self._put(group)
         return results
 
     def _get(self, op: GetOp) -> Item | None:
@@ -115,25 +149,21 @@ class WaggleStore(BaseStore):
             self._refresh(stored, item)
         return Item(**_fields(item))
 
-    def _put(self, key: str, op: PutOp, vectors: list[list[float]]) -> None:
-        if op.value is None:
-            with contextlib.suppress(NotFound):
-                despite_conflicts(lambda: self._connection.delete(key))
-            return
+    def _put(self, puts: list[_Put]) -> None:
+        """In one commit, or after a conflict in halves, so that one busy item delays no others."""
         while True:
-            stored, now = next(self._connection.read([key])), datetime.now(UTC).isoformat()
-            created = now
-            with contextlib.suppress(WaggleError):  # it is absent, or this put repairs it
-                created = _parse(stored)["created_at"]
-            item = {"namespace": op.namespace, "key": str(op.key), "value": op.value,
-                    "created_at": created, "updated_at": now, "ttl": op.ttl,
-                    "vectors": [list(map(float, vector)) for vector in vectors]}
+            records = self._connection.read([put.key for put in puts])
+            now = datetime.now(UTC).isoformat()
+            entries = [put.arguments(stored, now) for put, stored in zip(puts, records)]
             with contextlib.suppress(Conflict):
-                return self._write(stored, _to_text(item), op.ttl)
-
-    def _write(self, stored: Reply, text: str, minutes: float | None) -> None:
-        self._connection.put(stored["key"], text, ttl=None if minutes is None else 60 * minutes,
-                             if_version=version_of(stored))
+                if len(entries) == 1:  # it may be larger than a group
+                    self._connection.put(**entries[0])
+                else:
+                    self._connection.group([{"op": "put", **entry} for entry in entries])
+                return
+            if half := len(puts) // 2:
+                self._put(puts[:half])
+                puts = puts[half:]
 
     def _refresh(self, stored: Reply, item: dict[str, Any]) -> None:
         """A read succeeds even if the item has changed since, or cannot be written."""
@@ -141,7 +171,7 @@ class WaggleStore(BaseStore):
             return
         try:
             with contextlib.suppress(Conflict, Denied):
-                self._write(stored, stored["value"], item["ttl"])
+                self._connection.put(**_put_arguments(stored, stored["value"], item["ttl"]))
         except (Timeout, Unavailable):  # each further one would take the whole timeout too
             self._refreshes_resume = time.monotonic() + _REFRESH_PAUSE_SECONDS
 
@@ -185,6 +215,11 @@ class WaggleStore(BaseStore):
 
     def _key(self, namespace: Sequence[str], key: str) -> str:
         return f"{self._folder(namespace)}={_keys.digest(*namespace)}/{_keys.name(str(key))}"
+
+
+def _put_arguments(stored: Reply, text: str, minutes: float | None) -> dict[str, Any]:
+    return {"key": stored["key"], "value": text, "if_version": version_of(stored),
+            "ttl": None if minutes is None else 60 * minutes}
 
 
 def _to_text(item: dict[str, Any]) -> str:

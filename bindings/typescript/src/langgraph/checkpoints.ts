@@ -1,25 +1,46 @@
 // Reads and writes a thread's checkpoints and pending writes, as serialized values.
 
-import { type Chunks, DamagedCheckpoint, join, split, type Typed } from "./chunks.js";
+import { isDeepStrictEqual } from "node:util";
+
+import type { KeyRecord } from "waggle-swarm";
+
+import {
+  type Chunks,
+  DamagedCheckpoint,
+  join,
+  type Reference,
+  split,
+  type Typed,
+} from "./chunks.js";
 import { type Connection, versionOf } from "./connection.js";
 import { compareText, digest, ordered, SHORTENED } from "./keys.js";
 import type { CheckpointHead, CheckpointRecord, Version, WritesRecord } from "./records.js";
 import { references } from "./records.js";
 import type { Known, Thread } from "./thread.js";
 
-export interface Write {
+const PAGE_MIN = 4;
+const PAGE_MAX = 1024;
+
+export interface Write<Value = Typed> {
   task: string;
   path: string;
   /** Below 0 for the writes that replace an earlier one, such as an error. */
   index: number;
   channel: string;
-  value: Typed;
+  value: Value;
 }
 
 export interface Loaded {
   checkpoint: Typed;
   metadata: Typed;
   channels: [string, Typed][];
+  writes: Write[];
+}
+
+/** What rebuilds delta channels: the last full value of each, if any, and the writes since. */
+export interface History {
+  seeds: [string, Typed][];
+  /** Oldest first. */
   writes: Write[];
 }
 
@@ -46,10 +67,19 @@ export class Found {
     return (await this.unlessDeleted(join([this.record.metadata], this.thread.fetchChunks)))?.[0];
   }
 
-  async load(): Promise<Loaded | undefined> {
-    const loaded = await this.unlessDeleted(this.read());
-    // A record is deleted before its pending writes, so they were complete if it still exists.
-    return loaded && (await this.isCurrent()) ? loaded : undefined;
+  load(): Promise<Loaded | undefined> {
+    return this.ifCurrent(this.read());
+  }
+
+  history(channels: string[]): Promise<History | undefined> {
+    return this.ifCurrent(this.readHistory(channels));
+  }
+
+  private async ifCurrent<T>(reading: Promise<T>): Promise<T | undefined> {
+    const result = await this.unlessDeleted(reading);
+    // A record is deleted before its pending writes and its ancestors, so they were complete if it
+    // still exists.
+    return result && (await this.isCurrent()) ? result : undefined;
   }
 
   private async isCurrent(): Promise<boolean> {
@@ -66,38 +96,141 @@ export class Found {
 
   private async read(): Promise<Loaded> {
     const { thread, record } = this;
-    const tasks = await readTasks(thread, record.namespace, record.id);
-    const joined = await join([record, ...tasks].flatMap(references), thread.fetchChunks);
-    const values = joined.values();
-    const next = () => values.next().value as Typed;
-    const [checkpoint, metadata] = [next(), next()];
+    const pending = await pendingWrites(thread, record.namespace, record.id);
+    const [[checkpoint, metadata, ...values], writes] = await resolve(
+      thread,
+      references(record),
+      pending,
+    );
     const channels = Object.entries(record.channels)
       .filter(([, { value }]) => value)
-      .map(([name]): [string, Typed] => [name, next()]);
-    return { checkpoint, metadata, channels, writes: orderedWrites(tasks, next) };
+      .map(([name], at): [string, Typed] => [name, values[at]!]);
+    return { checkpoint: checkpoint!, metadata: metadata!, channels, writes };
+  }
+
+  private async readHistory(unseeded: string[]): Promise<History> {
+    const { thread, record } = this;
+    const seeds = new Map<string, Reference>();
+    const { namespace } = record;
+    const skipped = (await spanOf(thread, record, unseeded)).slice(1);
+    const nextId = skipped.pop() ?? record.parent;
+    // The channels for each folder of pending writes, newest first.
+    const wanted = new Map(skipped.map((id) => [thread.writesFolder(namespace, id), unseeded]));
+    for await (const { id, channels } of lineage(thread, namespace, nextId)) {
+      wanted.set(thread.writesFolder(namespace, id), unseeded);
+      for (const name of unseeded) if (channels[name]?.value) seeds.set(name, channels[name].value);
+      unseeded = unseeded.filter((name) => !seeds.has(name));
+      if (unseeded.length === 0) break;
+    }
+    const tasks = await tasksIn(thread, [...wanted.keys()]);
+    const pending = [...wanted]
+      .reverse()
+      .flatMap(([folder, names]) =>
+        inOrderOfRun(tasks.get(folder)!).filter(({ channel }) => names.includes(channel)),
+      );
+    const [values, writes] = await resolve(thread, [...seeds.values()], pending);
+    return { seeds: [...seeds.keys()].map((name, at) => [name, values[at]!]), writes };
   }
 }
 
-async function readTasks(thread: Thread, namespace: string, id: string): Promise<WritesRecord[]> {
+async function pendingWrites(
+  thread: Thread,
+  namespace: string,
+  id: string,
+): Promise<Write<Reference>[]> {
   const tasks = [];
   for await (const stored of thread.connection.scan(`${thread.writesFolder(namespace, id)}*`))
     tasks.push(await thread.parse<WritesRecord>(stored));
-  return tasks;
+  return inOrderOfRun(tasks);
 }
 
-/** In the order in which a run applies them. */
-function orderedWrites(tasks: WritesRecord[], nextValue: () => Typed): Write[] {
+function inOrderOfRun(tasks: WritesRecord[]): Write<Reference>[] {
   return tasks
-    .flatMap(({ task, writes }) => writes.map((write) => ({ ...write, task, value: nextValue() })))
+    .flatMap(({ task, writes }) => writes.map((write) => ({ ...write, task })))
     .sort(
       (a, b) => compareText(a.path, b.path) || compareText(a.task, b.task) || a.index - b.index,
     );
 }
 
+/** Reads the values of references and of writes together. */
+async function resolve(
+  thread: Thread,
+  others: Reference[],
+  writes: Write<Reference>[],
+): Promise<[Typed[], Write[]]> {
+  const values = await join([...others, ...writes.map(({ value }) => value)], thread.fetchChunks);
+  const first = values.splice(0, others.length);
+  return [first, writes.map((write, at) => ({ ...write, value: values[at]! }))];
+}
+
 export async function readWrites(thread: Thread, namespace: string, id: string): Promise<Write[]> {
-  const tasks = await readTasks(thread, namespace, id);
-  const values = (await join(tasks.flatMap(references), thread.fetchChunks)).values();
-  return orderedWrites(tasks, () => values.next().value as Typed);
+  return (await resolve(thread, [], await pendingWrites(thread, namespace, id)))[1];
+}
+
+/** A checkpoint and its ancestors. They are mostly neighbours, so requests read ahead. */
+async function* lineage(
+  thread: Thread,
+  namespace: string,
+  id: string | null,
+): AsyncGenerator<CheckpointRecord> {
+  const folder = thread.checkpointsFolder(namespace);
+  let [page, size] = [new Map<string, KeyRecord>(), PAGE_MIN];
+  for (const seen = new Set<string>(); id && !seen.has(id);) {
+    seen.add(id);
+    const key = folder + ordered(id);
+    if (!page.has(key)) {
+      const options = { reverse: true, after: `${key}!`, page: size };
+      const { records } = await thread.connection.page(`${folder}*`, options);
+      page = new Map(records.map((stored) => [stored.key, stored]));
+      size = Math.min(4 * size, PAGE_MAX);
+    }
+    if (!page.has(key)) return;
+    const record: CheckpointRecord = await thread.parse(page.get(key)!);
+    yield record;
+    id = record.parent;
+  }
+}
+
+/**
+ * The ids of the checkpoint and of its ancestors without those channels, from the keys alone. Empty
+ * if a fork or a deletion lies in between, so that the records have to be read.
+ */
+async function spanOf(
+  thread: Thread,
+  { namespace, id, span }: CheckpointRecord,
+  channels: string[],
+): Promise<string[]> {
+  if (!span || span.count < PAGE_MIN || channels.some((name) => !span.empty.includes(name)))
+    return [];
+  const [folder, ids] = [thread.checkpointsFolder(namespace), [] as string[]];
+  const options = {
+    reverse: true,
+    after: `${folder}${ordered(id)}!`,
+    page: Math.min(span.count, PAGE_MAX),
+  };
+  for await (const key of thread.connection.keys(`${folder}*`, options))
+    if (ids.push(key.slice(folder.length)) === span.count) break;
+  return ids.reduceRight((chain, one) => digest(chain, one), "") === span.digest ? ids : [];
+}
+
+/** The folders are scattered among the thread's others, so a page grows only while it pays. */
+async function tasksIn(thread: Thread, folders: string[]): Promise<Map<string, WritesRecord[]>> {
+  const tasks = new Map(folders.map((folder) => [folder, [] as WritesRecord[]]));
+  const folderOf = (key: string) => key.slice(0, key.lastIndexOf("/") + 1);
+  const ahead = [...folders].sort().reverse();
+  for (let after = "", size = 2 * folders.length; ahead.length > 0;) {
+    const { records, more } = await thread.connection.page(`${thread.folder}writes/*`, {
+      after: after > ahead.at(-1)! ? after : ahead.at(-1),
+      page: Math.min(Math.max(size, PAGE_MIN), PAGE_MAX),
+    });
+    const useful = records.filter(({ key }) => tasks.has(folderOf(key)));
+    for (const stored of useful)
+      tasks.get(folderOf(stored.key))!.push(await thread.parse<WritesRecord>(stored));
+    if (!more) break;
+    [after, size] = [records.at(-1)!.key, 4 * useful.length];
+    while (ahead.length > 0 && ahead.at(-1)! < folderOf(after)) ahead.pop();
+  }
+  return tasks;
 }
 
 function withoutDigest(orderedId: string): string {
@@ -168,7 +301,9 @@ export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<voi
   const unchanged = new Map(versions.filter(([name]) => !Object.hasOwn(changed, name)));
   return thread.write(async (known) => {
     const chunks: Chunks = new Map();
-    const inherited = unchanged.size ? await parentChannels(thread, head, known) : {};
+    const needsParent = unchanged.size > 0 || head.deltas.length > 0;
+    const parent = needsParent ? await parentOf(thread, head, known) : undefined;
+    const inherited = parent?.channels ?? {};
     // Like LangGraph's own savers, a first checkpoint has only the values that were ever put.
     const omitted = head.parent ? new Map() : await neverPut(thread, head.namespace, unchanged);
     const channels: [string, CheckpointRecord["channels"][string]][] = [];
@@ -180,12 +315,18 @@ export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<voi
         channels.push([name, { version, value: value ? split(value, chunks) : null }]);
       }
     }
-    const record = {
+    const record: CheckpointRecord = {
       ...head,
       checkpoint: split(given.checkpoint, chunks),
       metadata: split(given.metadata, chunks),
       channels: Object.fromEntries(channels),
     };
+    const empty = head.deltas.filter((name) => !record.channels[name]?.value).sort();
+    if (empty.length > 0) {
+      const span = isDeepStrictEqual(parent?.span?.empty, empty) ? parent?.span : undefined;
+      const count = (span?.count ?? 0) + 1;
+      record.span = { empty, count, digest: digest(span?.digest ?? "", head.id) };
+    }
     return { key: thread.checkpointKey(head.namespace, head.id), record, chunks };
   });
 }
@@ -212,15 +353,15 @@ export function putWrites(
   });
 }
 
-async function parentChannels(
+async function parentOf(
   thread: Thread,
   { namespace, parent }: CheckpointHead,
   { lastCheckpoint }: Known,
-): Promise<CheckpointRecord["channels"]> {
-  if (!parent) return {};
+): Promise<CheckpointRecord | undefined> {
+  if (!parent) return undefined;
   const key = thread.checkpointKey(namespace, parent);
   const found = lastCheckpoint?.key === key ? lastCheckpoint : await Found.at(thread, key);
-  return found?.record.channels ?? {};
+  return found?.record;
 }
 
 async function neverPut(

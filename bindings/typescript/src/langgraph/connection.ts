@@ -46,17 +46,20 @@ export class Connection {
     return (await this.read(keys)).map(versionOf);
   }
 
-  async *scan(
+  async page(
     glob: string,
-    { page = 64, ...options }: ScanOptions = {},
-  ): AsyncGenerator<KeyRecord> {
-    for (let more = true; more;) {
-      const listing = await this.client
-        .listRecords(glob, { ...options, limit: page })
-        .catch(ignoreNotFound);
-      yield* listing?.records ?? [];
-      options.after = listing?.records.at(-1)?.key;
-      more = listing?.more ?? false;
+    { page = 64, ...options }: ScanOptions,
+  ): Promise<{ records: KeyRecord[]; more?: boolean }> {
+    const listing = this.client.listRecords(glob, { ...options, limit: page });
+    return (await listing.catch(ignoreNotFound)) ?? { records: [] };
+  }
+
+  async *scan(glob: string, options: ScanOptions = {}): AsyncGenerator<KeyRecord> {
+    for (let { after } = options; ;) {
+      const { records, more } = await this.page(glob, { ...options, after });
+      yield* records;
+      if (!more) return;
+      after = records.at(-1)!.key;
     }
   }
 

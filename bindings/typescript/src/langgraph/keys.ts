@@ -10,10 +10,10 @@ const ORDERED_BYTES_MAX = 128;
 /** In the result of ordered(), it precedes the digest of a long id. */
 export const SHORTENED = "~~";
 
-function utf8(text: string): Buffer {
+function wellFormed(text: string): string {
   if (/\p{Surrogate}/u.test(text))
     throw new Rejected(`the id ${JSON.stringify(text.slice(0, 200))} has a lone surrogate`);
-  return Buffer.from(text);
+  return text;
 }
 
 function hex(character: string): string {
@@ -21,14 +21,13 @@ function hex(character: string): string {
 }
 
 export function digest(...parts: string[]): string {
-  const hash = createHash("sha256");
-  for (const bytes of parts.map(utf8)) hash.update(`${bytes.length}:`).update(bytes);
-  return hash.digest("hex").slice(0, 32);
+  const framed = parts.map((part) => `${Buffer.byteLength(wellFormed(part))}:${part}`).join("");
+  return createHash("sha256").update(framed).digest("hex").slice(0, 32);
 }
 
 /** Readable, unique, and without slashes or wildcards. */
 export function keyName(text: string): string {
-  const bytes = utf8(text).toString("latin1");
+  const bytes = Buffer.from(wellFormed(text)).toString("latin1");
   const quoted = bytes.replace(/[^\w.~-]/g, (byte) => `%${hex(byte).toUpperCase()}`);
   return quoted.length <= NAME_BYTES_MAX ? quoted : `${quoted.slice(0, 63)}#${digest(text)}`;
 }
@@ -40,7 +39,7 @@ export function textOf(name: string): string | undefined {
 
 /** Sorts as the text does, except among long texts that agree up to SHORTENED. */
 export function ordered(text: string): string {
-  const bytes = utf8(text);
+  const bytes = Buffer.from(wellFormed(text));
   const escaped = bytes
     .toString("latin1", 0, ORDERED_BYTES_MAX)
     .replace(/[^-.-}]/g, (byte) => (byte < "-" ? "," : "~") + hex(byte));
@@ -49,5 +48,5 @@ export function ordered(text: string): string {
 
 /** By code point, as keys are. */
 export function compareText(a: string, b: string): number {
-  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+  return a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b));
 }

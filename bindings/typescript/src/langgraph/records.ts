@@ -21,6 +21,8 @@ export interface CheckpointRecord extends CheckpointHead {
   checkpoint: Reference;
   metadata: Reference;
   channels: Record<string, { version: Version; value: Reference | null }>;
+  /** The last `count` checkpoints up to this one have no value for the channels `empty`. */
+  span?: { empty: string[]; count: number; digest: string };
 }
 
 export interface WritesRecord {

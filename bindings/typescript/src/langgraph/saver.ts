@@ -47,6 +47,12 @@ export interface ThreadInfo {
 /** A thread's id, or the config of a run. */
 export type ThreadOrConfig = string | RunnableConfig;
 
+// LangGraph exports this type only in its later versions.
+interface ChannelHistory {
+  writes: CheckpointPendingWrite[];
+  seed?: unknown;
+}
+
 function threadId(thread: ThreadOrConfig): string {
   if (Array.isArray(thread)) throw new Rejected("expected one thread id, not a list");
   const id = typeof thread === "object" ? thread?.configurable?.thread_id : thread;
@@ -68,6 +74,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
   private readonly connection: Connection;
   private readonly holds: Holds;
   private readonly cache = new KnownThreads();
+  /** LangGraph asks for the history of the checkpoint that it has just read. */
+  private readonly returned = new WeakMap<RunnableConfig, Found>();
   private readonly threadTtl: Duration | undefined;
 
   constructor({ prefix, serde, threadTtl, ...options }: SaverOptions) {
@@ -103,26 +111,35 @@ export class WaggleSaver extends BaseCheckpointSaver {
 
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
-    const [thread, namespace] = [this.thread(config), namespaceOf(config)];
-    const id = getCheckpointId(config);
-    this.holds.bindRun(thread.key, config);
-    // Repeats until no deletion or replacement comes between the reads.
-    while (true) {
-      let found;
-      if (id) {
-        found = await Found.at(thread, thread.checkpointKey(namespace, id));
-        if (!found) return undefined;
-      } else {
-        // Unlike a listing, this read fails without the permission.
-        if (!(await thread.exists())) return undefined;
-        const keys = newestKeys(thread, namespace, undefined, 2);
-        const newest = await inOrder(this.connection, keys, this.named).next();
-        if (newest.done) return undefined;
-        found = newest.value;
-      }
-      const loaded = await found?.load();
-      if (loaded) return this.tuple(found!, loaded);
+    this.holds.bindRun(this.thread(config).key, config);
+    return this.read(config, async (found) => {
+      const loaded = await found.load();
+      const tuple = loaded && (await this.tuple(found, loaded));
+      if (tuple) this.returned.set(tuple.config, found);
+      return tuple;
+    });
+  }
+
+  /** Like LangGraph's own walk along the ancestors, but with a few requests for all. */
+  override async getDeltaChannelHistory({
+    config,
+    channels,
+  }: {
+    config: RunnableConfig;
+    channels: string[];
+  }): Promise<Record<string, ChannelHistory>> {
+    const result = new Map<string, ChannelHistory>(channels.map((name) => [name, { writes: [] }]));
+    if (channels.length > 0 && config.configurable?.thread_id !== undefined) {
+      const read = (found: Found) => found.history(channels);
+      const known = this.returned.get(config);
+      const isSame = known && isDeepStrictEqual(config, configOf(known.record, known.record.id));
+      const history = (isSame && (await read(known))) || (await this.read(config, read));
+      for (const [name, seed] of history?.seeds ?? [])
+        result.get(name)!.seed = await this.serde.loadsTyped(...seed);
+      for (const write of await this.pending(history?.writes ?? []))
+        result.get(write[1])!.writes.push(write);
     }
+    return Object.fromEntries(result);
   }
 
   async *list(
@@ -305,6 +322,31 @@ export class WaggleSaver extends BaseCheckpointSaver {
       if ((thread.hasLooseChunks || abandoned.size > 0) && error.code !== "unavailable")
         await prune(this.named(thread.name), keepAll, abandoned).catch(() => undefined);
       throw error;
+    }
+  }
+
+  /** Reads from the config's checkpoint, or from the latest if it names none. */
+  private async read<T>(
+    config: RunnableConfig,
+    read: (found: Found) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const [thread, namespace] = [this.thread(config), namespaceOf(config)];
+    const id = getCheckpointId(config);
+    // Repeats until no deletion or replacement comes between the reads.
+    while (true) {
+      let found;
+      if (id) {
+        found = await Found.at(thread, thread.checkpointKey(namespace, id));
+        if (!found) return undefined;
+      } else {
+        const keys = newestKeys(thread, namespace, undefined, 2);
+        const newest = await inOrder(this.connection, keys, this.named).next();
+        found = newest.done ? undefined : newest.value;
+        // Unlike a listing, exists() fails without the permission.
+        if (!found && (!(await thread.exists()) || newest.done)) return undefined;
+      }
+      const result = found && (await read(found));
+      if (result) return result;
     }
   }
 
