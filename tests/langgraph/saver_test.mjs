@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createRequire } from "node:module";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -410,6 +411,31 @@ scenario("an unreachable server is an error, and not an empty thread", async ({ 
   const saver = open({ timeout: "300ms" });
   await assert.rejects(latest(saver), Unavailable);
   await assert.rejects(put(saver, "1", "lost"), Unavailable);
+});
+
+scenario("a proxy that stalls its connections fails no run", async ({ open, server }) => {
+  const { hostname, port } = new URL(server.url);
+  const sockets = [];
+  const proxy = createServer((near) => {
+    const far = connect(port, hostname);
+    for (const socket of [near, far]) sockets.push(socket.on("error", () => undefined));
+    near.pipe(far).pipe(near);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const saver = open({ url: `http://127.0.0.1:${proxy.address().port}`, timeout: "2s" });
+  const run = (thread_id) =>
+    saver.hold(thread_id, () =>
+      oneStep(saver).invoke({ messages: [1] }, { configurable: { thread_id } }),
+    );
+  try {
+    await Promise.all([..."abcdef"].map(run));
+    for (const socket of sockets) socket.unpipe();
+    await Promise.all([..."gh"].map(run));
+    await run("i");
+  } finally {
+    proxy.close();
+    for (const socket of sockets) socket.destroy();
+  }
 });
 
 scenario("CommonJS gets a saver too", async ({ open, server }) => {

@@ -21,6 +21,7 @@ from langgraph.types import Command, Send, interrupt
 
 import waggle
 from program import PATIENCE, Case, main
+from proxy import NEAR, Proxy
 from waggle.langgraph import DamagedCheckpoint, WaggleSaver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -711,6 +712,24 @@ class FaultTest(SaverCase):
         self.assertEqual(latest(self.saver), noise(1))
         put(self.saver, "3", noise(2), "1")
         self.assertEqual(latest(self.opened()), noise(2))
+
+    def test_a_proxy_that_stalls_its_connections_fails_no_run(self):
+        def stall():
+            clients = [connection.new_client() for _ in range(4)]
+            for client in clients:
+                connection._run(client, '{"op":"get","keys":["key"]}')
+            proxy.silence()
+
+        port = int(self.endpoint.rpartition(":")[2])
+        proxy = Proxy(NEAR, "127.0.0.1", [port])
+        self.addCleanup(proxy.close)
+        saver = self.enterContext(WaggleSaver(f"tcp://{NEAR}:{port}", timeout=2))
+        connection = saver._connection
+        stall()
+        one_step(saver).invoke({"messages": [1]}, CONFIG)
+        stall()
+        put(saver, "z", "after a stall")
+        self.assertEqual(latest(saver), "after a stall")
 
     def test_an_unreachable_coordinator_is_named_and_a_restart_is_survived(self):
         put(self.saver, "1", "kept")

@@ -18,6 +18,7 @@ GROUP_BYTES = 384 * 1024  # a group holds 512 KiB, with its keys
 GROUP_KEYS = 250
 _IDLE_CLIENTS_MAX = 8
 _KEYS_PER_READ = 256
+_REPEATABLE = ("get", "list", "claim_renew", "claim_release")
 _PREFIX_BYTES_MAX = 128
 
 Coordinator = str | SwarmCoordinator | AgentBase[Any] | None
@@ -101,13 +102,26 @@ class Connection(Operations[Reply]):
         try:
             client = self._idle.pop()
         except IndexError:
-            client = self.new_client()
-        result = json.loads(client.run(call))
-        # After a timeout, a client may still have the request in its socket.
-        if result.get("code") not in ("timeout", "unavailable") and not self._closed:
+            return checked(self._run(self.new_client(), call))
+        result = self._run(client, call)
+        # A proxy may have stalled only the old connections. A commit with dependencies is safe to
+        # repeat, because its late twin conflicts or changes nothing.
+        if result.get("code") == "timeout" and (op in _REPEATABLE or arguments.get("depends_on")):
+            repeated = self._run(self.new_client(), call)
+            # These would hide that the first may have taken effect.
+            if repeated.get("code") not in ("denied", "unavailable"):
+                result = repeated
+        return checked(result)
+
+    def _run(self, client: _native.Client, call: str) -> dict[str, Any]:
+        result: dict[str, Any] = json.loads(client.run(call))
+        if result.get("code") in ("timeout", "unavailable"):
+            # This client may still have the request in its socket, and the others share its fate.
+            self._idle = []
+        elif not self._closed:
             self._idle.append(client)
             del self._idle[_IDLE_CLIENTS_MAX:]
-        return checked(result)
+        return result
 
 
 def despite_conflicts(write: Callable[[], object]) -> None:

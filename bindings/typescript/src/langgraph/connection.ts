@@ -1,9 +1,17 @@
 // Reads at the coordinator. A swarm that does not exist yet counts as empty.
 
-import { Client, type ClientOptions, type KeyRecord, NotFound, Rejected } from "waggle-swarm";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { type Arguments, type CallOptions, Client, type ClientOptions, Denied } from "waggle-swarm";
+import { type KeyRecord, NotFound, type OperationName, Rejected, type Replies } from "waggle-swarm";
+import { Timeout } from "waggle-swarm";
 
 const KEYS_PER_READ = 256;
 const PREFIX_BYTES_MAX = 128;
+const REPEATABLE = new Set(["get", "list", "claim", "claim_renew", "claim_release"]);
+const SILENCE = /^no answer within \d+ ms(;|$)/; // a full swarm would have given an answer
+const PROBES = 32; // as many connections as a saver uses at once
+const PROBE_TIMEOUT = 1_000;
 
 export interface ScanOptions {
   page?: number;
@@ -14,6 +22,49 @@ export interface ScanOptions {
 
 export function ignoreNotFound(error: unknown): undefined {
   if (!(error instanceof NotFound)) throw error;
+}
+
+/** Repeats a call once if a proxy may have stalled the connections that were open. */
+export class RepeatingClient extends Client {
+  private readonly urls: string[];
+  private probing: Promise<unknown> | undefined;
+
+  constructor(options: ClientOptions) {
+    super(options);
+    this.urls = [options.url].flat();
+  }
+
+  override async call<Name extends OperationName>(
+    name: Name,
+    args: Arguments[Name] & CallOptions,
+  ): Promise<Replies[Name]> {
+    try {
+      return await super.call(name, args);
+    } catch (error) {
+      if (!(error instanceof Timeout && SILENCE.test(error.message))) throw error;
+      await (this.probing ??= this.dropStalled().finally(() => (this.probing = undefined)));
+      // A commit with dependencies is safe to repeat, because its late twin conflicts or changes
+      // nothing.
+      if (!REPEATABLE.has(name) && !Object(args).depends_on) throw error;
+      return super.call(name, args).catch((second) => {
+        // These would hide that the first may have taken effect.
+        throw second instanceof Denied || second?.code === "unavailable" ? error : second;
+      });
+    }
+  }
+
+  /** fetch() hides its pool, but it closes the connection of a request that is aborted. */
+  private dropStalled(): Promise<unknown> {
+    const probe = async (url: string) => {
+      const signal = AbortSignal.timeout(PROBE_TIMEOUT);
+      await (
+        await fetch(`${url.replace(/\/$/, "")}/healthz`, { signal, redirect: "manual" })
+      ).text();
+    };
+    const all = Promise.allSettled(this.urls.flatMap((url) => Array(PROBES).fill(url).map(probe)));
+    // Node 18 ignores the signal after a garbage collection.
+    return Promise.race([all, sleep(2 * PROBE_TIMEOUT, undefined, { ref: false })]);
+  }
 }
 
 export class Connection {
@@ -27,7 +78,7 @@ export class Connection {
           `got ${JSON.stringify(prefix.slice(0, 200))}`,
       );
     this.prefix = prefix.replace(/\/?$/, "/");
-    this.client = new Client(options);
+    this.client = new RepeatingClient(options);
   }
 
   /** A record for each key. */

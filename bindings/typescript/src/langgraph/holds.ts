@@ -7,8 +7,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 import type { RunnableConfig } from "@langchain/core/runnables";
-import { Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
+import { type Client, type ClientOptions, Conflict, Denied, type Duration } from "waggle-swarm";
 import { type GrantReply, NotFound, Timeout } from "waggle-swarm";
+
+import { RepeatingClient } from "./connection.js";
 
 const RETRY_PAUSE = 100;
 const RENEWAL_INTERVAL_MAX = 3_600_000;
@@ -107,7 +109,7 @@ export class Holds {
   private readonly held = new Set<Block>();
 
   constructor(private readonly options: ClientOptions) {
-    this.client = new Client(options);
+    this.client = new RepeatingClient(options);
   }
 
   /** The run with that config, or else one in the hold() that this code runs in. */
