@@ -12,8 +12,8 @@ const [kind, address] = process.argv.slice(2);
 const saver =
   kind === "waggle" ? new WaggleSaver({ url: address }) : PostgresSaver.fromConnString(address);
 await saver.setup?.();
-const messages = new DeltaChannel((all, writes) => all.concat(...writes));
-const graph = new StateGraph(Annotation.Root({ messages }))
+const channel = new DeltaChannel((all, writes) => all.concat(...writes));
+const graph = new StateGraph(Annotation.Root({ messages: channel }))
   .addNode("step", ({ messages }) => ({ messages: [`${messages.length}`.padEnd(200, ".")] }))
   .addEdge(START, "step")
   .addConditionalEdges("step", ({ messages }) => (messages.length < STEPS ? "step" : END))

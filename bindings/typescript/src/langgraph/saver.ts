@@ -187,13 +187,13 @@ export class WaggleSaver extends BaseCheckpointSaver {
     newVersions: ChannelVersions,
   ): Promise<RunnableConfig> {
     const { channel_values: values = {}, ...rest } = checkpoint;
-    const { run_id: run, counters_since_delta_snapshot: deltas } = Object(metadata);
+    const { run_id: runId, counters_since_delta_snapshot: deltas } = Object(metadata);
     const head = {
       thread: threadId(config),
       namespace: namespaceOf(config),
       id: checkpoint.id,
       parent: config.configurable?.checkpoint_id || null,
-      run: run ? String(run) : null,
+      run: runId ? String(runId) : null,
       deltas: Object.keys(deltas ?? {}),
     };
     const versions = { ...checkpoint.channel_versions };
