@@ -79,6 +79,12 @@ class StoreTest(Case):
         batch(None)
         self.assertEqual(self.store.search(NOTES), [])
 
+    def test_a_batch_deletes_nothing_after_a_refused_put(self):
+        self.store.put(NOTES, "old", {"n": 1})
+        move = [PutOp(NOTES, "new", {"text": "x" * 2**20}), PutOp(NOTES, "old", None)]
+        self.assertRaises(waggle.Rejected, self.store.batch, move)
+        self.assertEqual(self.store.get(NOTES, "old").value, {"n": 1})
+
     def test_concurrent_puts_of_one_item_all_succeed(self):
         with ThreadPoolExecutor(4) as pool:
             [*pool.map(lambda n: self.store.put(NOTES, "tea", {"n": n}), range(40))]

@@ -120,25 +120,31 @@ class WaggleStore(BaseStore):
                 results.append(None)
             else:
                 raise Rejected(f"unknown operation {type(op).__name__}")
-        # Deletions have groups of their own, which a full swarm still takes.
-        deletions = [{"op": "delete", "key": key} for key, op in puts.items() if op.value is None]
-        for start in range(0, len(deletions), GROUP_KEYS):
+        # In order, so that a batch that moves an item does not delete it after a refused put.
+        for is_deletion, keys in groupby(puts, key=lambda key: puts[key].value is None):
+            if is_deletion:
+                self._delete_all(keys)
+            else:
+                self._put_all({key: puts[key] for key in keys}, documents)
+        return results
+
+    def _delete_all(self, keys: Iterator[str]) -> None:
+        """Deletions have groups of their own, which a full swarm still takes."""
+        while entries := [{"op": "delete", "key": key} for key in islice(keys, GROUP_KEYS)]:
             with contextlib.suppress(NotFound):  # they were all absent
-                despite_conflicts(lambda: self._connection.group(deletions[start:][:GROUP_KEYS]))
+                despite_conflicts(lambda: self._connection.group(entries))
+
+    def _put_all(self, ops: dict[str, PutOp], documents: _Vectors) -> None:
         group: list[_Put] = []
         size = 0
-        for key, op in puts.items():
-            if op.value is None:
-                continue
+        for key, op in ops.items():
             put = _Put(key, op, [documents[text] for text in self._indexed_texts(op)])
             if group and (size + put.size > GROUP_BYTES or len(group) == GROUP_KEYS):
                 self._put(group)
                 group, size = [], 0
             group.append(put)
             size += put.size
-        if group:
-            self._put(group)
-        return results
+        self._put(group)
 
     def _get(self, op: GetOp) -> Item | None:
         stored = next(self._connection.read([self._key(op.namespace, op.key)]))
