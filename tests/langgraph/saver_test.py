@@ -428,6 +428,14 @@ class EndOfHoldTest(SaverCase):
             leave()
             self.graph.invoke({"messages": []}, CONFIG)
 
+    def test_a_hold_ends_when_its_block_is_closed_without_a_loop(self):
+        block, loop = self.saver.ahold("t"), asyncio.new_event_loop()
+        loop.run_until_complete(block.__aenter__())
+        loop.close()
+        self.assertRaises(RuntimeError, block.__aexit__(None, None, None).send, None)
+        with self.saver.hold("t", wait=PATIENCE):
+            pass
+
     def test_no_config_keeps_the_token(self):
         with self.saver.hold(CONFIG) as held:
             *_, event = one_step(self.saver).stream({"messages": []}, held.config,

@@ -256,8 +256,13 @@ class Holds:
             with self._fenced(held):
                 yield held
         finally:
+            try:
+                loop = asyncio.get_running_loop()
+            except RuntimeError:  # the garbage collector ends the task of a closed loop
+                self._end(held)
+                raise
             # A server cancels the block, and may do so repeatedly, when its client disconnects.
-            finishing = asyncio.create_task(finish_saves())
+            finishing = loop.create_task(finish_saves())
             finishing.add_done_callback(lambda _: self._end(held))
             await asyncio.shield(finishing)
             with contextlib.suppress(WaggleError):
