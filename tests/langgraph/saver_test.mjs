@@ -375,6 +375,14 @@ scenario("a run saves nothing after a failed save", async ({ open }) => {
   assert.deepEqual(await oneStep(saver).invoke({ messages: [2] }, CONFIG), { messages: [2] });
 });
 
+scenario("a save that waits behind a failed one is refused", async ({ open }) => {
+  const saver = failingOnce(open(), 0, new Unavailable("outage"));
+  const run = { configurable: { ...CONFIG.configurable, checkpoint_id: "1" }, writer() {} };
+  await saver.getTuple(run);
+  const saves = ["a", "b"].map((task) => saver.putWrites(run, [["c", 1]], task));
+  await Promise.all(saves.map((save) => assert.rejects(save, /outage/)));
+});
+
 scenario("a deletion is repeated after a conflict", async ({ open, keys }) => {
   await put(open(), "1", "value");
   await failingOnce(open(), 0, new Conflict("written")).deleteThread("t");

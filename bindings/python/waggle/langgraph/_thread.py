@@ -125,10 +125,10 @@ class Thread:
 
     def write(self, prepare: Callable[[Known], Draft]) -> None:
         """Commits the new chunks first and the record last. Starts over after a change."""
-        known = self._cache.use(self.name)
+        known, run = self._cache.use(self.name), self._run_of(self.key)
         with known.writing:
             for attempts_left in reversed(range(ATTEMPTS)):
-                self._run_of(self.key).check()
+                run.check()
                 try:
                     if not known.version:
                         self._survey(known)
@@ -138,8 +138,9 @@ class Thread:
                     if not attempts_left:
                         raise Conflict(f"thread '{self.name}' changes all the time; write it "
                                        "under hold()", error.reply) from None
-                except WaggleError:
+                except WaggleError as error:
                     known.version = 0  # the next write then frees expired threads
+                    run.failure = run.failure or error  # before the next write gets the lock
                     raise
 
     def delete(self) -> None:

@@ -125,10 +125,10 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         rest: dict[str, Any] = dict(checkpoint)
         values = rest.pop("channel_values")
         merged: Mapping[str, Any] = get_checkpoint_metadata(config, metadata)
-        parent, run = config["configurable"].get("checkpoint_id"), merged.get("run_id")
+        parent, run_id = config["configurable"].get("checkpoint_id"), merged.get("run_id")
         head = {"thread": _thread_id(config), "namespace": _namespace(config),
                 "id": checkpoint["id"], "parent": str(parent) if parent else None,
-                "run": run and str(run),
+                "run": run_id and str(run_id),
                 "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
         with self._saving(config) as (thread, run):
             _checkpoints.put_checkpoint(

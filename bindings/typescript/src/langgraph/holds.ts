@@ -61,7 +61,8 @@ export class Run {
   saved = "";
   /** Later ids, whose pending writes came first. */
   early = new Set<string>();
-  private failure: unknown;
+  /** Of its first failed save. */
+  failure: unknown;
 
   constructor(
     readonly scope: string,

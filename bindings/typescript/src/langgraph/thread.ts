@@ -139,20 +139,23 @@ export class Thread {
   /** Commits the new chunks first and the record last. Starts over after a change. */
   write(prepare: (known: Known) => Promise<Draft>): Promise<void> {
     const known = this.cache.use(this.name);
-    const run = async () => {
+    const run = this.runOf(this.key);
+    const write = async () => {
       for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-        this.runOf(this.key).check();
+        run.check();
         try {
           if (!known.version) await this.survey(known);
           return await this.send(await prepare(known), known);
         } catch (error) {
           known.version = 0; // also so that the next write frees expired threads
-          ignoreConflict(error);
+          if (error instanceof Conflict) continue;
+          run.failure ??= error; // before the next write in the queue starts
+          throw error;
         }
       }
       throw new Conflict(`thread '${this.name}' changes all the time; write it under hold()`);
     };
-    return (known.lastWrite = known.lastWrite.then(run, run));
+    return (known.lastWrite = known.lastWrite.then(write, write));
   }
 
   /** The first commit ends the thread. The rest only frees its keys. */
