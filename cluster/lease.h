@@ -12,8 +12,8 @@
 #include <string_view>
 #include <thread>
 
-#include "base/task_failures.h"
 #include "cluster/postgres/shard_log.h"
+#include "memory/task_failures.h"
 
 namespace waggle::cluster {
 

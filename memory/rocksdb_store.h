@@ -22,11 +22,11 @@
 #include <vector>
 
 #include "base/status.h"
-#include "base/task_failures.h"
 #include "memory/commit_store.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
 #include "memory/snapshot/snapshot_format.h"
+#include "memory/task_failures.h"
 #include "protocol/message.h"
 
 namespace waggle {

@@ -5,7 +5,6 @@
 #include <filesystem>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -14,6 +13,7 @@
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "protocol/token_identity.h"
+#include "runtime/alarms.h"
 #include "runtime/io/host.h"
 #include "runtime/io/journal.h"
 #include "runtime/io/polling/loop.h"
@@ -73,10 +73,6 @@ std::uint64_t history_room(const std::vector<NamedCount>& counters, std::uint64_
   return log->count <= room ? UINT64_MAX : room;
 }
 
-std::string mebibytes(std::uint64_t bytes) {
-  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
-}
-
 }  // namespace
 
 struct CoordinatorRuntime::Parts {
@@ -112,13 +108,10 @@ struct CoordinatorRuntime::Parts {
   Loop loop;
   bool writable = true;  // as the core was told
   bool may_delete = true;
-  std::set<std::string> raised;  // the alarms that are not over
-  TaskFailures::Causes failing_tasks;
-  std::uint64_t connections_refused = 0;
+  Alarms alarms;
   Instant start_again_at{0};  // with a store that could only be opened for reading, not before
   Millis between_starts = kBetweenStarts;
-  std::set<SwarmId> without_channel;  // for which an alarm was raised
-  std::optional<Error> failure;       // set on the loop's thread, read after run()
+  std::optional<Error> failure;  // set on the loop's thread, read after run()
   // Reads the store on a thread of its own, so it ends before the store does.
   std::unique_ptr<SnapshotSocket> snapshots;
 
@@ -128,15 +121,8 @@ struct CoordinatorRuntime::Parts {
   void deliver(const Delivery& delivery) const;
   [[nodiscard]] std::string offer_snapshots();
   void measure();
-  void watch_memory(const MemoryUse& memory);
-  void watch_connections(const ConnectionGuard::Counters& connections);
-  void watch_tasks();
   void watch_disk();
-  void watch_states();
-  void watch_channels();
   void maintain_store();
-  void alarm(const std::string& text) const;
-  void alarm_over(const std::string& text) const;
   // Of what was called for. After a failed start_again() there is no core, and run() returns.
   void tell_core(Event event) {
     if (service.host != nullptr) service.host->post(std::move(event));
@@ -181,17 +167,9 @@ Status CoordinatorRuntime::Parts::open_sockets() {
 }
 
 void CoordinatorRuntime::Parts::deliver(const Delivery& delivery) const {
-  if (const auto* told = get_if<Alarm>(&delivery); told != nullptr) alarm(told->text);
+  if (const auto* told = get_if<Alarm>(&delivery); told != nullptr) alarms.raise(told->text);
   if (const auto* note = get_if<AccessNote>(&delivery); note != nullptr && options.on_access)
     options.on_access(*note);
-}
-
-void CoordinatorRuntime::Parts::alarm(const std::string& text) const {
-  if (options.on_alarm) options.on_alarm(text);
-}
-
-void CoordinatorRuntime::Parts::alarm_over(const std::string& text) const {
-  if (options.on_alarm_over) options.on_alarm_over(text);
 }
 
 // Opens the store and everything on top of it. Start and restart are this one path.
@@ -319,8 +297,7 @@ void CoordinatorRuntime::Parts::measure() {
   const ZmqCoordinatorTransport::Counters& seen = transport->counters();
   const ConnectionGuard::Counters connections = transport->connections();
   const MemoryUse memory = measure_memory(options.memory_budget_bytes);
-  watch_connections(connections);
-  watch_tasks();
+  alarms.watch_connections(connections);
   std::vector<NamedCount> counters = {
       {"transport_frames_in", seen.frames_in},
       {"transport_bytes_in", seen.bytes_in},
@@ -353,7 +330,10 @@ void CoordinatorRuntime::Parts::measure() {
   if (service.on_disk != nullptr) {
     const std::vector<NamedCount> stored = service.on_disk->statistics();
     counters.insert(counters.end(), stored.begin(), stored.end());
-    counters.push_back({"store_errors", failing_tasks.size()});
+    TaskFailures::Causes failing = service.on_disk->failing_tasks();
+    if (options.shard != nullptr) failing.merge(options.shard->failing_tasks());
+    counters.push_back({"store_errors", failing.size()});
+    alarms.watch_tasks(std::move(failing));
   }
   if (options.shard != nullptr)
     for (NamedCount& counter : options.shard->counters()) counters.push_back(std::move(counter));
@@ -363,46 +343,11 @@ void CoordinatorRuntime::Parts::measure() {
   Measured measured{std::move(counters)};
   measured.history_room = history_room(measured.counters, options.disk_reserve_bytes);
   if (options.memory_budget_bytes != UINT64_MAX) {
-    watch_memory(memory);
+    alarms.watch_memory(memory);
     measured.memory_room = static_cast<std::int64_t>(memory.budget - memory.used);
   }
   // A full queue: measured again at the next look.
   static_cast<void>(loop.post(*service.host, std::move(measured)));
-}
-
-// Writes slow down before the budget is reached, so the alarm comes a little early.
-void CoordinatorRuntime::Parts::watch_memory(const MemoryUse& memory) {
-  const std::string measured = fmt::format("the process uses {} of its memory budget of {}",
-                                           mebibytes(memory.used), mebibytes(memory.budget));
-  if (memory.used > memory.budget - memory.budget / 20 && raised.insert("memory").second)
-    alarm(measured + "; writes that grow the state are deferred until keys are deleted");
-  if (memory.used <= memory.budget - memory.budget / 10 && raised.erase("memory") != 0)
-    alarm_over(measured + ": there is room again");
-}
-
-void CoordinatorRuntime::Parts::watch_connections(const ConnectionGuard::Counters& connections) {
-  const bool refused =
-      std::exchange(connections_refused, connections.refused) != connections.refused;
-  const std::uint64_t usable = connections.descriptors_usable;
-  if (refused && raised.insert("connections").second)
-    alarm(
-        fmt::format("new connections are refused: {} are open, and they may use {} file "
-                    "descriptors; raise the open file limit (LimitNOFILE)",
-                    connections.open, usable));
-  if (!refused && connections.descriptors_used <= usable - usable / 10 &&
-      raised.erase("connections") != 0)
-    alarm_over("new connections are accepted again");
-}
-
-void CoordinatorRuntime::Parts::watch_tasks() {
-  if (service.on_disk == nullptr) return;
-  TaskFailures::Causes now = service.on_disk->failing_tasks();
-  if (options.shard != nullptr) now.merge(options.shard->failing_tasks());
-  for (const auto& [task, cause] : now)
-    if (!failing_tasks.contains(task)) alarm(fmt::format("{} failed; retrying: {}", task, cause));
-  for (const auto& [task, cause] : failing_tasks)
-    if (!now.contains(task)) alarm_over(task + " works again");
-  failing_tasks = std::move(now);
 }
 
 void CoordinatorRuntime::Parts::watch_disk() {
@@ -442,7 +387,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
     return;
   may_delete = deletes;
   if (std::exchange(writable, enough) != enough)
-    enough ? alarm_over("accepting writes again: " + measured) : alarm(refusal);
+    enough ? alarms.clear("accepting writes again: " + measured) : alarms.raise(refusal);
 }
 
 void CoordinatorRuntime::Parts::maintain_store() {
@@ -459,33 +404,6 @@ void CoordinatorRuntime::Parts::maintain_store() {
     failure = std::move(done.error());
     loop.stop();
   }
-}
-
-// Over is it only well below the limit: a state that moves around it is one alarm.
-void CoordinatorRuntime::Parts::watch_states() {
-  const std::uint64_t most = options.core.state_bytes_max;
-  for (const SwarmId& id : service.core->swarms()) {
-    const std::uint64_t bytes = service.core->swarm(id)->bytes();
-    const std::string measured =
-        fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
-                    mebibytes(bytes), mebibytes(most));
-    if (bytes > most && raised.insert("state " + id.value()).second)
-      alarm(
-          measured +
-          "; writes that grow the state are refused until keys are deleted or the limit is raised");
-    if (bytes <= most - most / 10 && raised.erase("state " + id.value()) != 0)
-      alarm_over(measured + ": below the limit again");
-  }
-}
-
-void CoordinatorRuntime::Parts::watch_channels() {
-  const auto& errors = transport->channel_errors();
-  for (const auto& [swarm, reason] : errors)
-    if (without_channel.insert(swarm).second)
-      alarm(fmt::format("agents cannot join swarm '{}': {}", swarm.value(), reason));
-  const auto is_over = [&](const SwarmId& swarm) { return !errors.contains(swarm); };
-  if (std::erase_if(without_channel, is_over) > 0 && errors.empty())
-    alarm_over("every swarm has a broadcast port again");
 }
 
 // There is space again, so the store can be opened for writing. To the agents it is a restart.
@@ -505,7 +423,7 @@ void CoordinatorRuntime::Parts::start_again() {
   between_starts =
       in_vain ? std::min(Millis{between_starts.count * 2}, kBetweenStartsMax) : kBetweenStarts;
   if (writable)
-    alarm_over(fmt::format("accepting writes again: '{}' has free space", options.data));
+    alarms.clear(fmt::format("accepting writes again: '{}' has free space", options.data));
 }
 
 Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
@@ -520,6 +438,7 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
                               options.listen));
   auto parts = std::make_unique<Parts>();
   parts->options = options;
+  parts->alarms = Alarms(options.on_alarm, options.on_alarm_over);
   parts->listen = *listen;
   if (Status opened = parts->open_keys(); !opened)
     return std::unexpected(std::move(opened.error()));
@@ -531,8 +450,8 @@ Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
   parts->loop.set_watcher([borrowed] {
     borrowed->measure();
     borrowed->watch_disk();
-    borrowed->watch_states();
-    borrowed->watch_channels();
+    borrowed->alarms.watch_states(*borrowed->service.core, borrowed->options.core.state_bytes_max);
+    borrowed->alarms.watch_channels(borrowed->transport->channel_errors());
     borrowed->maintain_store();
   });
   log_local_action(options.on_access, "start", parts->listen.text(), parts->notice);

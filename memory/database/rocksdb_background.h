@@ -6,8 +6,8 @@
 
 #include <rocksdb/listener.h>
 
-#include "base/task_failures.h"
 #include "memory/database/rocksdb_manifest_check.h"
+#include "memory/task_failures.h"
 
 namespace waggle {
 

@@ -17,11 +17,11 @@
 #include <rocksdb/db.h>
 
 #include "base/status.h"
-#include "base/task_failures.h"
 #include "memory/database/rocksdb_background.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
 #include "memory/store_format.h"
+#include "memory/task_failures.h"
 
 namespace waggle {
 
