@@ -176,13 +176,14 @@ Status PurgeCompactor::rewrite_files() {
     if (remaining->empty()) return {};
     // A write-ahead log stays until all families have flushed their part of it.
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
-    if (std::ranges::any_of(*remaining, is_log)) {
+    if (std::ranges::any_of(*remaining, is_log))
       if (Status flushed = database_.flush(); !flushed) return flushed;
-      // This scans the directory. RocksDB forgets a log from which it has recovered nothing.
-      (void)db.DisableFileDeletions();
-      (void)db.EnableFileDeletions();
-    }
-    if (families.empty()) std::this_thread::sleep_for(kPurgeFilePoll);
+    if (!families.empty()) continue;
+    // This scans the directory. An idle RocksDB otherwise keeps a file that became obsolete during
+    // another job, and a log from which it has recovered nothing.
+    (void)db.DisableFileDeletions();
+    (void)db.EnableFileDeletions();
+    std::this_thread::sleep_for(kPurgeFilePoll);
   }
   return failed(Code::kUnavailable, "the store is closing");
 }
