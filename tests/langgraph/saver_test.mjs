@@ -12,7 +12,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { AIMessage } from "@langchain/core/messages";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
 import { BaseCheckpointSaver } from "@langchain/langgraph-checkpoint";
-import { Conflict, Denied, Unavailable } from "waggle-swarm";
+import { Conflict, Denied, NotFound, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
 
 import { Server } from "./server.mjs";
@@ -27,8 +27,8 @@ function noise(seed, outputLength = 100_000) {
   return new Uint8Array(createHash("shake128", { outputLength }).update(`${seed}`).digest());
 }
 
-function oneStep(checkpointer, state = State) {
-  const builder = new StateGraph(state).addNode("node", () => ({})).addEdge(START, "node");
+function oneStep(checkpointer, state = State, node = () => ({})) {
+  const builder = new StateGraph(state).addNode("node", node).addEdge(START, "node");
   return builder.compile({ checkpointer });
 }
 
@@ -259,6 +259,28 @@ scenario("threads are listed, expire when idle, and are freed", async ({ open, k
   await put(open({ threadTtl: "1h" }), "1", "new");
   assert.deepEqual(keys("langgraph/data/idle/*"), []);
   assert.throws(() => open({ threadTtl: 0 }), /above 0/);
+});
+
+scenario("a run whose thread has expired saves its whole state or nothing", async ({ open }) => {
+  const [saver, brief] = [open(), open({ threadTtl: 500 })];
+  async function expire() {
+    await put(brief, "0", "starts the time to live, which a run may not have done yet");
+    while (!(await saver.listThreads().next()).done) await sleep(100);
+    return { messages: ["late"] };
+  }
+  const whole = oneStep(saver, State, expire);
+  await whole.invoke({ messages: ["early"] }, { ...CONFIG, durability: "sync" });
+  assert.deepEqual((await whole.getState(CONFIG)).values.messages, ["early", "late"]);
+  const messages = new DeltaChannel((all, writes) => all.concat(...writes));
+  const Deltas = Annotation.Root({ messages });
+  const isExplained = (e) => e instanceof NotFound && /expired.*'messages'.*hold/.test(e.message);
+  for (const durability of ["sync", "async", "exit"]) {
+    const say = (graph) => graph.invoke({ messages: ["early"] }, { ...CONFIG, durability });
+    await saver.deleteThread("t");
+    await say(oneStep(saver, Deltas));
+    await assert.rejects(say(oneStep(brief, Deltas, expire)), isExplained);
+    assert.deepEqual(await listed(saver, CONFIG), []);
+  }
 });
 
 scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {

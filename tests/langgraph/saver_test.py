@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import importlib.util
 import itertools
 import operator
 import pathlib
@@ -571,6 +572,38 @@ class CleanUpTest(SaverCase):
         self.assertEqual(self.json("state", "get", "langgraph/thread/t")["metadata"],
                          {"~ttl_ms": "3600000"})
         self.assertRaises(waggle.Rejected, self.opened, thread_ttl=0)
+
+    def test_a_run_whose_thread_has_expired_saves_its_whole_state_or_nothing(self):
+        def expire(state):
+            put(brief, "0", "starts the time to live, which a run may not have done yet")
+            self.until(lambda: not [*self.saver.list_threads()], "the expiry")
+            return {"messages": ["late"]}
+
+        brief = self.opened(thread_ttl=0.5)
+        graph = one_step(self.saver, expire)
+        graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
+        self.assertEqual(graph.get_state(CONFIG).values, {"messages": ["early", "late"]})
+        delta = importlib.util.find_spec("langgraph.channels.delta")
+        if not delta:
+            self.skipTest("delta channels need LangGraph 1.2")
+        channel = importlib.import_module(delta.name).DeltaChannel(
+            lambda old, writes: sum(writes, old or []))
+        builder = StateGraph(TypedDict("Deltas", {"messages": Annotated[list, channel]}))
+        builder.add_node("node", lambda state: expire(state) if state["messages"][-1] else {})
+        builder.add_edge(START, "node")
+        for durability in ("sync", "async", "exit"):
+            self.saver.delete_thread("t")
+            builder.compile(self.saver).invoke({"messages": [False]}, CONFIG, durability=durability)
+            with self.assertRaisesRegex(waggle.NotFound, "has expired.*'messages'.*hold"):
+                builder.compile(brief).invoke({"messages": [True]}, CONFIG, durability=durability)
+            self.assertEqual([*self.saver.list(CONFIG)], [])
+
+    def test_a_checkpoint_without_its_ancestors_can_be_copied_but_not_made(self):
+        deltas = {"counters_since_delta_snapshot": {"c": 1}}
+        put(self.saver, "2", None, "1", {**deltas, "source": "loop"})
+        self.saver.copy_thread("t", "copy")
+        with self.assertRaisesRegex(waggle.NotFound, "lost checkpoint '1'"):
+            put(self.saver, "3", None, "1", {**deltas, "source": "update"})
 
     def test_a_sweep_leaves_the_keys_of_others_alone(self):
         self.out("state", "put", "langgraph/data/users/1", "mine")

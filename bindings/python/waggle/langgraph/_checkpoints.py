@@ -6,6 +6,7 @@ from functools import reduce
 from itertools import groupby, islice
 from typing import TypeVar
 
+from ..errors import NotFound
 from ..values import Reply
 from . import _keys
 from ._chunks import DamagedCheckpoint, Typed, join, split
@@ -139,8 +140,11 @@ def in_order(connection: Connection, keys: Iterable[str], thread_named: Callable
 
 def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version],
                    changed: Iterable[str], serialize: Callable[[str], Typed | None],
-                   checkpoint: Typed, metadata: Typed) -> None:
-    """`head` has the ids. A channel that has not `changed` shares its value with the parent."""
+                   checkpoint: Typed, metadata: Typed, *, is_new: bool = False) -> None:
+    """`head` has the ids. A channel that has not `changed` shares its value with the parent.
+
+    A checkpoint that `is_new` must have the ancestors that it needs. A copy may be of a pruned one.
+    """
     unchanged = versions.keys() - set(changed)
 
     def prepare(known: Known) -> Draft:
@@ -160,6 +164,10 @@ def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version]
         record = {**head, "checkpoint": split(checkpoint, chunks),
                   "metadata": split(metadata, chunks), "channels": channels}
         if empty := sorted(n for n in head["deltas"] if not channels.get(n, {}).get("value")):
+            if is_new and head["parent"] and not parent:
+                raise NotFound(f"thread '{thread.name}' has expired or lost checkpoint "
+                               f"'{head['parent']}', which the delta channel '{empty[0]}' needs; "
+                               "start a new run, and use hold() to keep the thread during a run")
             span = parent.get("span")
             if not span or span["empty"] != empty:
                 span = {"empty": empty, "count": 0, "digest": ""}

@@ -133,7 +133,8 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         with self._saving(config) as (thread, run):
             _checkpoints.put_checkpoint(
                 thread, head, checkpoint["channel_versions"], new_versions, serialize,
-                self.serde.dumps_typed(rest), self.serde.dumps_typed(merged))
+                self.serde.dumps_typed(rest), self.serde.dumps_typed(merged),
+                is_new=run.namespace is not None or merged.get("source") == "update")
             run.saved = checkpoint["id"]
             run.early.discard(run.saved)
         return _config(head, head["id"])

@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import type { KeyRecord } from "waggle-swarm";
+import { type KeyRecord, NotFound } from "waggle-swarm";
 
 import {
   type Chunks,
@@ -293,6 +293,8 @@ export interface NewCheckpoint {
   /** A channel that has not changed shares its value with the parent. */
   changed: Record<string, Version>;
   serialize(channel: string): Promise<Typed | undefined>;
+  /** It must have the ancestors that it needs. A copy may be of a pruned thread. */
+  isNew: boolean;
 }
 
 export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<void> {
@@ -323,6 +325,11 @@ export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<voi
     };
     const empty = head.deltas.filter((name) => !record.channels[name]?.value).sort();
     if (empty.length > 0) {
+      if (given.isNew && head.parent && !parent)
+        throw new NotFound(
+          `thread '${thread.name}' has expired or lost checkpoint '${head.parent}', which the delta ` +
+            `channel '${empty[0]}' needs; start a new run, and use hold() to keep the thread during a run`,
+        );
       const span = isDeepStrictEqual(parent?.span?.empty, empty) ? parent?.span : undefined;
       const count = (span?.count ?? 0) + 1;
       record.span = { empty, count, digest: digest(span?.digest ?? "", head.id) };

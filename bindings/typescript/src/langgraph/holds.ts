@@ -68,7 +68,7 @@ export class Run {
     readonly scope: string,
     readonly block?: Block,
     /** Undefined if it is not a graph's run. */
-    private readonly namespace?: string,
+    readonly namespace?: string,
   ) {}
 
   /** LangGraph may go on saving after a failed save, which would leave a gap in the thread. */

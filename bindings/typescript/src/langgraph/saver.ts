@@ -217,6 +217,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
         versions,
         changed: newVersions ?? versions,
         serialize,
+        isNew: run.namespace !== undefined || metadata?.source === "update",
       });
       run.saved = head.id;
       run.early.delete(head.id);
