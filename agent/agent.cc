@@ -81,6 +81,7 @@ struct Agent::Parts {
   Replies replies;
   View view;
   ReceivedVersions received;
+  ValueLoader values;
   Reader reader;
   ClaimClient claims;
   Submitter submitter;
@@ -93,8 +94,8 @@ struct Agent::Parts {
   std::unique_ptr<Service> realtime;
   TreeService trees;
   WaitClient waits;
-  const std::array<Service*, 6> services{&ephemeral, presence.get(), realtime.get(),
-                                         &trees,     &waits,         &refused};
+  const std::array<Service*, 7> services{&ephemeral, presence.get(), realtime.get(), &trees,
+                                         &waits,     &refused,       &values};
   bool started = false;
 };
 
@@ -108,7 +109,8 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
       received(step, link, *follower, view),
-      reader(step, link, *follower, view, received),
+      values(step, link, *follower, outbox, stored.aux),
+      reader(step, link, *follower, view, received, values),
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
       writes(step, link, *follower, received, claims, outbox, submitter),
@@ -161,6 +163,9 @@ void Agent::Parts::handle(const Event& event) {
 void Agent::Parts::run(const Command& command) {
   if (const auto* write = get_if<WriteCommand>(&command)) {
     writes.write(*write);
+    values.note_write(write->entries);
+  } else if (const auto* failure = get_if<UploadFailedCommand>(&command)) {
+    submitter.handle(*failure);
   } else if (const auto* update = get_if<UpdateCommand>(&command)) {
     if (Status written = write_update(*update, *follower, view, received, writes); !written)
       step.fail(update->request, std::move(written.error()));

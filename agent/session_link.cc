@@ -103,6 +103,8 @@ void SessionLink::send_hello() {
   hello.device = options.device;
   if (options.interval) hello.features |= interval_features(*options.interval);
   if (options.stored) hello.features |= kFeatureStoredOutbox;
+  // Programs behind a server keep copies from its change events, so those need the whole values.
+  if (!options.remote_application || !options.partial) hello.features |= kFeatureHoldsStubs;
   if (options.assigned_name) hello.features |= kFeatureAssignedName;
   hello.incarnations = outbox_.incarnations();
   std::erase(hello.incarnations, step_.process());

@@ -85,6 +85,10 @@ constexpr EnvelopeMember kEnvelopeMembers[] = {
     member_for<&In::getPresenceAck, &Out::initPresenceAck>(From::kAgent),
     member_for<&In::getRealtimePacket, &Out::initRealtimePacket>(From::kAgent),
     member_for<&In::getWithdraw, &Out::initWithdraw>(From::kAgent),
+    member_for<&In::getUploadRequest, &Out::initUploadRequest>(From::kAgent),
+    member_for<&In::getUploadResult, &Out::initUploadResult>(),
+    member_for<&In::getValueRequest, &Out::initValueRequest>(From::kAgent),
+    member_for<&In::getValueResult, &Out::initValueResult>(),
 };
 static_assert(std::ranges::equal(kEnvelopeMembers,
                                  std::views::iota(std::size_t{0}, Alternatives<Message>::kCount),

@@ -12,7 +12,9 @@ namespace {
 std::optional<Register> read_register(bool given, wire::Value::Reader from, std::string_view what) {
   if (!given) return std::nullopt;
   if (from.which() != wire::Value::REGISTER) refuse(fmt::format("{}: expected a register", what));
-  return std::get<Register>(read(from));
+  Register value = std::get<Register>(read(from));
+  if (value.content == ContentType::kDetached) refuse(fmt::format("{}: expected no stub", what));
+  return value;
 }
 
 std::vector<std::string> read_capabilities(capnp::List<capnp::Text>::Reader list) {
@@ -37,6 +39,19 @@ std::map<std::string, std::string> read_task_results(capnp::List<wire::Pair>::Re
                      read_text(pair.getText(), "result", limits::kValueBytes));
   });
   return {std::make_move_iterator(pairs.begin()), std::make_move_iterator(pairs.end())};
+}
+
+void write_detached_result(wire::DetachedResult::Builder to,
+                           const std::pair<const std::string, Stub>& from) {
+  to.setTask(text_of(from.first));
+  to.setStub(data_of(to_register(from.second).bytes));
+}
+
+std::map<std::string, Stub> read_detached_results(capnp::List<wire::DetachedResult>::Reader list) {
+  auto pairs = read_list(list, limits::kTaskAfter, "results", [](wire::DetachedResult::Reader one) {
+    return std::pair(read_task_id(one.getTask()), read_stub(view_of(one.getStub())));
+  });
+  return {pairs.begin(), pairs.end()};
 }
 
 }  // namespace
@@ -96,6 +111,9 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   if (from.task) write(to.initTask(), *from.task);
   write_list(from.results, [&](unsigned size) { return to.initResults(size); }, write);
   write_texts(from.results_omitted, [&](unsigned size) { return to.initResultsOmitted(size); });
+  write_list(
+      from.detached_results, [&](unsigned size) { return to.initDetachedResults(size); },
+      write_detached_result);
 }
 
 ClaimResult read(wire::ClaimResult::Reader from) {
@@ -113,7 +131,8 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .task = read_register(from.hasTask(), from.getTask(), "task"),
           .results = read_task_results(from.getResults()),
           .results_omitted =
-              read_list(from.getResultsOmitted(), limits::kTaskAfter, "results", read_task_id)};
+              read_list(from.getResultsOmitted(), limits::kTaskAfter, "results", read_task_id),
+          .detached_results = read_detached_results(from.getDetachedResults())};
 }
 
 }  // namespace waggle::codec

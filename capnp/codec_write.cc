@@ -9,6 +9,7 @@
 #include "capnp/messages.h"
 #include "capnp/parts.h"
 #include "protocol/compact_changes.h"
+#include "protocol/detached.h"
 #include "protocol/packed_mutations.h"
 #include "protocol/tree_keys.h"
 
@@ -117,28 +118,34 @@ void write(wire::StateUpdate::Builder to, const StateUpdate& from) {
   to.setStart(from.start.value());
   to.setBroadcast(from.broadcast.value());
   to.setEpoch(from.epoch.value());
-  to.setFrom(from.from.value());
+  const bool stubs = has_stubs(from.changes);
+  to.setFrom(stubs ? from.to.value() : from.from.value());
+  to.setStubsFrom(stubs ? from.from.value() : 0);
   to.setTo(from.to.value());
   to.setRound(from.round.value());
   to.setElided(from.elided);
   to.setCleared(from.cleared);
   to.setSwarm(text_of(from.swarm));
   write_list(from.applied, [&](unsigned size) { return to.initApplied(size); }, write_applied);
-  write_list(from.changes, [&](unsigned size) { return to.initChanges(size); }, write);
+  write_list(
+      from.changes,
+      [&](unsigned size) { return stubs ? to.initChangesWithStubs(size) : to.initChanges(size); },
+      write);
 }
 
 StateUpdate read(wire::StateUpdate::Reader from) {
+  const bool stubs = from.hasChangesWithStubs();
   return {.swarm = read_swarm(from.getSwarm()),
           .start = StartId(from.getStart()),
           .broadcast = read_broadcast(from.getBroadcast()),
           .epoch = Epoch(from.getEpoch()),
-          .from = read_revision(from.getFrom()),
+          .from = read_revision(stubs ? from.getStubsFrom() : from.getFrom()),
           .to = read_revision(from.getTo()),
           .round = RoundId(from.getRound()),
           .cleared = from.getCleared(),
           .elided = read_number(from.getElided(), "elided"),
           .applied = read_list(from.getApplied(), kListElements, "applied", read_applied),
-          .changes = read_changes(from.getChanges())};
+          .changes = read_changes(stubs ? from.getChangesWithStubs() : from.getChanges())};
 }
 
 void write(wire::DeltaRequest::Builder to, const DeltaRequest& from) {

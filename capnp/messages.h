@@ -15,6 +15,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
+#include "protocol/messages/values.h"
 #include "protocol/messages/writes.h"
 
 namespace waggle::codec {
@@ -54,6 +55,17 @@ void write(wire::DeltaRequest::Builder to, const DeltaRequest& from);
 [[nodiscard]] DeltaRequest read(wire::DeltaRequest::Reader from);
 void write(wire::DeltaChunk::Builder to, const DeltaChunk& from);
 [[nodiscard]] DeltaChunk read(wire::DeltaChunk::Reader from);
+
+// codec_values.cc
+[[nodiscard]] Stub read_stub(std::string_view bytes);
+void write(wire::UploadRequest::Builder to, const UploadRequest& from);
+[[nodiscard]] UploadRequest read(wire::UploadRequest::Reader from);
+void write(wire::UploadResult::Builder to, const UploadResult& from);
+[[nodiscard]] UploadResult read(wire::UploadResult::Reader from);
+void write(wire::ValueRequest::Builder to, const ValueRequest& from);
+[[nodiscard]] ValueRequest read(wire::ValueRequest::Reader from);
+void write(wire::ValueResult::Builder to, const ValueResult& from);
+[[nodiscard]] ValueResult read(wire::ValueResult::Reader from);
 
 // codec_round.cc
 void write(wire::StateRequest::Builder to, const StateRequest& from);

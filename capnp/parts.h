@@ -137,7 +137,7 @@ constexpr EnumRange range_of(ConflictKind) {
   return {0, 8, "conflict kind"};
 }
 constexpr EnumRange range_of(ContentType) {
-  return {1, 4, "content type"};
+  return {1, 5, "content type"};
 }
 constexpr EnumRange range_of(MutationKind) {
   return {0, 3, "mutation kind"};
@@ -165,7 +165,7 @@ constexpr EnumRange range_of(ClaimVerb) {
 }
 static_assert(range_of(Code{}).last == static_cast<std::uint8_t>(Code::kInternal));
 static_assert(range_of(Reason{}).last == static_cast<std::uint8_t>(Reason::kMailboxFull));
-static_assert(range_of(ContentType{}).last == static_cast<std::uint8_t>(ContentType::kSealed));
+static_assert(range_of(ContentType{}).last == static_cast<std::uint8_t>(ContentType::kDetached));
 
 template <typename Enum>
 [[nodiscard]] Enum read_enum(std::uint8_t number) {

@@ -76,6 +76,10 @@ struct Envelope {
     presenceAck @41 :PresenceAck;
     realtimePacket @42 :RealtimePacket;
     withdraw @43 :Withdraw;
+    uploadRequest @44 :UploadRequest;
+    uploadResult @45 :UploadResult;
+    valueRequest @46 :ValueRequest;
+    valueResult @47 :ValueResult;
   }
 }
 
@@ -413,6 +417,10 @@ struct StateUpdate {
   swarm @9 :Text;
   applied @10 :List(Applied);
   changes @11 :List(Change);
+  # These replace `from` and `changes` if a change has a stub. `from` then equals `to`, so an older
+  # agent sees a gap and fetches the whole values.
+  stubsFrom @12 :UInt64;
+  changesWithStubs @13 :List(Change);
 }
 
 struct DeltaRequest {
@@ -538,6 +546,47 @@ struct ClaimResult {
   task @11 :Value;        # of a task that was taken: its document, a register; null: none
   results @12 :List(Pair);       # of the tasks that it depends on: id and JSON
   resultsOmitted @13 :List(Text);
+  detachedResults @14 :List(DetachedResult);
+}
+
+struct DetachedResult {
+  task @0 :Text;
+  stub @1 :Data;
+}
+
+# ---- detached values; each stub is encoded as in crdt/stub.h --------------------------------------
+
+struct UploadRequest {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  token @2 :UInt64;
+  key @3 :Text;
+  before @4 :Data;  # a stub
+  bytes @5 :Data;
+}
+
+struct UploadResult {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  received @2 :Data;  # a stub
+}
+
+struct ValueChunk {
+  key @0 :Text;
+  stub @1 :Data;
+  index @2 :UInt32;
+}
+
+struct ValueRequest {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  chunks @2 :List(ValueChunk);
+}
+
+struct ValueResult {
+  session @0 :UInt64;
+  request @1 :UInt64;
+  chunks @2 :List(Data);
 }
 
 # ---- rounds --------------------------------------------------------------------------------------

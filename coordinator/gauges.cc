@@ -20,6 +20,7 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
     gauges.keys = state.live_keys();
     gauges.tombstones = state.tombstones();
     gauges.state_bytes = state.bytes();
+    gauges.detached_bytes = swarm->values.bytes();
     gauges.ephemeral_keys = swarm->ephemeral.keys().size();
     gauges.claims = swarm->claims.table().size();
     gauges.parked_conflicts = swarm->conflicts.inbox().size();

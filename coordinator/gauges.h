@@ -18,6 +18,7 @@ struct SwarmGauges {
   std::uint64_t keys = 0;
   std::uint64_t tombstones = 0;
   std::uint64_t state_bytes = 0;
+  std::uint64_t detached_bytes = 0;
   std::uint64_t ephemeral_keys = 0;
   std::uint64_t claims = 0;
   std::uint64_t parked_conflicts = 0;

@@ -137,9 +137,8 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
                        waits ? 1'000 : 5'000);
     return;
   }
-  if ((hello.features & kFeatureTeams) == 0)
-    if (Violation text = swarm->older_agents.check_can_join(*rights))
-      return step_.refuse_hello(peer, Code::kUnsupported, *std::move(text));
+  if (Violation text = swarm->older_agents.check_can_join(*rights, hello.features))
+    return step_.refuse_hello(peer, Code::kUnsupported, *std::move(text));
   if (swarm->publisher.channel().empty()) {
     std::vector<Received>& waiting = waiting_hellos_[hello.swarm];
     if (waiting.size() < kMaxWaitingHellos) waiting.push_back(received);

@@ -48,9 +48,10 @@ struct CoordinatorOptions {
   std::uint64_t tombstones_max = 100'000;
   std::size_t tasks_max = limits::kTasks;
   std::int64_t ended_task_millis = limits::kEndedTaskMillis;
-  std::uint64_t ended_task_bytes = limits::kEndedTaskBytes;  // per swarm
-  std::uint64_t state_bytes_max = std::uint64_t{1} << 30;    // per swarm
-  AgentLimits limits;                                        // per agent
+  std::uint64_t ended_task_bytes = limits::kEndedTaskBytes;    // per swarm
+  std::uint64_t state_bytes_max = std::uint64_t{1} << 30;      // per swarm
+  std::uint64_t detached_bytes_max = std::uint64_t{16} << 30;  // per swarm
+  AgentLimits limits;                                          // per agent
   std::string version;
   AccessRulesPtr access;     // the initial rules; null allows everything
   bool new_epoch = false;    // set after a restore or an accepted data loss

@@ -16,6 +16,7 @@
 #include "coordinator/inspection/views.h"
 #include "coordinator/limits.h"
 #include "protocol/counter_shares.h"
+#include "protocol/detached.h"
 #include "protocol/revision_bump.h"
 #include "protocol/store_reads.h"
 
@@ -29,7 +30,7 @@ void read_keys(const Swarm& swarm, const std::vector<Key>& keys, QueryResult& re
   for (const Key& key : keys) {
     RecordPtr record = swarm.ledger.find(key);
     if (!record || !record->live()) record = swarm.ephemeral.keys().find(key);
-    if (record) bytes += wire_size(key, *record);
+    if (record) bytes += attached_size({key, record});
     if (bytes > kAnswerBytes && !result.changes.empty()) {
       result.more = true;
       break;
@@ -48,7 +49,7 @@ void add_shares(QueryResult& result) {
       return;
     }
     change->record = attach_shares(change->record, true);
-    bytes += wire_size(*change);
+    bytes += attached_size(*change);
   }
 }
 
@@ -118,7 +119,8 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
                                     : std::min<std::size_t>(request.bytes_max, limits::kChunkBytes);
   const SwarmState::Shown visible = swarm->filter.visible_to(*session.rights);
   SwarmState::Scan scan =
-      state.changed_since(since, request.prefix, bytes_max, request.holds, visible);
+      state.changed_since(since, request.prefix, bytes_max, request.holds, visible,
+                          (session.features & kFeatureHoldsStubs) == 0);
   if (session.role == Role::kClient)
     if (Violation text = check_older_reader(session, scan.changes, false)) {
       limiter_.charge_reply(session, {}, scan.looked_at * kBytesPerItemScanned);
@@ -200,6 +202,14 @@ void Reads::on_poll(const Session& session, const SubscriptionPoll& poll) {
     return;
   }
   limiter_.charge_reply(session, {}, swarm->subscriptions.on_poll(session, poll));
+}
+
+void Reads::on_value_request(const Session& session, const ValueRequest& request) {
+  if (Swarm* swarm = swarms_.find(session.swarm))
+    limiter_.charge_reply(session, {}, swarm->values.on_request(session, request));
+  else
+    step_.send_error(session, request.request, Code::kNotFound,
+                     fmt::format("there is no swarm '{}' here", session.swarm.value()));
 }
 
 void Reads::on_query(const Session& session, const Query& query) {
@@ -336,7 +346,7 @@ void Reads::send_history(const Session& session, const Ask& ask, QueryResult res
   const auto read = authorize_history(access_, session, ask);
   if (!read) return deny(session, std::move(result), read.error().text);
   limiter_.charge_reply(session, {}, limits::kChunkBytes);
-  step_.emit(SendHistory{session.peer, std::move(result), *read});
+  step_.emit(SendHistory{session.peer, std::move(result), *read, session.features});
 }
 
 void Reads::deny(const Session& session, QueryResult result, std::string text) {

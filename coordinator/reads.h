@@ -27,6 +27,7 @@ class Reads {
   void on_delta_request(const Session& session, const DeltaRequest& request);
   void on_ephemeral_request(const Session& session, const EphemeralRequest& request);
   void on_poll(const Session& session, const SubscriptionPoll& poll);
+  void on_value_request(const Session& session, const ValueRequest& request);
   void on_query(const Session& session, const Query& query);
 
  private:

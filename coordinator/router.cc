@@ -74,6 +74,11 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
         with_swarm(session, packet.request, packet.writes > 0,
                    [&](Swarm& swarm) { swarm.realtime.on_packet(session, packet); });
       },
+      [&](const UploadRequest& request) {
+        swarms_.write(session, request.request,
+                      [&](Swarm& swarm) { swarm.values.on_upload(session, request); });
+      },
+      [&](const ValueRequest& request) { reads_.on_value_request(session, request); },
       [&](const DeltaRequest& request) { reads_.on_delta_request(session, request); },
       [&](const EphemeralRequest& request) { reads_.on_ephemeral_request(session, request); },
       [&](const SubscriptionPoll& poll) { reads_.on_poll(session, poll); },

@@ -22,6 +22,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       mail(step, ledger, members, access),
       waits(step, ledger, filter, tasks, proposals, mail),
       conflicts(step, ledger, gate),
+      values(step, ledger, access, filter, gate, conflicts.inbox()),
       ephemeral(step, filter, rules, publisher),
       subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
@@ -30,13 +31,13 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       ancestors(step, ledger),
       key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
-      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs),
+      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()) {
   services = {&members,  &claims,        &proposals,   &waits,  &tasks,     &retention, &ephemeral,
               &presence, &subscriptions, &conflicts,   &expiry, &publisher, &journal,   &realtime,
-              &trees,    &ancestors,     &lost_agents, &mail,   &claimants};
+              &trees,    &ancestors,     &lost_agents, &mail,   &claimants, &values};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
@@ -52,6 +53,7 @@ void Swarm::note_if_public() {
 
 void Swarm::finish_group() {
   note_if_public();
+  values.release_unused();
   publisher.publish(ledger.finish_group());
   notify(&SwarmService::flush);
   members.store();

@@ -25,6 +25,7 @@
 #include "coordinator/services/subscription_service.h"
 #include "coordinator/services/task_service.h"
 #include "coordinator/services/tree_service.h"
+#include "coordinator/services/value_service.h"
 #include "coordinator/services/wait_service.h"
 #include "coordinator/services/write_pipeline.h"
 
@@ -65,6 +66,7 @@ struct Swarm {
   MailService mail;
   WaitService waits;
   ConflictService conflicts;
+  ValueService values;
   EphemeralService ephemeral;
   SubscriptionService subscriptions;
   Retention retention;

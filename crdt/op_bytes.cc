@@ -199,7 +199,7 @@ class OpReader {
     switch (static_cast<Verb>(verb)) {
       case Verb::kPut: {
         const ValueType wanted = type();
-        Register value = read_register(in_);
+        Register value = read_register(in_, ContentType::kDetached);
         return PutOp{value.content, std::move(value.bytes), wanted};
       }
       case Verb::kIncr:

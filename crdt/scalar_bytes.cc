@@ -1,6 +1,7 @@
 #include "crdt/scalar_bytes.h"
 
 #include <bit>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -23,11 +24,12 @@ void write_scalar(ByteWriter& out, const Scalar& scalar) {
              scalar);
 }
 
-Register read_register(ByteReader& in) {
+Register read_register(ByteReader& in, ContentType last) {
   Register value;
   const std::uint8_t content = in.u8();
-  if (content < 1 || content > 4)
-    in.fail(fmt::format("expected a content type of 1..4, got {}", content));
+  if (content < 1 || content > std::to_underlying(last))
+    in.fail(
+        fmt::format("expected a content type of 1..{}, got {}", std::to_underlying(last), content));
   value.content = static_cast<ContentType>(content);
   value.bytes = in.string(limits::kValueBytes);
   return value;

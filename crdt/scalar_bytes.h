@@ -11,6 +11,7 @@ namespace waggle {
 void write_scalar(ByteWriter& out, const Scalar& scalar);
 [[nodiscard]] Scalar read_scalar(ByteReader& in);
 void write_register(ByteWriter& out, const Register& value);
-[[nodiscard]] Register read_register(ByteReader& in);
+// Refuses a stub unless `last` is kDetached.
+[[nodiscard]] Register read_register(ByteReader& in, ContentType last = ContentType::kSealed);
 
 }  // namespace waggle

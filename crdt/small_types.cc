@@ -16,6 +16,8 @@ std::string_view to_text(ContentType type) {
       return "bytes";
     case ContentType::kSealed:
       return "sealed";
+    case ContentType::kDetached:
+      return "detached";
   }
   return "unrecognised";
 }

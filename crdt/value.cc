@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/overload.h"
 #include "crdt/limits.h"
+#include "crdt/stub.h"
 
 namespace waggle {
 namespace {
@@ -202,6 +203,7 @@ Hash128 content_hash(const Value& value) {
                [](const Map& map) { return map.fields.weight().hash; },
                [&value](const auto& small) {
                  const auto* plain = std::get_if<Register>(&value);
+                 if (const std::optional<Stub> stub = stub_of(plain)) return stub->hash;
                  CanonicalBytes bytes(64 + (plain != nullptr ? plain->bytes.size() : 0));
                  PutCanonical{bytes}(small);
                  return bytes.hash();

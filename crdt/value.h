@@ -47,8 +47,8 @@ struct Nested {
 // Bytes that the value counts for against limits::kValueBytes and kCommitBytes: its content, and of
 // each dot its writer's id and 40 bytes. Constant time for sets, maps, lists and texts.
 [[nodiscard]] std::size_t size_of(const Value& value);
-// Equal content, equal hash. Of sets, maps, lists and texts a sum over their parts that is kept up
-// to date, so a change costs what changed and not what is there.
+// Equal content, equal hash, also if a register is detached. Of sets, maps, lists and texts a sum
+// over their parts that is kept up to date, so a change costs what changed and not what is there.
 [[nodiscard]] Hash128 content_hash(const Value& value);
 // How many elements, fields or units it holds; 1 for the other types.
 [[nodiscard]] std::uint64_t count_of(const Value& value);

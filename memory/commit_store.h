@@ -88,6 +88,10 @@ class CommitStore {
     return failed(Code::kUnsupported,
                   "an in-memory coordinator keeps no history; start it with --data DIR");
   }
+  // A chunk of a detached value. Fails with value_is_gone() if the store does not have it.
+  [[nodiscard]] virtual Result<std::string> read_chunk(const ValuePlace& place) {
+    return std::unexpected(value_is_gone(place.key));
+  }
 };
 
 }  // namespace waggle

@@ -25,6 +25,9 @@ class MemoryStore final : public CommitStore {
   [[nodiscard]] std::string failure() const override { return {}; }
   [[nodiscard]] Level level() const override { return Level::kMemory; }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override;
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+    return table_.read_chunk(place);
+  }
 
   [[nodiscard]] const RowTable& table() const { return table_; }
 

@@ -29,6 +29,7 @@ namespace {
 constexpr std::size_t kIdleCheckpointBytes = std::size_t{4} << 20;
 // How long one call of maintain() goes on while the checkpoints are behind.
 constexpr std::chrono::milliseconds kCatchUpTime{200};
+constexpr std::uint64_t kQueueReserveBytes = std::uint64_t{64} << 20;
 constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 20;
 
 std::size_t logged_bytes(const Batch& batch) {
@@ -61,6 +62,9 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
     return history_->read(read, result);
   }
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override;
+  [[nodiscard]] Status queue_chunk(const ChunkRow& row) override;
+  [[nodiscard]] Status erase_queued(std::uint64_t first, std::uint64_t end) override;
   [[nodiscard]] Status maintain(std::int64_t wall_millis) override;
   void set_disk_low(bool low) override {
     if (log_) log_->set_disk_low(low);
@@ -275,6 +279,36 @@ Result<std::vector<ReceiptRow>> Store::receipts(const ReceiptScan& scan) {
   if (!coordinator())
     return failed(Code::kRejected, options_.path + ": an agent's store has no receipts");
   return scan_receipts(*database_, scan);
+}
+
+Result<std::string> Store::read_chunk(const ValuePlace& place) {
+  Result<std::string> bytes = database_->get(kDetachedFamily, store_keys::chunk(place));
+  if (!bytes && bytes.error().code == Code::kNotFound)
+    return std::unexpected(value_is_gone(place.key));
+  return bytes;
+}
+
+Status Store::queue_chunk(const ChunkRow& row) {
+  // A failed write would stop the agent.
+  if (free_bytes(options_.path).value_or(0) < kQueueReserveBytes)
+    return failed(Code::kUnavailable, options_.path + ": the disk is too full to queue the value");
+  const rocksdb::Status status = database_->db().Put({}, database_->family(kDetachedFamily),
+                                                     store_keys::chunk(row.place), row.bytes);
+  if (status.ok()) return {};
+  return failed(Code::kUnavailable,
+                options_.path + ": cannot queue the value: " + status.ToString());
+}
+
+Status Store::erase_queued(std::uint64_t first, std::uint64_t end) {
+  const std::string from = store_keys::chunk({{}, {}, first});
+  const std::string to = store_keys::chunk({{}, {}, end});
+  if (database_->scan(kDetachedFamily, from, to,
+                      [](auto, auto) -> Status { return failed(Code::kCommitted, {}); }))
+    return {};  // there are none
+  const rocksdb::Status status =
+      database_->db().DeleteRange({}, database_->family(kDetachedFamily), from, to);
+  if (!status.ok()) return failed(Code::kUnavailable, options_.path + ": " + status.ToString());
+  return database_->compact(kDetachedFamily);
 }
 
 CommitResult Store::commit(const Batch& batch) {

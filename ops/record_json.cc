@@ -58,9 +58,9 @@ Json record_json(const Change& read) {
 Json record_json(const Change& read, const std::vector<std::string>& path) {
   if (path.empty()) return record_json(read);
   const bool live = read.record && read.record->live();
-  // The fields of a value that stays sealed are unknown, not absent.
+  // The fields of a large value, or one that stays sealed, are unknown, not absent.
   const auto* whole = live ? std::get_if<Register>(&*read.record->value) : nullptr;
-  if (whole != nullptr && whole->content == ContentType::kSealed) return record_json(read);
+  if (whole != nullptr && whole->content >= ContentType::kSealed) return record_json(read);
   Json::Array fields = live ? fields_json(*read.record, path) : Json::Array();
   Json out;
   out.set("key", read.key.value()).set("field", Json::Array(path.begin(), path.end()));

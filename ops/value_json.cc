@@ -8,6 +8,7 @@
 #include "base/element.h"
 #include "base/overload.h"
 #include "base/text.h"
+#include "crdt/stub.h"
 #include "ops/durations.h"
 #include "protocol/actor.h"
 #include "protocol/sealed.h"
@@ -44,6 +45,11 @@ void add_register(Json& out, const Register& value) {
     case ContentType::kSealed: {
       const SealedNote note = note_of(value);
       out.set("group_key", to_hex(note.fingerprint)).set("why", to_text(note.why));
+      return;
+    }
+    case ContentType::kDetached: {
+      const Stub stub = stub_of(&value).value_or(Stub{});
+      out.set("size", stub.size).set("hash", to_hex(stub.hash)).set("stub", to_base64(value.bytes));
       return;
     }
   }
@@ -155,6 +161,8 @@ std::vector<std::string> names_of(const Elements& elements) {
 }
 
 std::string register_preview(const Register& value) {
+  if (const std::optional<Stub> stub = stub_of(&value))
+    return fmt::format("({}, hash {})", size_text(stub->size), to_hex(stub->hash));
   if (value.content == ContentType::kSealed) return fmt::format("({})", to_text(note_of(value)));
   if (value.content == ContentType::kBytes || !is_utf8(value.bytes))
     return fmt::format("({} of bytes)", size_text(value.bytes.size()));
@@ -192,7 +200,7 @@ std::string one_line(const Value& value) {
 
 std::string_view type_word(const Value& value) {
   const auto* reg = std::get_if<Register>(&value);
-  return reg != nullptr ? to_text(reg->content) : to_text(type_of(value));
+  return reg != nullptr ? to_text(content_of(*reg)) : to_text(type_of(value));
 }
 
 Json amount_json(Amount amount) {
@@ -235,7 +243,7 @@ std::string preview(const Value& value, std::size_t bytes_max) {
 std::string plain_text(const Value& value, bool for_terminal) {
   const auto* reg = std::get_if<Register>(&value);
   // As it is; a line end only where a person looks at it.
-  if (reg != nullptr && reg->content != ContentType::kSealed)
+  if (reg != nullptr && reg->content < ContentType::kSealed)
     return reg->bytes + (for_terminal && reg->content != ContentType::kBytes ? "\n" : "");
   if (const auto* text = std::get_if<Text>(&value))
     return text->sequence.text() + (for_terminal ? "\n" : "");

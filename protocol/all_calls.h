@@ -24,8 +24,8 @@ struct Alternatives<Command>
     : AlternativeList<WriteCommand, UpdateCommand, EphemeralCommand, ClaimCommand, OfferCommand,
                       ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
                       StateReplyCommand, SubscriptionCommand, PresenceCommand, RealtimeCommand,
-                      TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand, RefusedCommand> {
-};
+                      TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand, RefusedCommand,
+                      UploadFailedCommand> {};
 
 template <>
 struct Alternatives<Delivery>
@@ -34,6 +34,7 @@ struct Alternatives<Delivery>
                       DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged,
                       WriteOverruled, ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested,
                       SubscriptionsListed, SubscriptionExpired, PresenceDelivery, RealtimeDelivery,
-                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed, Progress> {};
+                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed, Progress,
+                      UploadWanted> {};
 
 }  // namespace waggle

@@ -13,6 +13,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
+#include "protocol/messages/values.h"
 #include "protocol/messages/writes.h"
 
 namespace waggle {
@@ -26,6 +27,7 @@ struct Alternatives<Message>
                       EphemeralResult, EphemeralUpdate, EphemeralRequest, EphemeralState,
                       ClaimRequest, ClaimResult, DeleteSwarmRequest, DeleteSwarmResult,
                       RelayRequest, SubscriptionPoll, SubscriptionUpdate, PresenceRequest,
-                      PresenceReply, PresenceAck, RealtimePacket, Withdraw> {};
+                      PresenceReply, PresenceAck, RealtimePacket, Withdraw, UploadRequest,
+                      UploadResult, ValueRequest, ValueResult> {};
 
 }  // namespace waggle

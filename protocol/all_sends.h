@@ -11,6 +11,7 @@ namespace waggle {
 template <>
 struct Alternatives<Send>
     : AlternativeList<SendTo, Broadcast, OpenChannel, DropPeer, SendUp, JoinChannel, LeaveChannel,
-                      Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory, LoadAncestor> {};
+                      Redial, SendReceipts, IgnorePeer, CloseChannel, SendHistory, LoadAncestor,
+                      SendValues> {};
 
 }  // namespace waggle

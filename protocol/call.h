@@ -20,7 +20,7 @@ using CommandKind = VariantKind<CommandFamily>;
 extern template class OpenVariant<CommandFamily>;
 
 struct DeliveryFamily {
-  static constexpr std::size_t kBytes = 352;
+  static constexpr std::size_t kBytes = 400;
 };
 using Delivery = OpenVariant<DeliveryFamily>;
 using DeliveryKind = VariantKind<DeliveryFamily>;

@@ -10,6 +10,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "crdt/extensions.h"
+#include "crdt/stub.h"
 #include "crdt/value_bytes.h"
 #include "protocol/shape.h"
 
@@ -47,8 +48,8 @@ bool fits_compact(const Change& change) {
   if (!is_bare(record) || record.commit_wall_millis < 0 || record.writer.agent.empty())
     return false;
   if (!record.value) return record.content == Hash128{};
-  // Only the long form carries the fallback for older readers.
-  if (decimal_total(*record.value)) return false;
+  // Only the long form carries stubs, and the fallback for older readers.
+  if (decimal_total(*record.value) || stub_of(register_in(&record))) return false;
   return record.content == content_hash(*record.value);
 }
 
@@ -76,13 +77,13 @@ void read_compact_value(ByteReader& in, Record& record) {
 
 }  // namespace
 
-bool is_bare(const Record& record) {
+bool is_bare(const Record& record, bool any_metadata) {
   // Stops compiling when Record gains a field, which the short encodings would otherwise lose.
   const auto& [value, version, time, hlc, writer, metadata, content, receipt, receipts, ephemeral,
                as_put, choice, signature, merge_state, prepared, others_until] = record;
   const auto words = std::bit_cast<std::array<std::uint64_t, 4>>(receipt);  // avoids a memcmp call
-  return metadata.empty() && (words[0] | words[1] | words[2] | words[3]) == 0 && receipts == 0 &&
-         !ephemeral && !choice && !signature && !merge_state;
+  return (any_metadata || metadata.empty()) && (words[0] | words[1] | words[2] | words[3]) == 0 &&
+         receipts == 0 && !ephemeral && !choice && !signature && !merge_state;
 }
 
 std::optional<std::string> encode_compact(const std::vector<Change>& changes) {

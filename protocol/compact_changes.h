@@ -19,7 +19,7 @@
 namespace waggle {
 
 // True if the record has nothing besides its value, content hash, version, times and writer.
-[[nodiscard]] bool is_bare(const Record& record);
+[[nodiscard]] bool is_bare(const Record& record, bool any_metadata = false);
 
 // Returns nothing unless every change has a bare record.
 [[nodiscard]] std::optional<std::string> encode_compact(const std::vector<Change>& changes);

@@ -3,15 +3,19 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "protocol/detached.h"
 
 namespace waggle {
 
 static_assert(limits::kConflictSides <= 26, "sides are letters");
 
+std::size_t value_bytes(const ConflictSide& side) {
+  return side.value ? side.value->bytes.size() + attached_bytes({}, &*side.value) : 0;
+}
+
 std::size_t value_bytes(const ParkedConflict& conflict) {
   std::size_t bytes = conflict.ancestor ? conflict.ancestor->bytes.size() : 0;
-  for (const ConflictSide& side : conflict.sides)
-    bytes += side.value ? side.value->bytes.size() : 0;
+  for (const ConflictSide& side : conflict.sides) bytes += value_bytes(side);
   return bytes;
 }
 

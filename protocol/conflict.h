@@ -49,6 +49,7 @@ struct ParkedConflict {
 
 // Bytes of its values, the ancestor's too.
 [[nodiscard]] std::size_t value_bytes(const ParkedConflict& conflict);
+[[nodiscard]] std::size_t value_bytes(const ConflictSide& side);
 
 // Changes whenever a side is added or replaced, so a resolution can name the sides that it saw.
 [[nodiscard]] std::string state_of(const ParkedConflict& conflict);

@@ -31,6 +31,10 @@ inline constexpr std::uint64_t kFeatureTeams = std::uint64_t{1} << 31;
 inline constexpr std::uint64_t kFeatureDependencies = std::uint64_t{1} << 32;  // of an Entry
 // The extended form of presence payloads; see features/presence/codec.h.
 inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36;
+// Stubs (crdt/stub.h), uploads and fetches.
+inline constexpr std::uint64_t kFeatureDetachedValues = std::uint64_t{1} << 37;
+// Only in a Hello, and not part of kFeatures: the replica takes stubs in place of detached values.
+inline constexpr std::uint64_t kFeatureHoldsStubs = std::uint64_t{1} << 38;
 // Predicted real-time updates; see features/realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
 inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
@@ -70,8 +74,9 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureRealtimePredictions | kFeatureExtendedPresence | kFeatureOfferBases |
     kFeatureRebuilding | kFeatureWorkerLifeCycle | kFeatureFailedHandlers | kFeaturePathLists |
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
-inline constexpr std::uint64_t kFeatures =
-    kRequiredFeatures | kFeatureIncompleteAnswers | kFeatureBases | kFeatureSlowLinks;
+inline constexpr std::uint64_t kFeatures = kRequiredFeatures | kFeatureIncompleteAnswers |
+                                           kFeatureBases | kFeatureSlowLinks |
+                                           kFeatureDetachedValues;
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
   return (features & kRequiredFeatures) == kRequiredFeatures;

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "base/bytes.h"
+#include "protocol/detached.h"
 #include "protocol/history.h"
 #include "protocol/record.h"
 
@@ -85,11 +86,15 @@ void write_whole_value(ByteWriter& out, const Value& value);
 [[nodiscard]] bool whole_image_is_due(const Record& record, std::size_t replay_cost,
                                       std::size_t size);
 
-// By how much `record` is smaller than `previous`, which may be null.
-[[nodiscard]] inline std::uint64_t removed_bytes(const Record* previous, const Record& record) {
+// The stored bytes that only the history needs once `record` has replaced `previous`.
+[[nodiscard]] inline std::uint64_t removed_bytes(std::string_view key, const Record* previous,
+                                                 const Record& record) {
   if (previous == nullptr || !previous->live()) return 0;
   const std::size_t before = size_of(*previous->value);
-  return before - std::min(before, record.live() ? size_of(*record.value) : 0);
+  std::uint64_t bytes = before - std::min(before, record.live() ? size_of(*record.value) : 0);
+  for (const Stub& stub : stubs_in(key, register_in(previous)))
+    if (std::ranges::count(stubs_in(key, register_in(&record)), stub) == 0) bytes += stub.size;
+  return bytes;
 }
 
 }  // namespace waggle::oplog

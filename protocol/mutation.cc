@@ -2,6 +2,8 @@
 
 #include <tuple>
 
+#include "protocol/detached.h"
+
 namespace waggle {
 bool operator==(const Outcome& a, const Outcome& b) {
   const auto fields = [](const Outcome& o) {
@@ -15,7 +17,7 @@ bool operator==(const Outcome& a, const Outcome& b) {
 std::size_t wire_size(const Outcome& outcome) {
   constexpr std::size_t kFixed = 96;
   std::size_t size = kFixed + outcome.key.value().size() + outcome.text.size();
-  if (outcome.committed) size += wire_size(outcome.key, *outcome.committed);
+  if (outcome.committed) size += attached_size({outcome.key, outcome.committed});
   if (outcome.returned) size += outcome.returned->bytes.size();
   return size;
 }

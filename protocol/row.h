@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/ids.h"
+#include "crdt/stub.h"
 #include "protocol/conflict.h"
 #include "protocol/history.h"
 #include "protocol/intent.h"
@@ -30,7 +31,9 @@ enum class AuxTable : char {
   kMembers = 'm',
   kDeliveries = 'd',
   kReports = 'r',
-  kRefusedWork = 'f'
+  kRefusedWork = 'f',
+  kUploads = 'u',
+  kCachedValues = 'v'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.
@@ -182,6 +185,40 @@ struct HistoryRow {
   RecordPtr record;
 };
 
+// Where a chunk of a detached value is stored.
+struct ValuePlace {
+  SwarmId swarm;
+  Key key;
+  std::uint64_t id = 0;  // see Stub
+  std::uint32_t index = 0;
+  friend auto operator<=>(const ValuePlace&, const ValuePlace&) = default;
+};
+struct ChunkRow {
+  ValuePlace place;
+  std::string bytes;
+};
+struct ReleasedValue {
+  Key key;
+  std::uint64_t id = 0;
+  std::uint64_t size = 0;
+
+  // An upper bound, which also holds for an upload that was abandoned before it became large.
+  [[nodiscard]] std::uint32_t chunks() const {
+    return static_cast<std::uint32_t>(size / kValueChunkBytes + 1);
+  }
+};
+// Detached values that nothing refers to from this revision on, apart from the history.
+struct ReleaseRow {
+  SwarmId swarm;
+  Revision revision;
+  std::vector<ReleasedValue> values;
+};
+// The error for a chunk that the store does not have.
+[[nodiscard]] inline Error value_is_gone(const Key& key) {
+  return {Code::kStale, "that value of '" + key.value() +
+                            "' was replaced or purged and is no longer kept; read the key again"};
+}
+
 // ---- agent -------------------------------------------------------------------------------------
 
 struct IdentityRow {
@@ -223,7 +260,7 @@ struct HeldState {
 
 using Row = std::variant<StoreRow, SwarmRow, RecordRow, ForgetRow, WriterRow, OutcomeRow,
                          ReceiptRow, ConflictRow, HistoryRow, IdentityRow, OutboxRow, ReplicaRow,
-                         ReplicaCursorRow, LogRow, AuxRow, CompactRow>;
+                         ReplicaCursorRow, LogRow, AuxRow, CompactRow, ChunkRow, ReleaseRow>;
 
 // One atomic unit. Rows apply in order.
 struct Batch {

@@ -12,11 +12,15 @@
 #include "base/limits.h"
 #include "crdt/extensions.h"
 #include "protocol/counter_shares.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/sealed.h"
 
 namespace waggle {
 namespace {
+
+constexpr const char* kLargeOnlyInRegisters =
+    "a stub must stand for a value of more than 1 MiB, which is put as a whole register";
 
 Status refused(std::string text) {
   return failed(Code::kRejected, std::move(text));
@@ -106,6 +110,7 @@ Status check_field(const FieldOp& field) {
     return refused("field: the operation must apply to a single value");
   if (field.removed_type && !std::holds_alternative<DeleteOp>(nested))
     return refused("field: expected a type only with a removal");
+  if (stub_of(nested)) return refused(kLargeOnlyInRegisters);
   return check_op(nested);
 }
 
@@ -113,7 +118,10 @@ struct CheckOp {
   Status operator()(const PutOp& put) const {
     using enum ValueType;
     if (Status type = check_type(put.type, {kRegister, kMultiRegister}); !type) return type;
-    return check_register(put.content, put.bytes);
+    if (put.content != ContentType::kDetached) return check_register(put.content, put.bytes);
+    const std::optional<Stub> stub = decode_stub(put.bytes);
+    if (stub && stub->large() && put.type == kRegister) return {};
+    return refused(kLargeOnlyInRegisters);
   }
   Status operator()(const IncrOp& incr) const {
     using enum ValueType;

@@ -9,6 +9,7 @@
 
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "crdt/stub.h"
 #include "protocol/actor.h"
 #include "resolver/join/join.h"
 #include "resolver/three_way.h"
@@ -74,6 +75,11 @@ class Chain {
 
  private:
   std::optional<Verdict> ask(Strategy strategy) {
+    // The value was detached under an earlier policy.
+    if (w_.policy.merges() && w_.value && stub_of(register_in(&w_.standing))) {
+      why_ += "; it is detached, so it cannot be merged";
+      return keep();
+    }
     switch (strategy) {
       case Strategy::kLww:
       case Strategy::kFww:

@@ -200,18 +200,23 @@ Status Policies::add(Policy policy) {
     return wrong(
         policy, "ephemeral keys support only `time_to_live`, `compression`, `schema` and `sealed`");
   if (policy.signed_writes &&
-      (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) ||
-       policy.uses(Strategy::kCustom) || policy.uses(Strategy::kManual) ||
-       policy.uses(Strategy::kCrdt) || (policy.type && *policy.type != ValueType::kRegister)))
+      (policy.vote_permille > 0 || policy.merges() || policy.uses(Strategy::kManual) ||
+       (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
                  "`signed` values cannot be altered; remove `vote`, `type` and the strategies "
                  "crdt, merge, custom and manual");
-  if (policy.sealed &&
-      (policy.vote_permille > 0 || policy.uses(Strategy::kMerge) || policy.uses(Strategy::kCrdt) ||
-       policy.uses(Strategy::kCustom) || (policy.type && *policy.type != ValueType::kRegister)))
+  if (policy.detach &&
+      (policy.merges() || policy.uses(Strategy::kQuorum) || policy.uses(Strategy::kVector) ||
+       !policy.of_durable_registers() || policy.prefix.starts_with('~')))
+    return wrong(policy,
+                 "`detach` is for ordinary registers, which are then not merged and take no "
+                 "offers; remove `type`, and use lww, fww, keep or manual");
+  if (policy.sealed && (policy.vote_permille > 0 || policy.merges() ||
+                        (policy.type && *policy.type != ValueType::kRegister)))
     return wrong(policy,
                  "the coordinator cannot merge `sealed` values; remove `vote` and `type`, and use "
                  "lww, fww, keep, manual, quorum or vector");
+  detach_any_ = detach_any_ || policy.detach;
   choose_packing_ = choose_packing_ || policy.packing != Packing::kAuto;
   Policy& of_trees = by_prefix_.find(tree::kKeyPrefix)->second;
   if (policy.prefix == tree::kKeyPrefix && of_trees.prefix.empty()) {

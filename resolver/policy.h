@@ -85,6 +85,7 @@ struct Policy {
   std::uint32_t min_voters = 0;  // a quorum decides nothing while the roster has fewer
   bool signed_writes = false;    // registers that carry their writer's signature only
   bool sealed = false;           // registers that their writer encrypted only: protocol/sealed.h
+  bool detach = false;           // its registers are kept on disk only: protocol/detached.h
   std::string merger;            // with `custom`
   MergeRule merging;             // with `merge`
   Packing packing = Packing::kAuto;  // of large registers on their way to readers
@@ -102,6 +103,10 @@ struct Policy {
   [[nodiscard]] std::vector<Strategy> chain() const { return {strategy, otherwise, at_last}; }
   [[nodiscard]] bool uses(Strategy wanted) const {
     return strategy == wanted || otherwise == wanted || at_last == wanted;
+  }
+  // True if a strategy of the chain reads the values.
+  [[nodiscard]] bool merges() const {
+    return uses(Strategy::kMerge) || uses(Strategy::kCrdt) || uses(Strategy::kCustom);
   }
   [[nodiscard]] std::uint32_t history_kept() const {
     return history.value_or(uses(Strategy::kMerge) ? 16 : 0);
@@ -141,6 +146,7 @@ class Policies {
   [[nodiscard]] const Merger* merger(const std::string& name) const;
   // True iff of() says anything about packing.
   [[nodiscard]] bool choose_packing() const { return choose_packing_; }
+  [[nodiscard]] bool detach_any() const { return detach_any_; }
   // Prefixes whose durable keys have a time to live, so that nothing else is looked through for
   // them.
   [[nodiscard]] std::vector<std::string> mortal() const;
@@ -155,6 +161,7 @@ class Policies {
   std::map<std::string, Merger> mergers_;
   bool default_given_ = false;
   bool choose_packing_ = false;
+  bool detach_any_ = false;
 };
 
 }  // namespace waggle

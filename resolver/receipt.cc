@@ -43,7 +43,8 @@ ReceiptInput input_of(const AgentId& agent, Revision version, Hlc hlc,
   input.committed = committed;
   if (!value) return input;
   input.content = content_hash(*value);
-  if (value->bytes.size() <= limits::kReceiptValueBytes) input.value = value;
+  if (value->bytes.size() <= limits::kReceiptValueBytes && value->content != ContentType::kDetached)
+    input.value = value;
   return input;
 }
 

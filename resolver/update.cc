@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
+#include "protocol/detached.h"
 #include "resolver/json/json_patch.h"
 
 namespace waggle {
@@ -61,6 +62,7 @@ Result<Op> patch_op(const Record* standing, std::vector<std::string> path, Patch
     if (reg.content == ContentType::kSealed)
       return failed(Code::kRejected,
                     "cannot patch: the value is sealed, and its group key is missing");
+    if (reg.content == ContentType::kDetached) return failed(Code::kRejected, kOnlyWholeWrites);
     if (reg.content != ContentType::kJson)
       return failed(
           Code::kRejected,

@@ -18,7 +18,9 @@
 #include "memory/rocksdb_store.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
+#include "runtime/agent_values.h"
 #include "runtime/io/addresses/beacon.h"
 #include "runtime/io/host.h"
 #include "runtime/io/journal.h"
@@ -28,6 +30,7 @@
 #include "runtime/io/sockets/zmq_agent.h"
 #include "runtime/io/sockets/zmq_context.h"
 #include "runtime/io/system_clock.h"
+#include "runtime/request_client.h"
 #include "runtime/sealing.h"
 #include "runtime/store_key_file.h"
 
@@ -73,6 +76,8 @@ bool AgentLoop::on_loop_thread() const {
 
 namespace {
 
+constexpr std::int64_t kLargePutSilenceMillis = 10'000;
+
 // The size of the application's values in a command.
 std::size_t value_bytes(const Command& command) {
   const auto size = [](const std::optional<Register>& value) {
@@ -102,6 +107,8 @@ struct AgentRuntime::Parts {
   std::unique_ptr<Host> host;
   std::vector<PollSource*> sources;
   std::optional<StateResponder> responder;
+  std::optional<AgentValues> values;  // after all that its thread uses
+  bool in_server = false;
   bool stopped_responding = false;
   bool hands_over_changes = false;
 
@@ -111,6 +118,20 @@ struct AgentRuntime::Parts {
   bool post(Command command, std::size_t captured_bytes = 0) {
     const std::size_t bytes = captured_bytes + value_bytes(command);
     return loop->parts().loop.post(*host, Event(sealing.seal(std::move(command))), bytes);
+  }
+
+  [[nodiscard]] Command store_large_values(Command command) {
+    auto* const write = get_if<WriteCommand>(&command);
+    if (write == nullptr) return command;
+    for (Entry& entry : write->entries) {
+      if (!is_large_put(entry.op) || in_server || loop->on_loop_thread()) continue;
+      auto& put = std::get<PutOp>(entry.op);
+      Result<Register> stored = values->store(
+          entry.key, source_of({put.content, std::move(put.bytes)}), kLargePutSilenceMillis);
+      if (!stored) return refused_command(write->request, entry.key, std::move(stored.error()));
+      put = {stored->content, std::move(stored->bytes)};
+    }
+    return command;
   }
 
   template <typename Kind>
@@ -123,6 +144,10 @@ struct AgentRuntime::Parts {
   void take(const Delivery& delivery) {
     if (const auto* request = get_if<StateRequested>(&delivery); request && responder)
       return responder->ask(*request);
+    if (const auto* wanted = get_if<UploadWanted>(&delivery))
+      return values->on_upload_wanted(*wanted);
+    if (is_one_of<WriteQueued, WriteSettled, StateChanged>(delivery))
+      values->collect(core->outbox());
     // Posted first, so that it precedes the writes that the application makes in response.
     if (const auto* changed = get_if<StateChanged>(&delivery);
         hands_over_changes && changed != nullptr && !changed->changes.empty())
@@ -210,6 +235,16 @@ Result<ZmqAgentTransport::Options> socket_options(const AgentRuntimeOptions& opt
   return sockets;
 }
 
+auto transfer_dialer(const AgentRuntimeOptions& options, const LinkKeysPtr& keys) {
+  return [address = options.coordinator, swarm = options.swarm, agent = options.agent,
+          in_server = options.open_port != nullptr,
+          keys](std::int64_t timeout_millis) -> Result<std::unique_ptr<RequestClient>> {
+    if (in_server) return failed(Code::kRejected, "this value was not uploaded to the server");
+    return RequestClient::dial(address, swarm, timeout_millis, keys, agent,
+                               {.timeout_measures_silence = true});
+  };
+}
+
 }  // namespace
 
 Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptions& options,
@@ -232,7 +267,8 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   parts->loop = std::move(loop);
   parts->deliver = std::move(deliver);
   parts->hands_over_changes = options.hands_over_changes;
-  parts->sealing = Sealing(options.swarm, std::move(*group_keys));
+  parts->sealing = Sealing(options.swarm, *group_keys);
+  parts->in_server = options.open_port != nullptr;
   Result<std::unique_ptr<CommitStore>> store = open_store(options);
   if (!store) return std::unexpected(std::move(store.error()));
   parts->store = std::move(*store);
@@ -245,6 +281,14 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
                               "each agent a directory of its own",
                               options.data, owner.agent.value(), owner.swarm.value(),
                               options.agent.value(), options.swarm.value()));
+
+  Parts* const borrowed = parts.get();
+  parts->values.emplace(
+      AgentValues::Setup{
+          options.swarm, *group_keys, dynamic_cast<RocksdbStore*>(parts->store.get()),
+          transfer_dialer(options, sockets->keys),
+          [borrowed](UploadFailedCommand failure) { (void)borrowed->post(std::move(failure)); }},
+      state->outbox);
 
   AgentOptions core;
   core.seed = random_seed();
@@ -267,7 +311,6 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
     core.sign = [own = sockets->keys->own](std::string_view bytes) { return own->sign(bytes); };
   parts->core = std::make_unique<Agent>(std::move(core), std::move(*state));
   AgentLoop::Parts& shared = parts->loop->parts();
-  Parts* const borrowed = parts.get();
   if (options.open_port) {
     parts->use(std::make_unique<LocalTransport>(
         options.open_port, [borrowed] { return borrowed->core->session(); },
@@ -314,6 +357,7 @@ AgentRuntime::AgentRuntime(std::unique_ptr<Parts> parts) : parts_(std::move(part
 
 AgentRuntime::~AgentRuntime() {
   stop_responding(HandlerPool::Clock::now() + kHandlerGrace);
+  parts_->values->stop();
   AgentLoop::Parts& shared = parts_->loop->parts();
   if (!parts_->loop->on_loop_thread()) {
     call_and_wait(shared.loop, [&] {
@@ -333,7 +377,20 @@ AgentRuntime::~AgentRuntime() {
 }
 
 bool AgentRuntime::post(Command command, std::size_t captured_bytes) {
-  return parts_->post(std::move(command), captured_bytes);
+  return parts_->post(parts_->store_large_values(std::move(command)), captured_bytes);
+}
+
+Result<Register> AgentRuntime::store_value(const Key& key, ValueSource source,
+                                           std::int64_t timeout_millis) {
+  if (Status shape = check_key(key.value()); !shape)
+    return std::unexpected(std::move(shape.error()));
+  return parts_->values->store(key, std::move(source), timeout_millis);
+}
+
+Result<ContentType> AgentRuntime::read_value(const Key& key, const Stub& stub,
+                                             const ValueSink& sink, std::int64_t timeout_millis,
+                                             ByteRange range) {
+  return parts_->values->read(key, stub, sink, timeout_millis, range);
 }
 
 void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {

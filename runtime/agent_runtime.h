@@ -15,6 +15,7 @@
 #include "runtime/io/host.h"
 #include "runtime/local_transport.h"
 #include "runtime/state_responder.h"
+#include "runtime/value_stream.h"
 
 namespace waggle {
 
@@ -91,8 +92,16 @@ class AgentRuntime {
   AgentRuntime& operator=(const AgentRuntime&) = delete;
 
   // Thread-safe. False: too many commands or bytes wait. `captured_bytes` is the size of what the
-  // command holds in a function or behind a pointer.
+  // command holds in a function or behind a pointer. A put of more than 1 MiB first goes through
+  // store_value(), unless the caller is the loop's thread or a server.
   [[nodiscard]] bool post(Command command, std::size_t captured_bytes = 0);
+  // As those of RequestClient. With a data directory, a large value is only queued there, which
+  // also works offline. They block, and must not be called on the loop's thread. Thread-safe.
+  [[nodiscard]] Result<Register> store_value(const Key& key, ValueSource source,
+                                             std::int64_t timeout_millis);
+  [[nodiscard]] Result<ContentType> read_value(const Key& key, const Stub& stub,
+                                               const ValueSink& sink, std::int64_t timeout_millis,
+                                               ByteRange range = {});
   // Starts no further call of the state-request handler, and waits for the running ones until
   // `deadline`. Unless it was called before, the destructor does it with kHandlerGrace.
   void stop_responding(HandlerPool::Clock::time_point deadline);

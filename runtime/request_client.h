@@ -31,6 +31,7 @@
 #include "runtime/io/local_peers.h"
 #include "runtime/sealing.h"
 #include "runtime/transfer_options.h"
+#include "runtime/value_stream.h"
 
 namespace waggle {
 
@@ -82,6 +83,19 @@ class RequestClient {
   [[nodiscard]] Result<Outcome> write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                       const std::optional<Cursor>& seen = std::nullopt,
                                       MutationKind kind = MutationKind::kPlain);
+  // Reads the source, and returns what to put: the value itself, or the stub of a large one, which
+  // it has uploaded. Here and below, the timeout applies to each message.
+  [[nodiscard]] Result<Register> store_value(const Key& key, ValueSource source,
+                                             std::int64_t timeout_millis);
+  // Streams the detached value of a record of that key, and returns its content type. Without group
+  // keys, a sealed value comes as it is stored.
+  [[nodiscard]] Result<ContentType> read_value(const Key& key, const Stub& stub,
+                                               const ValueSink& sink, std::int64_t timeout_millis,
+                                               ByteRange range = {});
+  // The two transfers alone, of a value's chunks as they are stored.
+  [[nodiscard]] Result<Stub> upload(const Key& key, ValueSource& chunks,
+                                    std::int64_t timeout_millis);
+  [[nodiscard]] FetchChunk fetcher(const Key& key, const Stub& stub, std::int64_t timeout_millis);
   // An ephemeral key, which lives for the time to live of its policy: a client has no session that
   // stays. Gives the refusal; nothing: it was taken. Errors: there was no answer.
   [[nodiscard]] Result<std::optional<EphemeralRefusal>> write_ephemeral(
@@ -145,6 +159,8 @@ class RequestClient {
  private:
   struct Parts;
   explicit RequestClient(std::unique_ptr<Parts> parts);
+  // Uploads the large values that the entries put, and leaves their stubs.
+  [[nodiscard]] Status store_large_values(std::vector<Entry>& entries, std::int64_t timeout_millis);
   std::unique_ptr<Parts> parts_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "features/claims/limits.h"
+#include "protocol/detached.h"
 #include "protocol/messages/claims.h"
 #include "runtime/request_client_parts.h"
 
@@ -88,9 +89,15 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
       confirmed->task = (*answer)->task;
       confirmed->results = (*answer)->results;
       confirmed->results_omitted = (*answer)->results_omitted;
+      confirmed->detached_results = (*answer)->detached_results;
     }
-    return confirmed;
+    answer = std::move(confirmed);
   }
+  const auto fetch = [&](const Key& key, const Stub& stub) {
+    return fetcher(key, stub, timeout_millis)(0);
+  };
+  if (Status whole = *answer ? attach_results(**answer, fetch) : Status(); !whole)
+    return std::unexpected(std::move(whole.error()));
   return *std::move(answer);
 }
 

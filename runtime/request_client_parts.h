@@ -92,6 +92,10 @@ struct RequestClient::Parts {
   }
 
   [[nodiscard]] Hello hello(const AgentId& acts_for);
+  // Returns nothing if the coordinator has other bytes for this upload than the source has.
+  [[nodiscard]] Result<std::optional<Stub>> upload(const Key& key, ValueSource& chunks,
+                                                   std::uint64_t attempt,
+                                                   std::int64_t timeout_millis);
 
   // Sends `request` until the Answer or an error with its id arrives. `what` names it in a timeout.
   // With `waits_for_others`, a late answer does not indicate a slow connection.

@@ -16,6 +16,8 @@ namespace waggle {
 
 Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t timeout_millis,
                                      const std::optional<Cursor>& seen, MutationKind kind) {
+  if (Status stored = store_large_values(entries, timeout_millis); !stored)
+    return std::unexpected(std::move(stored.error()));
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;

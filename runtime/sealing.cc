@@ -8,6 +8,7 @@
 #include "base/json/json_document.h"
 #include "base/overload.h"
 #include "protocol/all_calls.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/messages/queries.h"
 
@@ -52,6 +53,13 @@ Status check_document(const GroupKeys& keys, const Key& key, const Op& op) {
 
 }  // namespace
 
+Command refused_command(RequestId request, const Key& key, Error error) {
+  return UpdateCommand{request, key,
+                       [error = std::move(error)](const Record*) -> Result<std::vector<Entry>> {
+                         return std::unexpected(error);
+                       }};
+}
+
 // ---- on the way in -----------------------------------------------------------------------------
 
 Result<std::optional<Register>> Sealing::seal(const Key& key, std::optional<Register> value) const {
@@ -64,6 +72,13 @@ Result<std::optional<Register>> Sealing::seal(const Key& key, std::optional<Regi
 Result<Op> Sealing::seal(const Key& key, Op op) const {
   const GroupKey* with = keys_->sealing(key.value());
   if (with == nullptr || is_one_of<DeleteOp, ClearOp>(op)) return op;
+  if (const std::optional<Stub> stub = stub_of(op)) {
+    if (stub->content == ContentType::kSealed) return op;
+    return failed(
+        Code::kRejected,
+        fmt::format("'{}' is sealed with a group key, but this value was uploaded without it",
+                    key.value()));
+  }
   if (auto* put = std::get_if<PutOp>(&op); put != nullptr && put->type == ValueType::kRegister) {
     Result<Register> sealed = keys_->seal(swarm_, key, {put->content, std::move(put->bytes)});
     if (!sealed) return std::unexpected(std::move(sealed.error()));
@@ -98,17 +113,11 @@ Result<std::vector<Entry>> Sealing::seal(std::vector<Entry> entries) const {
 
 Command Sealing::seal(Command command) const {
   if (keys_ == nullptr) return command;
-  const auto refused = [](RequestId request, const Key& key, Error error) {
-    return UpdateCommand{request, key,
-                         [error = std::move(error)](const Record*) -> Result<std::vector<Entry>> {
-                           return std::unexpected(error);
-                         }};
-  };
   if (auto* write = get_if<WriteCommand>(&command)) {
     if (write->entries.empty()) return command;
     const Key first = write->entries.front().key;
     Result<std::vector<Entry>> sealed = seal(std::move(write->entries));
-    if (!sealed) return refused(write->request, first, std::move(sealed.error()));
+    if (!sealed) return refused_command(write->request, first, std::move(sealed.error()));
     write->entries = *std::move(sealed);
   } else if (auto* update = get_if<UpdateCommand>(&command)) {
     update->make = [sealing = *this, key = update->key, make = std::move(update->make)](
@@ -122,11 +131,12 @@ Command Sealing::seal(Command command) const {
     };
   } else if (auto* ephemeral = get_if<EphemeralCommand>(&command)) {
     Result<std::optional<Register>> sealed = seal(ephemeral->key, std::move(ephemeral->value));
-    if (!sealed) return refused(ephemeral->request, ephemeral->key, std::move(sealed.error()));
+    if (!sealed)
+      return refused_command(ephemeral->request, ephemeral->key, std::move(sealed.error()));
     ephemeral->value = *std::move(sealed);
   } else if (auto* offer = get_if<OfferCommand>(&command)) {
     Result<std::optional<Register>> sealed = seal(offer->key, std::move(offer->value));
-    if (!sealed) return refused(offer->request, offer->key, std::move(sealed.error()));
+    if (!sealed) return refused_command(offer->request, offer->key, std::move(sealed.error()));
     offer->value = *std::move(sealed);
   } else if (auto* reply = get_if<StateReplyCommand>(&command); reply && reply->offers) {
     for (OfferCommand& one : *reply->offers) {

@@ -25,6 +25,9 @@ namespace waggle {
 
 struct QueryResult;
 
+// A command that the agent answers with the error, in its turn.
+[[nodiscard]] Command refused_command(RequestId request, const Key& key, Error error);
+
 class Sealing {
  public:
   Sealing() = default;
@@ -43,6 +46,7 @@ class Sealing {
   [[nodiscard]] QueryResult open(QueryResult result) const;  // but for its receipts
   [[nodiscard]] std::vector<Change> open(std::vector<Change> changes) const;
   [[nodiscard]] Register open(const Key& key, Register value) const;
+  [[nodiscard]] const GroupKeys* keys() const { return keys_.get(); }  // may be null
   // None: everything passes as it is.
   [[nodiscard]] explicit operator bool() const { return keys_ != nullptr; }
 

@@ -62,7 +62,8 @@ COORDINATOR_ORDER = """
     services/publisher services/claim_service services/task_service services/task_writes
     services/task_assignment services/task_cancellation services/proposal_service
     services/mailboxes services/mail_service services/wait_service
-    services/conflict_inbox services/conflict_service services/object_resolver
+    services/conflict_inbox services/conflict_service services/value_service
+    services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service

@@ -12,6 +12,8 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::size_t kWaitingReadBytesMax = std::size_t{64} << 20;
+// A read with no time to wait for a revision still gets its detached values.
+constexpr Millis kFetchTimeMin{2'000};
 
 std::size_t read_command_bytes(const ReadCommand& command) {
   std::size_t bytes =
@@ -73,12 +75,12 @@ void Reader::answer(const ReadCommand& command, Revision at) {
   }
   done.pending = std::ranges::any_of(
       done.changes, [this](const Change& change) { return view_.has_pending_write(change.key); });
-  if (command.keys_only) {
+  if (command.keys_only)
     for (Change& change : done.changes) change.record = nullptr;
-  } else if (!command.internal) {
-    received_.note_read(command, done);
-  }
-  step_.deliver(std::move(done));
+  if (Status available = values_.check(done); !available)
+    return step_.fail(command.request, std::move(available.error()));
+  if (!command.keys_only && !command.internal) received_.note_read(command, done);
+  values_.deliver(std::move(done), std::max(Millis{command.timeout_millis}, kFetchTimeMin));
 }
 
 bool Reader::needs_first_state(const ReadCommand& command) const {

@@ -10,6 +10,7 @@
 
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
+#include "agent/reading/value_loader.h"
 #include "agent/reading/view.h"
 #include "agent/session_link.h"
 #include "agent/step.h"
@@ -19,8 +20,13 @@ namespace waggle::agent_core {
 class Reader final : public Component {
  public:
   Reader(Step& step, const SessionLink& link, Follower& follower, const View& view,
-         ReceivedVersions& received)
-      : step_(step), link_(link), follower_(follower), view_(view), received_(received) {}
+         ReceivedVersions& received, ValueLoader& values)
+      : step_(step),
+        link_(link),
+        follower_(follower),
+        view_(view),
+        received_(received),
+        values_(values) {}
 
   void read(const ReadCommand& command) { when_readable(command, nullptr); }
   // Waits as the command would, and then calls `serve` instead of answering it.
@@ -52,6 +58,7 @@ class Reader final : public Component {
   Follower& follower_;
   const View& view_;
   ReceivedVersions& received_;
+  ValueLoader& values_;
   std::vector<WaitingRead> waiting_;
   std::size_t waiting_bytes_ = 0;
 };

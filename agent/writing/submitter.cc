@@ -12,6 +12,7 @@
 #include "consensus/proposal_terms.h"
 #include "features/tree/packed_write.h"
 #include "protocol/decision_keys.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
 #include "protocol/tree_keys.h"
 #include "protocol/work_keys.h"
@@ -174,6 +175,9 @@ void Submitter::send_batch(const std::vector<Pending*>& batch, SendOrder order) 
     if (!link_.supports(kFeatureBases) && exceeds_group(pending->mutation.entries))
       pending->withdrawn_for = {Code::kRejected,
                                 "a tree node of this size needs a newer coordinator"};
+    if (!link_.supports(kFeatureDetachedValues) &&
+        std::ranges::any_of(pending->mutation.entries, puts_stub))
+      pending->withdrawn_for = {Code::kRejected, kLargeNeedsNewerCoordinator};
     submit.mutations.push_back(outgoing(*pending));
   }
   step_.count("submits");
@@ -185,6 +189,8 @@ Mutation Submitter::outgoing(const Pending& pending) {
   if (pending.intent.superseded || pending.sent_as_withdrawn()) {
     mutation.kind = MutationKind::kWithdrawn;
     make_unsatisfiable(mutation);
+    for (Entry& entry : mutation.entries)
+      if (puts_stub(entry)) entry.op = DeleteOp{};  // or the coordinator would wait for its bytes
     if (exceeds_group(mutation.entries)) mutation.entries.resize(1);
   }
   for (Entry& entry : mutation.entries) {
@@ -352,6 +358,11 @@ void Submitter::on_gap(const MutationResult& result) {
   window_ = kWindowAfterRefusal;
 }
 
+void Submitter::handle(const UploadFailedCommand& failure) {
+  Pending* const write = outbox_.find(failure.write.incarnation, failure.write.seq);
+  if (write != nullptr && !write->answered) write->withdrawn_for = failure.error;
+}
+
 // A temporary refusal. Nothing later can commit until this write is sent again.
 void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
   if (outcome.reason == Reason::kClockAhead) {
@@ -368,8 +379,16 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
   resend_at_ = step_.in_about(resend_millis_);
   submit_wanted_ = !window_closed_;
   if (outcome.retry_millis <= 0) return;
-  step_.count("writes_over_limit");
   resend_at_ = step_.in(outcome.retry_millis);
+  UploadWanted upload{{pending.mutation.incarnation, pending.mutation.seq}};
+  for (const Entry& entry : pending.mutation.entries)
+    if (const std::optional<Stub> stub = stub_of(entry.op); stub && stub->queued)
+      upload.values.emplace_back(entry.key, *stub);
+  if (upload.values.empty()) {
+    step_.count("writes_over_limit");
+  } else {
+    step_.deliver(std::move(upload));
+  }
   rate_limited_ = true;
   window_ = std::max<std::uint64_t>(window_ / 2, 1);
 }

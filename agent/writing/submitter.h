@@ -39,6 +39,7 @@ class Submitter final : public Component {
   // commit needs none, because the view already shows its effect.
   [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;
   void handle(const SubmitResult& result);
+  void handle(const UploadFailedCommand& failure);
   void note_direct_commit(const Cursor& at) { remember({{}, {}, at}); }
   // Stops correcting the clock once it agrees with the coordinator's again.
   void check_clock(std::int64_t coordinator_wall_millis);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "agent/writing/patch_targets.h"
+#include "protocol/detached.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {
@@ -48,6 +49,8 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
   std::erase_if(before, [](const Pending* one) { return one->answered && !one->committed; });
   if (command.shows_value) received.note_read(key);
   const RecordPtr current = remote ? command.fetched : view.with(key, before);
+  if (command.shows_value && stub_of(register_in(current.get())))
+    return failed(Code::kRejected, kOnlyWholeWrites);
   Result<std::vector<Entry>> entries = command.make(current.get());
   if (!entries) return std::unexpected(std::move(entries.error()));
   WriteOptions options = options_for(command, *entries, current.get());

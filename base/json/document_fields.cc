@@ -10,6 +10,35 @@
 #include "base/parse_number.h"
 
 namespace waggle {
+namespace {
+
+// The position of the comma or brace that ends the member of an object that starts at `at`.
+std::size_t end_of_member(std::string_view json, std::size_t at) {
+  bool in_string = false;
+  for (int depth = 0; at < json.size(); ++at) {
+    const char c = json[at];
+    if (c == '\\') ++at;
+    if (c == '"') in_string = !in_string;
+    if (in_string) continue;
+    if (depth == 0 && (c == ',' || c == '}')) break;
+    if (c == '{' || c == '[') ++depth;
+    if (c == '}' || c == ']') --depth;
+  }
+  return at;
+}
+
+}  // namespace
+
+std::string_view member_text(std::string_view json, std::string_view name) {
+  const std::string label = fmt::format(R"("{}":)", name);
+  for (std::size_t start = 1; start < json.size();) {
+    const std::size_t end = end_of_member(json, start);
+    const std::string_view member = json.substr(start, end - start);
+    if (member.starts_with(label)) return member.substr(label.size());
+    start = end + 1;
+  }
+  return {};
+}
 
 const Json* DocumentFields::find(std::string_view name) const {
   const auto found = object_.find(std::string(name));

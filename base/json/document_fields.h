@@ -16,6 +16,10 @@
 
 namespace waggle {
 
+// The text of a member's value in a JSON object without white space, found without parsing it.
+// Empty if there is no such member.
+[[nodiscard]] std::string_view member_text(std::string_view json, std::string_view name);
+
 class DocumentFields {
  public:
   // `what` names the document in errors. Borrows both.

@@ -225,6 +225,7 @@ CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config&
   options.core.tombstone_millis = config.tombstone_age_millis;
   options.core.tombstones_max = config.tombstones_max;
   options.core.state_bytes_max = config.state_bytes_max;
+  options.core.detached_bytes_max = config.detached_bytes_max;
   options.core.ended_task_millis = config.ended_task_millis;
   options.core.ended_task_bytes = config.ended_task_bytes;
   options.core.limits = config.limits;

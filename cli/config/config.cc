@@ -181,6 +181,12 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.state_bytes_max);
      }},
+    {"limits", "detached_bytes_max", "WAGGLE_DETACHED_BYTES_MAX", "\"16GiB\"",
+     "Maximum size of one swarm's detached values and unfinished uploads, which are on disk.\n"
+     "Further ones are refused (state_full).",
+     [](Config& config, const RawValue& raw) {
+       return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.detached_bytes_max);
+     }},
     {"limits", "tombstones_max", "WAGGLE_TOMBSTONES_MAX", "100000",
      "Maximum number of tombstones that a swarm keeps for delta sync. The oldest are dropped\n"
      "first; an agent that missed them receives a snapshot.",

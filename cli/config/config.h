@@ -45,6 +45,7 @@ struct Config {
   std::string access_rules;               // file; empty: everybody may everything
   // [limits]
   std::uint64_t state_bytes_max = std::uint64_t{1} << 30;
+  std::uint64_t detached_bytes_max = std::uint64_t{16} << 30;
   std::uint64_t tombstones_max = 100'000;
   std::int64_t tombstone_age_millis = std::int64_t{24} * 3600 * 1000;
   std::int64_t ended_task_millis = limits::kEndedTaskMillis;

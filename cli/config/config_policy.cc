@@ -278,6 +278,10 @@ const PolicySetting kPolicySettings[] = {
      "Accept only registers encrypted with a group key (see `waggle keys group`), which the\n"
      "coordinator cannot read. Requires a strategy that does not merge.",
      [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.sealed); }},
+    {"detach", "false",
+     "Keep registers of any size on disk only, and send agents their stubs. Requires the strategy\n"
+     "lww, fww, keep or manual.",
+     [](Policy& policy, const RawValue& raw) { return store_switch(raw, policy.detach); }},
     {"late_write", "\"conflict\"",
      "How to treat a write to an absent key from an agent that was offline for longer than\n"
      "tombstones are kept: \"conflict\" (the key may have been deleted) or \"apply\".",

@@ -11,6 +11,7 @@
 #include "coordinator/admission/older_agents.h"
 #include "crdt/extensions.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/time_to_live.h"
 
@@ -23,6 +24,7 @@ struct OriginRules {
   bool registers_only = false;    // cannot write a key whose policy sets another type
   bool skips_vote = false;
   bool skips_class = false;
+  bool whole_values = false;  // needs the current value and its own in memory, so none is detached
   bool may_wait = false;  // a refusal changes nothing, so the attempt can be repeated after a job
 };
 
@@ -30,11 +32,11 @@ struct OriginRules {
 constexpr std::array<OriginRules, 9> kOriginRules = {{
     {.name = "writes", .writes_keyspaces = true, .may_wait = true},
     {.name = "resolutions", .writes_keyspaces = true, .may_wait = true},
-    {.name = "offers"},
+    {.name = "offers", .whole_values = true},
     {.name = "task results", .registers_only = true},
     // ProposalRules has matched the proposal's threshold and electorate to the policy.
     {.name = "proposals", .registers_only = true, .skips_vote = true},
-    {.name = "ephemeral writes", .skips_class = true},
+    {.name = "ephemeral writes", .skips_class = true, .whole_values = true},
     // The policy that requires the vote also sets the time to live.
     {.name = "expirations", .writes_keyspaces = true, .skips_vote = true},
     {.name = "clears"},
@@ -130,7 +132,7 @@ Outcome refused_outcome(const Ledger& ledger, WriteRefusal refusal) {
 Candidate Candidate::of(const Key& key, const Register& value) {
   return {.key = &key,
           .stores = true,
-          .plaintext = value.content != ContentType::kSealed,
+          .plaintext = content_of(value) != ContentType::kSealed,
           .type = ValueType::kRegister,
           .bytes = value.bytes.size(),
           .value = &value};
@@ -155,7 +157,8 @@ Candidate Candidate::of(const Entry& entry) {
                    .op = &entry.op};
   if (const auto* put = std::get_if<PutOp>(&entry.op);
       put != nullptr && put->type == ValueType::kRegister) {
-    change.plaintext = put->content != ContentType::kSealed;
+    const std::optional<Stub> stub = stub_of(entry.op);
+    change.plaintext = (stub ? stub->content : put->content) != ContentType::kSealed;
     change.bytes = put->bytes.size();
   } else if (const auto* settle = std::get_if<SettleOp>(&entry.op)) {
     change.stores = settle->how != Settle::kDismiss;
@@ -206,6 +209,8 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
                                     origin.name, space->contents, space->command)};
   if (Violation text = check_time_to_live(change, space))
     return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
+  if (Violation text = check_detached(attempt.origin, change))
+    return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
   // Policies and claims do not apply to these keys; their services have their own rules.
   if (space != nullptr && is_own_key(key)) return std::nullopt;
 
@@ -234,9 +239,10 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
   if (Violation text = check_size(change))
     return WriteRefusal{Code::kRejected, Reason::kTooLarge, *std::move(text)};
   if (needs_current_agents(attempt.origin, change))
-    if (Violation text = check_no_older_agent(step_, ledger_.id(), *change.key))
+    if (Violation text = check_no_older_agent(step_, ledger_.id(), *change.key, kFeatureTeams))
       return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
-  if (policy.validates())
+  // A stub can only be a side of a conflict here, which was validated when it was written.
+  if (policy.validates() && !stub_of(change.value))
     if (auto refusal = check_value(attempt.origin, policy, change)) return refusal;
   const Claim* const claim = claims_.over(key);
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
@@ -248,6 +254,41 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
                       ? "the writes of a task or proposal cannot change a claimed key, so its "
                         "holder must release the claim first or write the key separately"
                       : "take the claim yourself and write with its token")};
+}
+
+Violation CommitGate::check_detached(Origin origin, const Candidate& change) const {
+  if (!change.stores) return std::nullopt;
+  const std::string& key = change.key->value();
+  const std::optional<Stub> stub =
+      change.op != nullptr ? stub_of(*change.op) : stub_of(change.value);
+  const bool large = stub && stub->large();
+  const bool asked = change.metadata != nullptr && !change.metadata->empty() &&
+                     change.metadata->contains(kDetachMetadata);
+  const bool is_partial =
+      change.op != nullptr && !is_one_of<PutOp, ReplaceOp, SettleOp>(*change.op);
+  const OriginRules& rules = rules_of(origin);
+  if ((is_partial || rules.whole_values) && ledger_.state().detached_bytes() > 0 &&
+      stub_of(register_in(ledger_.find(*change.key).get())))
+    return fmt::format("'{}': {}", key, kOnlyWholeWrites);
+  if (rules.whole_values && (large || asked || step_.detaches(key, {})))
+    return fmt::format("'{}': {} cannot have detached values; use put", key, rules.name);
+  if (!large && !asked) return std::nullopt;
+
+  const char* const what = large ? "a value of more than 1 MiB" : "a detached value";
+  const Policy& policy = step_.policy(key);
+  const auto refused = [&](std::string_view why) {
+    return fmt::format("'{}' cannot hold {}: {}", key, what, why);
+  };
+  if (keyspace_of(key) != nullptr) return refused("it is a reserved key");
+  if (is_partial || change.type.value_or(ValueType::kRegister) != ValueType::kRegister)
+    return refused("only a whole register can be detached");
+  if (policy.merges()) return refused("its policy merges concurrent values");
+  if (!large) return std::nullopt;
+  if (policy.validates()) return refused("its policy validates values");
+  if (policy.signed_writes) return refused("its policy requires signed writes");
+  if (step_.options().limits.value_bytes < limits::kValueBytes)
+    return refused(fmt::format("limits.value_bytes is {}", step_.options().limits.value_bytes));
+  return check_no_older_agent(step_, ledger_.id(), *change.key, kFeatureDetachedValues);
 }
 
 Violation CommitGate::check_size(const Candidate& change) const {

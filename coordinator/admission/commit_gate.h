@@ -117,6 +117,7 @@ class CommitGate {
  private:
   [[nodiscard]] std::optional<WriteRefusal> first_refusal(const Attempt& attempt,
                                                           const Candidate& change) const;
+  [[nodiscard]] Violation check_detached(Origin origin, const Candidate& change) const;
   [[nodiscard]] Violation check_size(const Candidate& change) const;
   [[nodiscard]] std::optional<WriteRefusal> check_value(Origin origin, const Policy& policy,
                                                         const Candidate& change) const;

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "crdt/extensions.h"
+#include "crdt/stub.h"
 
 namespace waggle::coord {
 namespace {
@@ -11,14 +12,27 @@ namespace {
 constexpr std::string_view kNewValues =
     "a decimal counter inside a map, or a JSON element of more than 1 KiB";
 
+constexpr std::string_view kLargeValues = "a value of more than 1 MiB";
+
+std::string_view values_needing(std::uint64_t feature) {
+  return feature == kFeatureTeams ? kNewValues : kLargeValues;
+}
+
+// 0 if every agent can read it.
+std::uint64_t feature_needed(const Record& record) {
+  if (const std::optional<Stub> stub = stub_of(register_in(&record)); stub && stub->large())
+    return kFeatureDetachedValues;
+  return record.live() && excludes_older_agents(*record.value) ? kFeatureTeams : 0;
+}
+
 }  // namespace
 
-Violation check_no_older_agent(StepContext& step, const SwarmId& swarm, const Key& key) {
+Violation check_no_older_agent(StepContext& step, const SwarmId& swarm, const Key& key,
+                               std::uint64_t feature) {
   for (const Session* session : step.sessions().of_swarm(swarm))
-    if ((session->features & kFeatureTeams) == 0 &&
-        session->rights->allows(Act::kRead, key.value()))
+    if ((session->features & feature) == 0 && session->rights->allows(Act::kRead, key.value()))
       return fmt::format("agent '{}' is too old to read {}; upgrade or stop it first",
-                         session->agent.value(), kNewValues);
+                         session->agent.value(), values_needing(feature));
   return std::nullopt;
 }
 
@@ -37,12 +51,14 @@ Violation check_older_reader(const Session& session, const std::vector<Change>& 
   return std::nullopt;
 }
 
-Violation OlderAgents::check_can_join(const Rights& rights) {
+Violation OlderAgents::check_can_join(const Rights& rights, std::uint64_t features) {
+  constexpr std::uint64_t kAll = kFeatureTeams | kFeatureDetachedValues;
+  if ((features & kAll) == kAll) return std::nullopt;
   while (scanned_ < ledger_.head()) {
     const SwarmState::Scan scan = ledger_.state().changed_since(scanned_, {}, limits::kChunkBytes);
     for (const Change& change : scan.changes) {
-      if (change.record->live() && excludes_older_agents(*change.record->value)) {
-        unreadable_.insert(change.key);
+      if (const std::uint64_t feature = feature_needed(*change.record); feature != 0) {
+        unreadable_[change.key] = feature;
       } else {
         unreadable_.erase(change.key);
       }
@@ -50,11 +66,11 @@ Violation OlderAgents::check_can_join(const Rights& rights) {
     scanned_ = scan.to;
   }
   // A compaction or a clear removes keys without leaving a change.
-  std::erase_if(unreadable_, [this](const Key& key) { return !ledger_.find(key); });
-  for (const Key& key : unreadable_)
-    if (rights.allows(Act::kRead, key.value()))
+  std::erase_if(unreadable_, [this](const auto& one) { return !ledger_.find(one.first); });
+  for (const auto& [key, feature] : unreadable_)
+    if ((features & feature) == 0 && rights.allows(Act::kRead, key.value()))
       return fmt::format("this agent is too old to read '{}', which holds {}; upgrade it",
-                         key.value(), kNewValues);
+                         key.value(), values_needing(feature));
   return std::nullopt;
 }
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/detached.h"
 #include "protocol/messages/claims.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/presence.h"
@@ -16,6 +17,7 @@
 #include "protocol/messages/session.h"
 #include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
+#include "protocol/messages/values.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {
@@ -38,7 +40,7 @@ Sender control_sender(const Sender& sender) {
 bool is_read(const Message& message) {
   if (const auto* poll = get_if<SubscriptionPoll>(&message))
     return poll->received == 0 || poll->retry;
-  return is_one_of<DeltaRequest, Query, EphemeralRequest, PresenceRequest>(message);
+  return is_one_of<DeltaRequest, Query, EphemeralRequest, PresenceRequest, ValueRequest>(message);
 }
 
 std::uint64_t writes_in(const Message& message) {
@@ -180,7 +182,7 @@ void RateLimiter::charge_reply(const Session& session, const std::vector<Change>
   if (!session.sender.counted()) return;
   std::size_t bytes = extra_bytes;
   for (const Change& change : changes)
-    if (change.record) bytes += wire_size(change.key, *change.record);
+    if (change.record) bytes += attached_size(change);
   allowances_.answered(session.sender, bytes);
 }
 

@@ -12,14 +12,10 @@
 namespace waggle {
 namespace {
 
-std::size_t bytes_of(const ConflictSide& side) {
-  return side.value ? side.value->bytes.size() : 0;
-}
-
 // Excludes the ancestor, which is dropped if the sides need its room.
 std::size_t side_bytes(const ParkedConflict& conflict) {
   std::size_t bytes = 0;
-  for (const ConflictSide& side : conflict.sides) bytes += bytes_of(side);
+  for (const ConflictSide& side : conflict.sides) bytes += value_bytes(side);
   return bytes;
 }
 
@@ -40,7 +36,7 @@ bool builds_on(const Author& author, const ConflictSide& side, Revision winner) 
 // In their order, each that still fits. What somebody wants is worth more than what it came from.
 void add_sides(ParkedConflict& conflict, std::vector<ConflictSide> sides) {
   for (ConflictSide& side : sides)
-    if (fits(conflict, bytes_of(side))) conflict.sides.push_back(std::move(side));
+    if (fits(conflict, value_bytes(side))) conflict.sides.push_back(std::move(side));
   if (conflict.ancestor && value_bytes(conflict) > limits::kConflictBytes)
     conflict.ancestor.reset();
 }
@@ -114,8 +110,8 @@ const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
   });
   if (earlier == others.end()) return nullptr;
 
-  const std::size_t freed = bytes_of(*earlier);
-  const std::size_t needed = bytes_of(update.sides.back());
+  const std::size_t freed = value_bytes(*earlier);
+  const std::size_t needed = value_bytes(update.sides.back());
   if (needed > freed && (side_bytes(parked) + needed - freed > limits::kConflictBytes ||
                          bytes_ + needed - freed > limits::kConflictsBytes))
     return nullptr;

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "coordinator/limits.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"
 #include "resolver/receipt.h"
@@ -34,6 +35,14 @@ std::string exhausted_limit(const ConflictInbox& inbox, const Key& key) {
   return fmt::format("{} has {} values of {} bytes; the limits are {} and {} bytes",
                      conflict_name(parked->id), parked->sides.size(), value_bytes(*parked),
                      limits::kConflictSides, limits::kConflictBytes);
+}
+
+// Also if only one of the two is detached.
+bool holds_value(const Record* record, const std::optional<Register>& value) {
+  const Register* const held = register_in(record);
+  if (held == nullptr || !value) return held == nullptr && !value;
+  return stub_of(held) || stub_of(&*value) ? record->content == content_hash(*value)
+                                           : *held == *value;
 }
 
 }  // namespace
@@ -68,7 +77,7 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   conflict.key = entry.key;
   conflict.kind = kind;
   conflict.sides = {side_of(&current)};
-  conflict.ancestor = register_of(ancestor);
+  if (!stub_of(register_in(ancestor))) conflict.ancestor = register_of(ancestor);
   ConflictSide& theirs = conflict.sides.emplace_back();
   theirs.agent = author.agent;
   theirs.version = author.seen;
@@ -78,6 +87,7 @@ Outcome ConflictService::park_write(const Entry& entry, const Author& author, Co
   theirs.incarnation = author.incarnation;
   theirs.seq = author.seq;
   // Each offline save includes the ones before it, so they share one side.
+  drop_values(inbox_.of_key(entry.key));
   const ParkedConflict* parked = inbox_.replace_side(conflict, author, step_.rows());
   if (parked != nullptr) {
     step_.count("conflict_sides_replaced");
@@ -156,7 +166,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     if (settle.how != Settle::kDismiss) return outcome;
     value.reset();
   }
-  const bool changes = settle.how != Settle::kDismiss && value != register_of(current.get());
+  const bool changes = settle.how != Settle::kDismiss && !holds_value(current.get(), value);
   std::expected<Permit, WriteRefusal> permit;
   if (changes) {
     const Candidate change =
@@ -171,6 +181,7 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
   for (const ConflictSide& side : parked->sides)
     receipt.inputs.push_back(
         input_of(side.agent, side.version, side.hlc, side.value, &side == &parked->sides.front()));
+  drop_values(parked);
   inbox_.close(settle.conflict, step_.rows());
   step_.count("conflicts_settled");
 
@@ -226,6 +237,17 @@ void ConflictService::answer(const ConflictsQuery& query, const SwarmState::Show
   }
 }
 
+void ConflictService::drop_values(const ParkedConflict* conflict) {
+  if (conflict == nullptr) return;
+  for (const ConflictSide& side : conflict->sides)
+    if (side.value) ledger_.note_dropped(conflict->key, &*side.value);
+}
+
+void ConflictService::on_clear() {
+  for (const ParkedConflict* parked : inbox_.list({}, {})) drop_values(parked);
+  inbox_.close_all(step_.rows());
+}
+
 void ConflictService::sweep() {
   if (!step_.writable()) return;
   std::vector<ConflictId> aged;
@@ -245,6 +267,7 @@ void ConflictService::sweep() {
       receipt.inputs.push_back(
           input_of(side.agent, side.version, side.hlc, side.value, &side == &parked.sides.front()));
     const RecordPtr current = ledger_.find(parked.key);
+    drop_values(&parked);
     inbox_.close(id, step_.rows());
     ledger_.append_receipt(std::move(receipt), current);
     step_.count("conflicts_aged");

@@ -33,9 +33,12 @@ class ConflictService final : public SwarmService {
               QueryResult& result) const;
 
   void sweep() override;
-  void on_clear() override { inbox_.close_all(step_.rows()); }
+  void on_clear() override;
 
  private:
+  // Call it before a conflict loses any side; see Ledger::note_dropped().
+  void drop_values(const ParkedConflict* conflict);
+
   StepContext& step_;
   Ledger& ledger_;
   const CommitGate& gate_;

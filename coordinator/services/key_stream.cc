@@ -6,6 +6,7 @@
 
 #include "base/glob.h"
 #include "features/claims/claim_record.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -25,6 +26,7 @@ KeyStream::KeyStream(const KeySource& source, const Session& session,
                      const SubscriptionPoll& opening)
     : source_(source),
       rights_(session.rights),
+      holds_stubs_((session.features & kFeatureHoldsStubs) != 0),
       agent_(session.agent),
       patterns_(opening.patterns),
       through_(opening.since),
@@ -142,12 +144,16 @@ SubscriptionUpdate KeyStream::cut_batch(Instant now) {
       change.base = source_.state.held_at(change.key, through_, *change.record);
     }
   }
-  for (const Change& change : batch_) batch_bytes_ += wire_size(change.key, *change.record);
+  for (const Change& change : batch_) batch_bytes_ += size_of(change);
   batch_sorted_ = false;
   update.snapshot = std::exchange(snapshot_, false);
   update.at = through_ = source_.state.head();
   update.ephemeral_at = source_.ephemeral.at();
   return update;
+}
+
+std::size_t KeyStream::size_of(const Change& change) const {
+  return holds_stubs_ ? wire_size(change) : attached_size(change);
 }
 
 std::size_t KeyStream::take(std::size_t max_bytes, std::vector<Change>& out) {
@@ -158,7 +164,7 @@ std::size_t KeyStream::take(std::size_t max_bytes, std::vector<Change>& out) {
     });
   std::size_t bytes = 0;
   while (!batch_.empty()) {
-    const std::size_t size = wire_size(batch_.front().key, *batch_.front().record);
+    const std::size_t size = size_of(batch_.front());
     if (bytes > 0 && bytes + size > max_bytes) break;
     bytes += size;
     out.push_back(std::move(batch_.front()));

@@ -60,9 +60,11 @@ class KeyStream {
   void scan(Visit visit);
   bool selects(const Change& change);
   void load();
+  [[nodiscard]] std::size_t size_of(const Change& change) const;
 
   KeySource source_;
   RightsPtr rights_;
+  bool holds_stubs_;
   AgentId agent_;
   std::vector<std::string> patterns_;
   std::set<Key> own_claims_;  // used by the stream without patterns

@@ -8,11 +8,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/json/document_fields.h"
 #include "coordinator/services/task_service.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
 #include "protocol/claim_end.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 
@@ -95,14 +97,21 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
   for (const std::string& id : task->second.after) {
     const Key key = task_key(id);
     const std::optional<Register> document = register_of(ledger_.find(key).get());
-    if (!document || bytes + document->bytes.size() > limits::kTaskResultsBytes ||
-        !worker.rights->allows(Act::kRead, key.value())) {
+    if (!document || !worker.rights->allows(Act::kRead, key.value())) {
       taken.results_omitted.push_back(id);
       continue;
     }
-    const std::string_view stored = task_field_text(document->bytes, "result");
-    const std::string& result = taken.results[id] = stored.empty() ? "null" : stored;
-    bytes += result.size();
+    const std::string_view stored = member_text(document->bytes, "result");
+    const std::optional<Stub> stub = member_stub(document->bytes, "result");
+    if (stub) taken.detached_results.emplace(id, *stub);
+    const std::size_t size = stub ? stub->size : stored.size();
+    // A small result is never left out, because the worker could not fetch it by a stub.
+    if (size > kInlineTaskMemberBytes && bytes + size > limits::kTaskResultsBytes) {
+      taken.results_omitted.push_back(id);
+      continue;
+    }
+    taken.results[id] = stored.empty() ? "null" : stored;
+    bytes += size;
   }
   return taken;
 }

@@ -282,7 +282,6 @@ void TaskService::enqueue(const Task& task, Instant not_before) {
 
 // A parsed body takes many times the memory of its text, so it stays only in the record.
 void TaskService::remember(Task task) {
-  task.body_omitted = task.body.has_value();
   task.body.reset();
   for (const std::string& dependency : task.after) pin(dependency);
   const std::string id = task.id;

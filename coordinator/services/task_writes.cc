@@ -16,6 +16,7 @@
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -159,7 +160,10 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
   if (report->kind == TaskReport::Kind::kDone) {
     // A task stored by an older version may exceed today's size limit.
     const RecordPtr record = ledger_.find(entry.key);
-    const std::size_t current = record && record->live() ? size_of(*record->value) : 0;
+    const std::size_t current =
+        record && record->live()
+            ? size_of(*record->value) + attached_bytes(entry.key.value(), register_in(record.get()))
+            : 0;
     if (report->result &&
         current + to_json(*report->result).size() + kTaskEndBytes > limits::kValueBytes)
       return refused(Code::kRejected, Reason::kTooLarge,

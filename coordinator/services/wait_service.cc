@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "coordinator/limits.h"
 #include "features/tasks/limits.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -116,8 +117,8 @@ void WaitService::add_tasks(const WaitId& wait, const AwaitQuery& query,
       const bool readable = session->rights->allows(Act::kRead, task_key(dead).value());
       record->metadata["blocked_by"] = readable ? std::move(dead) : "(hidden)";
     }
-    bytes += wire_size(key, *record);
     result.changes.push_back({key, std::move(record)});
+    bytes += attached_size(result.changes.back());
   }
 }
 
@@ -145,7 +146,7 @@ std::size_t WaitService::try_answer(WaitId id, bool time_is_up) {
     remove(id);
   }
   std::size_t bytes = 1;
-  for (const Change& change : result.changes) bytes += wire_size(change);
+  for (const Change& change : result.changes) bytes += attached_size(change);
   send(id, std::move(result));
   return bytes;
 }

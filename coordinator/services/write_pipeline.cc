@@ -14,10 +14,12 @@
 #include "base/limits.h"
 #include "coordinator/admission/dependencies.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 #include "protocol/dry_run.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
+#include "protocol/work_keys.h"
 #include "resolver/overwrite.h"
 #include "resolver/returned_value.h"
 
@@ -386,7 +388,26 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
     step_.count("overloaded");
     return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());
   }
+  if (const std::uint64_t bytes = bytes_to_detach(mutation); bytes > 0)
+    if (Violation text = values_.check_quota(bytes)) {
+      step_.count("overloaded");
+      return make_outcome(Code::kOverloaded, Reason::kStateFull, head, *std::move(text));
+    }
   return std::nullopt;
+}
+
+// A task's report does not count, so that the work that was begun can end.
+std::uint64_t WritePipeline::bytes_to_detach(const Mutation& mutation) const {
+  std::uint64_t bytes = 0;
+  for (const Entry& entry : mutation.entries) {
+    const auto* put = std::get_if<PutOp>(&entry.op);
+    if (put == nullptr || put->content == ContentType::kDetached) continue;
+    const std::string& key = entry.key.value();
+    if (is_task_key(key) ? !mutation.fence && put->bytes.size() > kInlineTaskMemberBytes
+                         : step_.detaches(key, entry.metadata))
+      bytes += put->bytes.size();
+  }
+  return bytes;
 }
 
 // Permission to write a key must not be enough to erase the record of having done so.
@@ -434,6 +455,15 @@ std::optional<Outcome> WritePipeline::check_earlier_refusals(const Session& sess
   return refusal;
 }
 
+Outcome WritePipeline::apply_to_keys(const Session& session, const Mutation& mutation,
+                                     Author& author) {
+  if (std::ranges::none_of(mutation.entries, puts_stub))
+    return keys_.apply(session, mutation, author);
+  Mutation bound = mutation;
+  if (std::optional<Outcome> missing = values_.bind(session, bound)) return *std::move(missing);
+  return keys_.apply(session, bound, author);
+}
+
 Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, Revision seen,
                              Seq confirmed, bool checked) {
   if (const Status shape = checked ? Status() : check_mutation(mutation); !shape)
@@ -473,9 +503,10 @@ Outcome WritePipeline::apply(const Session& session, const Mutation& mutation, R
   if (first.key.value().starts_with('~'))
     for (KeyspaceHandler* handler : handlers_)
       if (handler->owns(first.key.value())) return handler->apply(session, mutation, author);
-  Outcome outcome = keys_.apply(session, mutation, author);
+  Outcome outcome = apply_to_keys(session, mutation, author);
   for (const Entry& entry : mutation.entries) {
     if (!outcome.changed || !is_purge(entry.op)) continue;
+    values_.on_purged(entry.key);
     for (KeyspaceHandler* handler : handlers_)
       if (const std::vector<Key> copies = handler->on_purged(entry.key); !copies.empty())
         outcome.text = fmt::format(

@@ -21,6 +21,7 @@
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
+#include "coordinator/services/value_service.h"
 #include "coordinator/services/waiting_writes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -31,7 +32,8 @@ namespace waggle::coord {
 class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
-                const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs)
+                const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs,
+                ValueService& values)
       : step_(step),
         ledger_(ledger),
         access_(access),
@@ -40,6 +42,7 @@ class WritePipeline {
         keys_(keys),
         dry_runs_(dry_runs),
         jobs_(jobs),
+        values_(values),
         waiting_(step) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
@@ -83,11 +86,14 @@ class WritePipeline {
                                                       const Mutation& mutation, Seq confirmed,
                                                       Revision heard);
   [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
+  [[nodiscard]] std::uint64_t bytes_to_detach(const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);
   [[nodiscard]] std::optional<Outcome> check_earlier_refusals(const Session& session,
                                                               const Mutation& mutation,
                                                               Seq confirmed);
+  [[nodiscard]] Outcome apply_to_keys(const Session& session, const Mutation& mutation,
+                                      Author& author);
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Revision seen,
                               Seq confirmed, bool checked);
 
@@ -99,6 +105,7 @@ class WritePipeline {
   KeyWriter& keys_;
   DryRuns& dry_runs_;
   WriteJobs& jobs_;
+  ValueService& values_;
   WaitingWrites waiting_;
   WaitingWrites::Write write_;  // the mutation that is being processed
   // The rest of a submit keeps its place, or writers of one key would alternate write by write.

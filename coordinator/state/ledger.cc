@@ -11,6 +11,7 @@
 #include "coordinator/limits.h"
 #include "crdt/value_delta.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
@@ -125,10 +126,15 @@ void Ledger::commit(Commit made, Permit permit, Logged logged) {
     WAGGLE_CHECK(is_own_key(change.key.value()) || permit.keys_-- > 0,
                  "a change bypassed the commit gate: " + change.key.value());
     WAGGLE_CHECK(readable_again(*change.record), "too much in a record: " + change.key.value());
+    std::vector<DetachedPart> parts = detach_parts(change);
     keep_ancestor(change);
     RecordTable::Replaced replaced = state_.apply(change, published_);
     const Attribution by = attribute(made, change, logged);
     log(change, replaced, by);
+    // After the row of a purge, which erases the key's earlier values.
+    for (DetachedPart& part : parts)
+      store_chunk(change.key, part.stub.id, 0, std::move(part.bytes));
+    note_dropped(change.key, register_in(replaced.record.get()));
     step_.add_group_bytes(group_cost(change, replaced.record.get()));
     if (!change.record->live()) step_.note_state_growth(sizeof(Record));  // it is not packed
     if (by.purge) erase_purged(change.key);
@@ -143,12 +149,40 @@ void Ledger::commit(Commit made, Permit permit, Logged logged) {
   keep_for_publishing(std::move(made));
 }
 
-// Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones.
+std::vector<DetachedPart> Ledger::detach_parts(Change& change) const {
+  const Register* const value = register_in(change.record.get());
+  if (value == nullptr) return {};
+  const std::string& key = change.key.value();
+  std::optional<DetachedValue> split =
+      detach(key, *value, change.record->version, step_.detaches(key, change.record->metadata));
+  if (!split) return {};
+  auto record = std::make_shared<Record>(*change.record);
+  record->value = std::move(split->rest);
+  record->content = content_hash(*record->value);
+  record->as_put = false;
+  change.record = std::move(record);
+  return std::move(split->parts);
+}
+
+void Ledger::store_chunk(const Key& key, std::uint64_t value_id, std::uint32_t index,
+                         std::string bytes) {
+  step_.add_group_bytes(bytes.size());
+  if (step_.options().level == Level::kMemory) step_.note_state_growth(bytes.size());
+  step_.rows().emplace_back(ChunkRow{{id(), key, value_id, index}, std::move(bytes)});
+}
+
+void Ledger::note_dropped(const Key& key, const Register* value) {
+  for (const Stub& stub : stubs_in(key.value(), value)) note_dropped(key, stub);
+}
+
+// Ancestors must have no gaps, so a deletion or an unkept version drops the earlier ones. A stub is
+// of no use as one.
 void Ledger::keep_ancestor(const Change& change) {
   const std::uint32_t kept = history_depth(change.key);
-  if (kept == 0 || !change.record->live()) {
+  const RecordPtr before = kept > 0 ? state_.find(change.key) : nullptr;
+  if (kept == 0 || !change.record->live() || stub_of(register_in(before.get()))) {
     history_.forget(change.key, step_.rows());
-  } else if (const RecordPtr before = state_.find(change.key)) {
+  } else if (before) {
     history_.add(change.key, before, kept, step_.rows());
   }
 }
@@ -221,6 +255,7 @@ void Ledger::clear(Applied by) {
   const RecordPtr tombstone = new_record({}, step_.system_writer(), nullptr);
   const WriteOriginPtr origin = cause_.session != nullptr ? cause_.session->origin : nullptr;
   state_.clear([&](const Key& key, const Record& record) {
+    note_dropped(key, register_in(&record));
     // A row for each key would take more memory than the keys do.
     oplog::LoggedOp op{oplog::OpKind::kClear, key.value(), {}, record.version, "clear"};
     op.set_author(origin.get(), *tombstone);
@@ -229,7 +264,7 @@ void Ledger::clear(Applied by) {
       return;
     ordered_rows().emplace_back(ForgetRow{id(), key, record.version,
                                           record.live() ? tombstone : nullptr, origin,
-                                          oplog::removed_bytes(&record, *tombstone)});
+                                          oplog::removed_bytes(key.value(), &record, *tombstone)});
   });
   Commit made{state_.head(), {}, true, {}, std::move(by)};
   for (SwarmService* observer : observers_) observer->on_commit(made);

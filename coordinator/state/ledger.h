@@ -19,6 +19,7 @@
 #include "coordinator/state/swarm_service.h"
 #include "coordinator/state/swarm_state.h"
 #include "coordinator/state/writers.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 
@@ -107,6 +108,14 @@ class Ledger {
   void write_receipt(Receipt receipt, const Record* current, Record& next);
   // Records a decision that left `current` unchanged. Does nothing if it is null.
   void append_receipt(Receipt receipt, const RecordPtr& current);
+  void store_chunk(const Key& key, std::uint64_t value_id, std::uint32_t index, std::string bytes);
+  // One reference to these detached values has gone. ValueService releases them unless it finds
+  // another at the end of the group.
+  void note_dropped(const Key& key, const Register* value);
+  void note_dropped(const Key& key, const Stub& stub) {
+    dropped_.push_back({key, stub.id, stub.size});
+  }
+  [[nodiscard]] std::vector<ReleasedValue> take_dropped() { return std::exchange(dropped_, {}); }
   // Purges about `limit` tombstones at most, and returns their number.
   [[nodiscard]] std::uint64_t raise_floor(Revision floor, std::uint64_t limit);
   // Purges the oldest tombstones of uncounted keys, such as mail, without raising the floor.
@@ -151,6 +160,8 @@ class Ledger {
   };
 
   void commit(Commit made, Permit permit, Logged logged);
+  // Replaces the parts of the value that belong on disk with stubs, and returns them.
+  [[nodiscard]] std::vector<DetachedPart> detach_parts(Change& change) const;
   void keep_ancestor(const Change& change);
   [[nodiscard]] Attribution attribute(const Commit& made, const Change& change,
                                       Logged logged) const;
@@ -171,6 +182,7 @@ class Ledger {
   LogEncoder encoder_;
   std::map<AuxTable, std::vector<AuxRow>> restored_aux_;
   std::vector<Commit> unpublished_;
+  std::vector<ReleasedValue> dropped_;
   Revision published_;  // the head when the last group ended
   std::function<bool()> has_audience_;
   struct Cause {

@@ -34,7 +34,7 @@ bool LogEncoder::add(oplog::LoggedOp op, const Record& record, const Record* pre
   op.image = image_.view();
   ops_.add(op);
   newest_ = record.version;
-  removed_bytes_ += oplog::removed_bytes(previous, record);
+  removed_bytes_ += oplog::removed_bytes(op.key, previous, record);
   wall_millis_ = std::max(wall_millis_, record.commit_wall_millis);
   if (ops_.full()) flush(rows);
   return true;

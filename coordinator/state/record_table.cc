@@ -7,6 +7,7 @@
 #include "base/collections/tree_edit.h"
 #include "base/prefetch.h"
 #include "protocol/compact_changes.h"
+#include "protocol/detached.h"
 
 namespace waggle {
 namespace {
@@ -15,10 +16,16 @@ namespace {
 // base of a delta.
 constexpr std::size_t kPackedValueBytes = kPackLeast - 1;
 
+const Metadata& detach_only() {
+  static const Metadata kOption{{kDetachMetadata, kDetachWanted}};
+  return kOption;
+}
+
 const Register* packable_value(const Record& record) {
   const auto* value = register_in(&record);
   const bool fits = value != nullptr && value->bytes.size() <= kPackedValueBytes &&
-                    record.writer.seq.value() <= UINT32_MAX && is_bare(record);
+                    record.writer.seq.value() <= UINT32_MAX &&
+                    is_bare(record, !record.metadata.empty() && record.metadata == detach_only());
   return fits ? value : nullptr;
 }
 
@@ -64,6 +71,8 @@ RecordPtr RecordTable::record(const Slot& slot) const {
   rebuilt.writer.incarnation = writer.incarnation;
   rebuilt.writer.seq = Seq(slot.seq_);
   rebuilt.content = slot.content_;
+  if (slot.detach_option_ == rebuilt.metadata.empty())
+    rebuilt.metadata = slot.detach_option_ ? detach_only() : Metadata();
   last_slot_ = &slot;
   return last_record_;
 }
@@ -114,6 +123,7 @@ void RecordTable::store(Slot& slot, const RecordPtr& next) {
   std::ranges::copy(value->bytes, slot.bytes_.get());
   slot.size_ = static_cast<std::uint16_t>(value->bytes.size());
   slot.content_type_ = value->content;
+  slot.detach_option_ = !next->metadata.empty();
   slot.wall_millis_ = next->commit_wall_millis;
   slot.hlc_ = next->hlc;
   slot.content_ = next->content;

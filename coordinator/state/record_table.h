@@ -42,7 +42,8 @@ class RecordTable {
     std::uint32_t position_ = 0;  // in `by_version_`
     std::uint16_t size_ = 0;
     ContentType content_type_ = ContentType::kText;
-    bool live_ = false;
+    bool live_ : 1 = false;
+    bool detach_option_ : 1 = false;  // the only metadata that a packed record can have
   };
   using Item = std::pair<const Key, Slot>;
 

@@ -5,11 +5,14 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "protocol/detached.h"
 #include "protocol/interval.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/updates.h"
 #include "protocol/revision_bump.h"
+#include "protocol/store_reads.h"
 #include "protocol/swarm_epoch.h"
+#include "protocol/value_answers.h"
 
 namespace waggle::coord {
 namespace {
@@ -43,6 +46,11 @@ Epoch StepContext::epoch(const SwarmId& swarm) const {
   if (const auto found = recovered_.find(swarm); found != recovered_.end())
     return found->second.epoch;
   return options_.own_epochs ? own_epoch(store_.epoch, swarm) : store_.epoch;
+}
+
+bool StepContext::detaches(std::string_view key, const Metadata& metadata) const {
+  return (!metadata.empty() && metadata.contains(kDetachMetadata)) ||
+         (options_.policies.detach_any() && policy(key).detach);
 }
 
 bool StepContext::restarted_within(const SwarmId& swarm, Millis period) const {
@@ -82,9 +90,14 @@ void StepContext::deliver(Delivery delivery) {
 
 void StepContext::send(const PeerId& peer, MessagePtr message) {
   const bool is_batch = is_one_of<DeltaChunk, SubmitResult>(*message);
-  const Session* const session = is_batch ? sessions().by_peer(peer) : nullptr;
-  actions_->send.emplace_back(
-      SendTo{peer, std::move(message), requested_compression(session ? session->features : 0)});
+  const bool has_values = needs_values(*message, 0);
+  const Session* const session = is_batch || has_values ? sessions().by_peer(peer) : nullptr;
+  const std::uint64_t features = session != nullptr ? session->features : 0;
+  const Packing compression = requested_compression(is_batch ? features : 0);
+  if (!has_values || !needs_values(*message, features))
+    emit(SendTo{peer, std::move(message), compression});
+  else if (session != nullptr)  // otherwise its agent asks again in its next session
+    emit(SendValues{peer, session->swarm, features, std::move(message), compression});
 }
 
 void StepContext::send_error(const Session& session, RequestId request, Code code,

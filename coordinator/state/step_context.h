@@ -45,6 +45,8 @@ class StepContext {
   [[nodiscard]] const Policy& policy(std::string_view key) const {
     return options_.policies.of(key);
   }
+  // True if the key's policy or the write's metadata asks to detach its register.
+  [[nodiscard]] bool detaches(std::string_view key, const Metadata& metadata) const;
   [[nodiscard]] Sessions& sessions() { return sessions_; }
   // See protocol/swarm_epoch.h. The swarm need not exist yet.
   [[nodiscard]] Epoch epoch(const SwarmId& swarm) const;

@@ -7,6 +7,7 @@
 #include "base/glob.h"
 #include "coordinator/state/record_terms.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/time_to_live.h"
 
@@ -46,6 +47,7 @@ RecordTable::Replaced SwarmState::replace(const Key& key, const RecordPtr& recor
 void SwarmState::place(const Key& key, const Record& record) {
   digest_ += digest_part(key, record);
   bytes_ += wire_size(key, record);
+  for (const Stub& stub : stubs_in(key.value(), register_in(&record))) detached_bytes_ += stub.size;
   if (!record.live()) tombstones_.emplace_hint(tombstones_.end(), record.version, key);
   if (!record.live() && !is_counted_key(key.value()))
     uncounted_tombstones_.emplace_hint(uncounted_tombstones_.end(), record.version, key);
@@ -56,6 +58,7 @@ void SwarmState::place(const Key& key, const Record& record) {
 void SwarmState::displace(const Key& key, const Record& record) {
   digest_ -= digest_part(key, record);
   bytes_ -= wire_size(key, record);
+  for (const Stub& stub : stubs_in(key.value(), register_in(&record))) detached_bytes_ -= stub.size;
   if (owned_) note_owner(key, record, false);
   if (const std::optional<End> end = end_of(key, record)) ends_.erase(*end);
   if (!record.live()) tombstones_.erase({record.version, key});
@@ -144,7 +147,7 @@ void SwarmState::clear(const std::function<void(const Key&, const Record&)>& on_
   if (owned_) owned_->clear();
   earlier_.forget_all();
   digest_ = {};
-  bytes_ = 0;
+  bytes_ = detached_bytes_ = 0;
   row_.head = row_.head.next();
   row_.floor = row_.head;
 }
@@ -194,8 +197,8 @@ Revision SwarmState::tombstone_version(std::uint64_t n) const {
 }
 
 SwarmState::Scan SwarmState::changed_since(Revision since, std::string_view prefix,
-                                           std::size_t bytes_max, bool holds,
-                                           const Shown& shown) const {
+                                           std::size_t bytes_max, bool holds, const Shown& shown,
+                                           bool attached) const {
   Scan scan;
   scan.to = row_.head;
   scan.complete = true;
@@ -206,7 +209,9 @@ SwarmState::Scan SwarmState::changed_since(Revision since, std::string_view pref
     ++scan.looked_at;
     if (!key.value().starts_with(prefix) || (shown && !shown(key))) return true;
     const RecordPtr record = records_.record(slot);
-    const std::size_t size = wire_size(key, *record);
+    const std::size_t size =
+        wire_size(key, *record) +
+        (attached ? attached_bytes(key.value(), register_in(record.get())) : 0);
     const bool new_commit = record->version != last;
     if (new_commit && !scan.changes.empty() && bytes + size > bytes_max) {
       // Everything up to the revision before this one is in.
@@ -265,7 +270,7 @@ SwarmState::Listing SwarmState::list(const KeyScan& scan, std::size_t limit, std
 
 std::size_t listed_bytes(const Change& change) {
   static const Record kNoValue;
-  return wire_size(change.key, change.record ? *change.record : kNoValue);
+  return change.record ? attached_size(change) : wire_size(change.key, kNoValue);
 }
 
 std::vector<Key> SwarmState::keys_after(std::string_view prefix, const Key& after,

@@ -51,6 +51,8 @@ class SwarmState {
   // Those of them whose keyspace is not counted, such as mail.
   [[nodiscard]] std::uint64_t uncounted_tombstones() const { return uncounted_tombstones_.size(); }
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+  // Of the records' detached values, which bytes() counts only as stubs.
+  [[nodiscard]] std::uint64_t detached_bytes() const { return detached_bytes_; }
 
   // From now on it is known how many live keys each agent wrote last, clients as one; what the
   // coordinator keeps for itself apart. Else nobody pays for it.
@@ -109,7 +111,8 @@ class SwarmState {
 
   // The keys changed after `since`, each at its latest, commits never split, about `bytes_max`
   // (at least one commit). `to` is the head when nothing is left. `holds`: the reader has the whole
-  // state at `since`, so the changes name what they may be a delta to.
+  // state at `since`, so the changes name what they may be a delta to. `attached`: the
+  // reader gets detached values whole, so their bytes count.
   // Keys that a reader may be shown; empty: all. Hidden ones count for no limit.
   using Shown = std::function<bool(const Key&)>;
   struct Scan {
@@ -119,7 +122,8 @@ class SwarmState {
     std::size_t looked_at = 0;
   };
   [[nodiscard]] Scan changed_since(Revision since, std::string_view prefix, std::size_t bytes_max,
-                                   bool holds = false, const Shown& shown = {}) const;
+                                   bool holds = false, const Shown& shown = {},
+                                   bool attached = false) const;
   // About the wire_size of all changes after that revision.
   [[nodiscard]] std::uint64_t bytes_since(Revision since, const Shown& shown) const;
 
@@ -159,6 +163,7 @@ class SwarmState {
   std::set<End> ends_;
   Hash128 digest_;
   std::uint64_t bytes_ = 0;
+  std::uint64_t detached_bytes_ = 0;
 };
 
 // What a key adds to a page of a listing, with its record or without one.

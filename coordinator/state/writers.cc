@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "coordinator/limits.h"
 #include "protocol/compact_outcomes.h"
+#include "protocol/detached.h"
 
 namespace waggle {
 namespace {
@@ -33,7 +34,8 @@ Seq confirmed_of(const std::vector<OwnThrough>& confirmed, Incarnation incarnati
 Outcome without_large_values(Outcome outcome) {
   // Do not store a large record again for each write that lost to it. A retry gets the key's
   // current record instead.
-  if (outcome.committed && wire_size(outcome.key, *outcome.committed) > kRecordBytes)
+  if (outcome.committed && (wire_size(outcome.key, *outcome.committed) > kRecordBytes ||
+                            has_stubs({{outcome.key, outcome.committed}})))
     outcome.committed = nullptr;
   // A retry carries the returned value again, so an empty one is enough to mark it.
   if (outcome.returned) outcome.returned = Register{};

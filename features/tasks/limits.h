@@ -30,7 +30,7 @@ inline constexpr std::int64_t kTaskStopMillis = 6'000;
 inline constexpr std::size_t kCancelledDependents = 20'000;
 inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
 inline constexpr std::size_t kTaskGroups = 10'000;
-// Results of dependencies in one grant. Beyond: the worker gets their ids.
+// Results of dependencies in one grant. Beyond: the worker fetches the others.
 inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;
 
 }  // namespace waggle::limits

@@ -87,21 +87,6 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
   return {};
 }
 
-// The position of the comma or brace that ends the member of an object that starts at `at`.
-std::size_t end_of_member(std::string_view json, std::size_t at) {
-  bool in_string = false;
-  for (int depth = 0; at < json.size(); ++at) {
-    const char c = json[at];
-    if (c == '\\') ++at;
-    if (c == '"') in_string = !in_string;
-    if (in_string) continue;
-    if (depth == 0 && (c == ',' || c == '}')) break;
-    if (c == '{' || c == '[') ++depth;
-    if (c == '}' || c == ']') --depth;
-  }
-  return at;
-}
-
 }  // namespace
 
 std::string_view to_text(TaskState state) {
@@ -239,22 +224,12 @@ std::string to_json(const Task& task, std::string_view earlier) {
     out["reported_under"] = json_number(static_cast<std::int64_t>(task.reported_under.value()));
   if (task.result) out["result"] = *task.result;
   std::string json = to_json(Json{std::move(out)});
-  std::string body = task.body ? to_json(*task.body) : std::string();
-  if (task.body_omitted) body = task_field_text(earlier, "body");
+  std::string_view name = "body";
+  std::string body = task.body ? to_json(*task.body) : std::string(member_text(earlier, name));
+  if (body.empty()) body = member_text(earlier, name = "body_detached");
   // The fields are sorted, and those before "by" hold only numbers and ids.
-  if (!body.empty()) json.insert(json.find(R"(,"by":)"), R"(,"body":)" + body);
+  if (!body.empty()) json.insert(json.find(R"(,"by":)"), fmt::format(R"(,"{}":{})", name, body));
   return json;
-}
-
-std::string_view task_field_text(std::string_view json, std::string_view name) {
-  const std::string label = fmt::format(R"("{}":)", name);
-  for (std::size_t start = 1; start < json.size();) {
-    const std::size_t end = end_of_member(json, start);
-    const std::string_view member = json.substr(start, end - start);
-    if (member.starts_with(label)) return member.substr(label.size());
-    start = end + 1;
-  }
-  return {};
 }
 
 // The fields are sorted, and only strings follow this one, so a body cannot be mistaken for it.

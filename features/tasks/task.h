@@ -69,7 +69,6 @@ struct Task {
   AgentId ended_by;
   FenceToken reported_under;  // of the last attempt that reported its end itself
   std::optional<Json> result;
-  bool body_omitted = false;  // its record has a body that this copy lacks
 
   friend bool operator==(const Task&, const Task&) = default;
 };
@@ -102,10 +101,9 @@ struct TaskReport {
 [[nodiscard]] Result<TaskReport> read_task_report(const Json::Object& document);
 // What to_json() made. Errors: the same, for what this program can't have written.
 [[nodiscard]] Result<Task> recover_task(std::string_view id, std::string_view json);
-// An omitted body is copied from `earlier`, the task's previous document, without being parsed.
+// A body that `task` lacks is copied from `earlier`, the task's previous document, without being
+// parsed.
 [[nodiscard]] std::string to_json(const Task& task, std::string_view earlier = {});
-// The JSON text of a field in what to_json() made, or an empty string if it has no such field.
-[[nodiscard]] std::string_view task_field_text(std::string_view json, std::string_view name);
 // Whether what to_json() made is of a done or cancelled task. Much faster than recover_task().
 [[nodiscard]] bool has_ended(std::string_view json);
 

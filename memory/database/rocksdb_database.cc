@@ -36,6 +36,7 @@ constexpr std::chrono::milliseconds kStallPoll{10};
 // A manual compaction leaves this much of the disk free, or half of what was free if that is less.
 constexpr std::uint64_t kKeptFreeBytes = std::uint64_t{64} << 20;
 constexpr std::uint64_t kBlobBytesAtOnce = std::uint64_t{16} << 20;
+constexpr std::uint64_t kCompactionSteps = 32;  // at most, for a large store
 
 // The output parameter of DB::Open().
 #if ROCKSDB_MAJOR >= 10
@@ -125,6 +126,16 @@ void keep_log_out_of_compaction(const DatabaseOptions& options,
   settings.blob_garbage_collection_force_threshold = 0.9;
 }
 
+// Compactions rewrite only the references to chunks. The store rewrites the blob files once enough
+// of them is obsolete, or a compaction finds one that is mostly so.
+void keep_chunks_out_of_compaction(rocksdb::ColumnFamilyOptions& settings) {
+  settings.enable_blob_files = true;
+  settings.min_blob_size = std::uint64_t{4} << 10;
+  settings.enable_blob_garbage_collection = true;
+  settings.blob_garbage_collection_age_cutoff = 1.0 / 64;
+  settings.blob_garbage_collection_force_threshold = 0.5;
+}
+
 std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kind,
                                                          const DatabaseOptions& options) {
   const rocksdb::ColumnFamilyOptions settings = family_settings(options);
@@ -134,6 +145,7 @@ std::vector<rocksdb::ColumnFamilyDescriptor> descriptors(const DatabaseKind& kin
   for (const std::string& family : kind.families) {
     all.emplace_back(family, settings);
     if (family == "changes") keep_log_out_of_compaction(options, all.back().options);
+    if (family == kDetachedFamily) keep_chunks_out_of_compaction(all.back().options);
   }
   return all;
 }
@@ -143,6 +155,12 @@ std::vector<std::string> sorted_families(const DatabaseKind& kind) {
   names.emplace_back(kMeta);
   names.push_back(rocksdb::kDefaultColumnFamilyName);
   std::sort(names.begin(), names.end());
+  return names;
+}
+
+std::vector<std::string> older_families(const DatabaseKind& kind) {
+  std::vector<std::string> names = sorted_families(kind);
+  std::erase(names, kDetachedFamily);
   return names;
 }
 
@@ -189,9 +207,9 @@ Error open_error(const std::string& path, std::string_view remedy, const rocksdb
 const DatabaseKind& coordinator_database() {
   static const DatabaseKind kind{"coordinator",
                                  {"state", "changes", "history", "writers", "outcomes", "conflicts",
-                                  "receipts", "proposals", "claims"},
+                                  "receipts", "proposals", "claims", std::string(kDetachedFamily)},
                                  "restore a backup",
-                                 kLogStoreFormat};
+                                 kDetachedStoreFormat};
   return kind;
 }
 
@@ -199,17 +217,18 @@ const DatabaseKind& shard_copy_database() {
   static const DatabaseKind kind{
       coordinator_database().name, coordinator_database().families,
       "the node rebuilds this copy from the cluster's database, so nothing is lost",
-      kLogStoreFormat};
+      kDetachedStoreFormat};
   return kind;
 }
 
 const DatabaseKind& agent_database() {
   static const DatabaseKind kind{
       "agent",
-      {"outbox", "replica"},
+      {"outbox", "replica", std::string(kDetachedFamily)},
       // No backup: what waits in an older copy may have been applied and forgotten since.
       "move the directory away to download the state from the coordinator again (unacknowledged "
-      "writes are lost)"};
+      "writes are lost)",
+      kDetachedStoreFormat};
   return kind;
 }
 
@@ -246,7 +265,7 @@ Status check_manifest(const ManifestCheck& manifest, std::string_view remedy) {
 const DatabaseKind* kind_with(const std::vector<std::string>& families) {
   for (const DatabaseKind* kind :
        {&coordinator_database(), &agent_database(), &provider_database()})
-    if (families == sorted_families(*kind)) return kind;
+    if (families == sorted_families(*kind) || families == older_families(*kind)) return kind;
   return nullptr;
 }
 
@@ -315,13 +334,16 @@ rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, R
                                                Access access) {
   rocksdb::DBOptions settings = database_settings(options, env_.get(), recovery);
   settings.listeners.push_back(background_);
-  const auto families = descriptors(kind_, options);
+  settings.create_missing_column_families = lacks_detached_family_;
+  auto families = descriptors(kind_, options);
   OpenedDb db = nullptr;
   read_only_ = access == Access::kRead;
   rocksdb::Status status;
   if (!read_only_) status = rocksdb::DB::Open(settings, path_, families, &handles_, &db);
   if (read_only_ || status.IsNoSpace()) {
     read_only_ = true;
+    // The attempt to write may have added the family.
+    if (check_families() && lacks_detached_family_) families.pop_back();
     status = rocksdb::DB::OpenForReadOnly(settings, path_, families, &handles_, &db);
   }
   db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
@@ -343,12 +365,13 @@ Result<const DatabaseKind*> RocksdbDatabase::kind_of(const std::string& path,
 }
 
 // Before opening: RocksDB opens a database only with all its families named.
-Status RocksdbDatabase::check_families() const {
+Status RocksdbDatabase::check_families() {
   std::vector<std::string> found;
   if (const rocksdb::Status listed = list_families(path_, env_.get(), found); !listed.ok())
     return std::unexpected(open_error(path_, kind_.remedy, listed));
   const std::vector<std::string> expected = sorted_families(kind_);
-  if (found == expected) return {};
+  lacks_detached_family_ = found != expected && found == older_families(kind_);
+  if (found == expected || lacks_detached_family_) return {};
   if (const DatabaseKind* const other = kind_with(found))
     return failed(Code::kRejected, path_ + ": is a store of kind '" + std::string(other->name) +
                                        "', expected '" + std::string(kind_.name) +
@@ -398,12 +421,15 @@ Status RocksdbDatabase::check_meta() {
                                           ", but this version supports format " +
                                           std::to_string(kind_.format) +
                                           "; upgrade Waggle to the version that wrote it or later");
+  if (found >= kDetachedStoreFormat && lacks_detached_family_)
+    return std::unexpected(damaged(kDetachedFamily, "the column family is missing"));
   const Result<std::string> kind = meta(store_keys::kKind);
   if (!kind) return std::unexpected(kind.error());
   if (*kind != kind_.name)
     return std::unexpected(
         damaged(kMeta, "the kind '" + *kind + "' does not match its column families"));
-  has_log_ = (read_only_ ? found : kind_.format) >= kFirstLogStoreFormat;
+  has_log_ = kind_.name == coordinator_database().name &&
+             (read_only_ ? found : kind_.format) >= kFirstLogStoreFormat;
   if (found == kind_.format || read_only_) return {};
   return raise_format(found);
 }
@@ -428,7 +454,8 @@ rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) cons
   if (name == kMeta) return handles_.at(1);
   const auto found = std::find(kind_.families.begin(), kind_.families.end(), name);
   WAGGLE_CHECK(found != kind_.families.end(), std::string(name));
-  return handles_.at(2 + static_cast<std::size_t>(found - kind_.families.begin()));
+  const std::size_t index = 2 + static_cast<std::size_t>(found - kind_.families.begin());
+  return index < handles_.size() ? handles_[index] : nullptr;
 }
 
 rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
@@ -473,6 +500,7 @@ void RocksdbDatabase::resume() {
 Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begin,
                              std::string_view end, const Visit& visit,
                              const rocksdb::Snapshot* at) {
+  if (family(family_name) == nullptr) return {};
   rocksdb::ReadOptions options;
   options.snapshot = at;
   options.fill_cache = false;
@@ -488,14 +516,22 @@ Status RocksdbDatabase::scan(std::string_view family_name, std::string_view begi
   return {};
 }
 
-Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::Snapshot* at) {
+Result<std::string> RocksdbDatabase::get(std::string_view family_name, std::string_view key,
+                                         const rocksdb::Snapshot* at) {
   std::string value;
   rocksdb::ReadOptions options;
   options.snapshot = at;
-  const rocksdb::Status status = db_->Get(options, family(kMeta), slice(key), &value);
-  if (status.IsNotFound()) return std::string();
-  if (!status.ok()) return std::unexpected(read_error(kMeta, status));
+  rocksdb::ColumnFamilyHandle* const handle = family(family_name);
+  const rocksdb::Status status = handle != nullptr ? db_->Get(options, handle, slice(key), &value)
+                                                   : rocksdb::Status::NotFound();
+  if (status.IsNotFound()) return failed(Code::kNotFound, {});
+  if (!status.ok()) return std::unexpected(read_error(family_name, status));
   return value;
+}
+
+Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::Snapshot* at) {
+  Result<std::string> value = get(kMeta, key, at);
+  return !value && value.error().code == Code::kNotFound ? std::string() : std::move(value);
 }
 
 // A compaction frees no blob file before it ends, so each takes only the oldest few.
@@ -505,11 +541,11 @@ Status RocksdbDatabase::compact(std::string_view family_name) {
     db_->GetColumnFamilyMetaData(family(family_name), &metadata);
     return std::move(metadata.blob_files);
   };
+  const std::uint64_t at_once = std::max(kBlobBytesAtOnce, file_bytes() / kCompactionSteps);
   for (std::size_t left = blob_files().size();;) {
     const std::vector<rocksdb::BlobMetaData> files = blob_files();
     std::size_t count = 0;
-    for (std::uint64_t live = 0; count < std::min(left, files.size()) && live < kBlobBytesAtOnce;
-         ++count)
+    for (std::uint64_t live = 0; count < std::min(left, files.size()) && live < at_once; ++count)
       live += files[count].total_blob_bytes - files[count].garbage_blob_bytes;
     const bool last = count == std::min(left, files.size());
     const double share = count == files.size() ? 1

@@ -25,6 +25,10 @@
 
 namespace waggle {
 
+// The last family of coordinators and agents. Older stores gain it when they are opened for
+// writing.
+inline constexpr std::string_view kDetachedFamily = "detached";
+
 // What a database is for: the word in its meta family, and its families besides `meta`.
 struct DatabaseKind {
   std::string_view name;
@@ -74,7 +78,8 @@ class RocksdbDatabase {
                                                            std::string_view remedy);
 
   [[nodiscard]] rocksdb::DB& db() { return *db_; }
-  // REQUIRES: `default`, `meta` or a family of the kind.
+  // REQUIRES: `default`, `meta` or a family of the kind. Null for kDetachedFamily of an older store
+  // that was opened for reading.
   [[nodiscard]] rocksdb::ColumnFamilyHandle* family(std::string_view name) const;
   [[nodiscard]] bool read_only() const { return read_only_; }
   // False for an older store that was opened for reading.
@@ -94,6 +99,9 @@ class RocksdbDatabase {
   // that moment, null: of now.
   [[nodiscard]] Status scan(std::string_view family, std::string_view begin, std::string_view end,
                             const Visit& visit, const rocksdb::Snapshot* at = nullptr);
+  // Fails with kNotFound if there is no such row.
+  [[nodiscard]] Result<std::string> get(std::string_view family, std::string_view key,
+                                        const rocksdb::Snapshot* at = nullptr);
   // A row of `meta`, empty when there is none.
   [[nodiscard]] Result<std::string> meta(std::string_view key,
                                          const rocksdb::Snapshot* at = nullptr);
@@ -127,7 +135,7 @@ class RocksdbDatabase {
   [[nodiscard]] rocksdb::Status stopping_error();
   void resume();
   [[nodiscard]] Status compact_once(std::string_view family, double share_of_blob_files);
-  [[nodiscard]] Status check_families() const;
+  [[nodiscard]] Status check_families();
   [[nodiscard]] Status check_blob_files();
   [[nodiscard]] Status check_meta();
   [[nodiscard]] Status raise_format(std::uint64_t from);
@@ -140,6 +148,7 @@ class RocksdbDatabase {
   const std::shared_ptr<BackgroundListener> background_;
   bool read_only_ = false;
   bool has_log_ = false;
+  bool lacks_detached_family_ = false;
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*>
       handles_;  // owned, default first, then meta, then kind_

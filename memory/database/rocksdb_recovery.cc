@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -240,6 +242,21 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
       return key.starts_with(store_keys::kAmendedPrefix) ? Status() : visible(key, value);
     };
     return database.scan(family, {}, {}, skip_amendments, at);
+  }
+  if (family == kDetachedFamily) {
+    // Only the history needs a released value. A swarm's releases precede its chunks.
+    std::set<std::tuple<SwarmId, Key, std::uint64_t>> released;
+    const auto skip_released = [&](std::string_view key, std::string_view value) {
+      if (const Result<ReleaseRow> row = stored_rows::release(key, value)) {
+        released.emplace(row->swarm, row->values.front().key, row->values.front().id);
+        return Status();
+      }
+      const std::optional<ValuePlace> place = store_keys::read_chunk(key);
+      return place && released.contains({place->swarm, place->key, place->id})
+                 ? Status()
+                 : visible(key, value);
+    };
+    return database.scan(family, {}, {}, skip_released, at);
   }
   if (family != kStateFamily) return database.scan(family, {}, {}, visible, at);
   return scan_state(database, at, visible);

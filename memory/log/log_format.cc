@@ -53,7 +53,7 @@ bool builds_on_merge_state(const Record& record, const Record* previous) {
 Result<Value> read_whole_value(ByteReader& in) {
   const std::optional<ValueType> type = value_type_of(in.u8());
   if (!type) return failed(Code::kCorrupt, "unknown value type");
-  if (*type == ValueType::kRegister) return read_register(in);
+  if (*type == ValueType::kRegister) return read_register(in, ContentType::kDetached);
   return decode_value(*type, in.take(in.remaining()));
 }
 

@@ -12,6 +12,7 @@
 #include "memory/rows/store_keys.h"
 #include "protocol/actor.h"
 #include "protocol/counter_shares.h"
+#include "protocol/detached.h"
 
 namespace waggle::oplog {
 namespace {
@@ -231,7 +232,7 @@ Status HistoryReader::fetch_versions(const SwarmLog& log, const LogBounds& bound
     result.changes.push_back({wanted.key, attach_shares(*amended, large_shares)});
     if (!*record) break;
     const std::size_t size = wire_size(wanted.key, **record);
-    bytes += wire_size(result.changes.back());
+    bytes += attached_size(result.changes.back());
     cache_bytes_ = cache_bytes_ + size - (known ? wire_size(wanted.key, *known) : 0);
     cache_[row_key] = *record;
   }

@@ -93,6 +93,7 @@ Status LogWriter::open() {
     if (log.bounds.expired.revision <= swarm.floor || marked)
       log.discarded_at = log.bounds.expired.offset;
     if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
+    values_.note_release(swarm.swarm, {});
   }
   if (Status read = amendments_.open(); !read) return read;
   opened_ = true;
@@ -115,8 +116,10 @@ bool LogWriter::is_far_over_limit() const {
 }
 
 bool LogWriter::is_discarding() const {
-  return std::ranges::any_of(logs_, [](const auto& item) {
-    return item.second.bounds.start.offset < item.second.discarded_at;
+  return std::ranges::any_of(logs_, [this](const auto& item) {
+    const auto& [swarm, log] = item;
+    return log.bounds.start.offset < log.discarded_at ||
+           values_.is_due(swarm, log.releases_below());
   });
 }
 
@@ -153,6 +156,7 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     const std::size_t factor = is_far_over_limit() ? kCatchUpFactor : kStepFactor;
     const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
     sweep_receipts_for(rows, batch);
+    sweep_values(batch);
     if (Status done = advance_checkpoint(*newest_wall_millis, budget, batch); !done) return done;
   }
   const std::size_t before = batch.GetDataSize();
@@ -184,6 +188,9 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     log.push(describe(*forget), forget->tombstone.get(), nullptr, batch);
   } else if (const auto* swarm = std::get_if<SwarmRow>(&row); swarm != nullptr && swarm->deleted) {
     discard_history(swarm->swarm, batch);
+  } else if (const auto* release = std::get_if<ReleaseRow>(&row)) {
+    (void)log_of(release->swarm);
+    values_.note_release(release->swarm, release->revision);
   } else if (const auto* compact = std::get_if<CompactRow>(&row)) {
     if (compact->history) discard_history(compact->swarm, batch);
     request_rewrite(purges_, batch);
@@ -226,7 +233,7 @@ void LogWriter::OpenLog::push(LoggedOp op, const Record* record, const Record* p
   if (record != nullptr) {
     write_image(image, *record, previous, verifier);
     op.image = image.view();
-    entry_removed_bytes += removed_bytes(previous, *record);
+    entry_removed_bytes += removed_bytes(op.key, previous, *record);
     end.revision = std::max(end.revision, record->version);
     entry_wall_millis = std::max(entry_wall_millis, record->commit_wall_millis);
   }
@@ -269,6 +276,7 @@ Status LogWriter::maintain(std::int64_t wall_millis, std::size_t budget,
     return log.bytes() == 0 ? log.bounds.start.revision.next() : settled_below(swarm);
   };
   receipts_.step(kIdleSweepRows, settled, batch);
+  sweep_values(batch);
   if (std::exchange(recent_bytes_, 0) < kQuietBytes && !checkpoint_ &&
       obsolete_bytes_ >= std::max(kMinObsoleteBytes, database_.file_bytes() / 3))
     request_rewrite(rewrites_, batch);
@@ -287,6 +295,11 @@ void LogWriter::sweep_receipts_for(const std::vector<Row>& rows, rocksdb::WriteB
   const std::size_t read = receipts_.step(
       unswept_rows_, [this](const SwarmId& swarm) { return settled_below(swarm); }, batch);
   unswept_rows_ -= std::min(unswept_rows_, read);
+}
+
+void LogWriter::sweep_values(rocksdb::WriteBatch& batch) {
+  for (const auto& [swarm, log] : logs_)
+    obsolete_bytes_ += values_.step(swarm, log.releases_below(), batch);
 }
 
 // A receipt is made before its commit, and the checkpoint may end in the middle of a commit.

@@ -16,6 +16,7 @@
 #include "memory/log/rocksdb_amendments.h"
 #include "memory/log/rocksdb_checkpoint.h"
 #include "memory/log/rocksdb_receipt_sweeper.h"
+#include "memory/log/rocksdb_value_sweeper.h"
 #include "protocol/row.h"
 
 namespace waggle::oplog {
@@ -23,7 +24,11 @@ namespace waggle::oplog {
 class LogWriter {
  public:
   LogWriter(RocksdbDatabase& database, const HistoryLimits& limits)
-      : database_(database), limits_(limits), amendments_(database), receipts_(database) {}
+      : database_(database),
+        limits_(limits),
+        amendments_(database),
+        receipts_(database),
+        values_(database) {}
 
   // Finds the end of each log. The other methods call it if necessary.
   [[nodiscard]] Status open();
@@ -44,7 +49,8 @@ class LogWriter {
   [[nodiscard]] bool is_behind() const {
     return (is_far_over_limit() && !disk_is_low_) || is_discarding();
   }
-  // True until checkpoints have dropped the history that was discarded or is of a deleted swarm.
+  // True until checkpoints have dropped the history that was discarded or is of a deleted swarm,
+  // and the detached values that only the dropped history needed.
   [[nodiscard]] bool is_discarding() const;
   // The number of CompactRows, and of RecordRows that purged a key.
   [[nodiscard]] std::uint64_t purges() const { return purges_; }
@@ -64,6 +70,10 @@ class LogWriter {
     std::uint64_t discarded_at = 0;  // the offset at which the history was last discarded
 
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
+    // No history needs a detached value that was released below this revision.
+    [[nodiscard]] Revision releases_below() const {
+      return bytes() == 0 ? Revision(UINT64_MAX) : bounds.start.revision;
+    }
     void push(LoggedOp op, const Record* record, const Record* previous,
               rocksdb::WriteBatch& batch);
     // Leaves out the operations for which `dropped` returns true, if it is given.
@@ -83,12 +93,14 @@ class LogWriter {
   void request_rewrite(std::uint64_t& counter, rocksdb::WriteBatch& batch);
   // Does a share of the sweep that is proportional to the receipts among the rows.
   void sweep_receipts_for(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
+  void sweep_values(rocksdb::WriteBatch& batch);
   [[nodiscard]] Revision settled_below(const SwarmId& swarm) const;
 
   RocksdbDatabase& database_;
   const HistoryLimits limits_;
   AmendmentWriter amendments_;
   ReceiptSweeper receipts_;
+  ValueSweeper values_;
   std::size_t unswept_rows_ = 0;  // owed to the sweep by the commits since its last step
   bool opened_ = false;
   std::atomic<bool> disk_is_low_ = false;

@@ -27,6 +27,7 @@ std::string encode_log_record(const LogRecord& record) {
   const ShardPosition& at = record.position;
   ByteWriter out;
   out.number(kRecordFormat);
+  // An older node follows the log until it meets a row of the family of detached values.
   out.number(kLogStoreFormat);
   for (const std::int64_t field : {at.seq, at.generation, at.bytes, at.last_purge})
     out.number(static_cast<std::uint64_t>(field));
@@ -44,7 +45,7 @@ Result<LogRecord> decode_log_record(std::string_view bytes) {
   ByteReader in("a log record", bytes);
   const std::uint64_t record_format = in.number();
   const std::uint64_t store_format = in.number();
-  if (record_format > kRecordFormat || store_format > kLogStoreFormat)
+  if (record_format > kRecordFormat || store_format > kDetachedStoreFormat)
     return failed(Code::kUnsupported, "the log was written by a newer Waggle; upgrade this node");
   LogRecord record;
   ShardPosition& at = record.position;

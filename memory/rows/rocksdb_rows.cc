@@ -49,7 +49,14 @@ class BatchWriter {
   }
   // Records go to the operation log: rocksdb_log_writer.h.
   void add(const RecordRow& row) {
-    if (row.purge) remove("receipts", keys::receipts_of(row.swarm, row.key));
+    if (!row.purge) return;
+    remove("receipts", keys::receipts_of(row.swarm, row.key));
+    remove(kDetachedFamily, keys::chunks_of(row.swarm, row.key));
+  }
+  void add(const ChunkRow& row) { put(kDetachedFamily, keys::chunk(row.place), row.bytes); }
+  void add(const ReleaseRow& row) {
+    for (const auto& [key, id, size] : row.values)
+      put(kDetachedFamily, keys::release({row.swarm, row.revision, key, id}), std::to_string(size));
   }
   void add(const ForgetRow&) {}
   void add(const LogRow&) {}

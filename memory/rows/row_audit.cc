@@ -8,8 +8,10 @@
 #include "crdt/value.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
 #include "protocol/swarm_epoch.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 namespace {
@@ -59,6 +61,7 @@ Status RowAudit::add(std::string_view family, std::string_view key, std::string_
   if (family == "receipts") return row(stored_rows::receipt);
   if (family == "outbox") return row(stored_rows::outbox);
   if (family == "replica") return row(stored_rows::replica);
+  if (family == "detached") return add_chunk(key, value);
   if (family == "values")
     return keys::read_value(key) ? Status() : std::unexpected(stored_rows::bad_key(key));
   // The index by revision of format 1, which nobody reads.
@@ -122,6 +125,7 @@ Status RowAudit::add_row(const RecordRow& row) {
   if (!swarm) return std::unexpected(swarm.error());
   (*swarm)->digest += digest_part(row.key, *row.record);
   ++(row.record->live() ? (*swarm)->keys : (*swarm)->tombstones);
+  expect_values(row.swarm, row.key, register_in(row.record.get()));
   if (Status whole = check_record(row.key, *row.record); !whole) return whole;
   return above_head((*swarm)->row, "key '" + row.key.value() + "'", row.record->version);
 }
@@ -170,6 +174,8 @@ Status RowAudit::add_row(const OutcomeRow& row) {
 Status RowAudit::add_row(const ConflictRow& row) {
   const Result<Swarm*> swarm = swarm_of(row.swarm);
   if (!swarm) return std::unexpected(swarm.error());
+  for (const ConflictSide& side : row.conflict->sides)
+    if (side.value) expect_values(row.swarm, row.conflict->key, &*side.value);
   const ConflictId last = (*swarm)->row.last_conflict;
   if (row.conflict->id == row.id && row.id && row.id <= last) return {};
   return wrong(fmt::format("conflict {} of swarm '{}' is stored under id {} (last assigned id: {})",
@@ -190,7 +196,29 @@ Status RowAudit::add_row(const OutboxRow& row) {
 }
 
 Status RowAudit::add_row(const ReplicaRow& row) {
-  return check_record(row.key, *row.record);
+  // An older agent got a task with its detached parts, but with the hash of the rest.
+  return is_task_key(row.key.value()) ? Status() : check_record(row.key, *row.record);
+}
+
+void RowAudit::expect_values(const SwarmId& swarm, const Key& key, const Register* value) {
+  for (const Stub& stub : stubs_in(key.value(), value))
+    missing_values_.emplace(ValuePlace{swarm, key, stub.id}, stub);
+}
+
+// A chunk without a stub belongs to an unfinished upload, or to a value that an agent has queued.
+Status RowAudit::add_chunk(std::string_view key, std::string_view bytes) {
+  std::optional<ValuePlace> place = keys::read_chunk(key);
+  if (!place) return std::unexpected(stored_rows::bad_key(key));
+  const std::uint32_t index = std::exchange(place->index, 0);
+  const auto wanted = missing_values_.find(*place);
+  if (wanted == missing_values_.end()) return {};
+  const Stub& stub = wanted->second;
+  if (index == 0) read_so_far_ = {stub.content};
+  read_so_far_.extend(bytes);
+  if (stub.large() ? read_so_far_.same_value(stub)
+                   : content_hash(Register{stub.content, std::string(bytes)}) == stub.hash)
+    missing_values_.erase(wanted);
+  return {};
 }
 
 std::vector<Error> RowAudit::finish() const {
@@ -202,6 +230,13 @@ std::vector<Error> RowAudit::finish() const {
                                  "head {}: records are missing or stale",
                                  swarm.keys + swarm.tombstones, id.value(), to_hex(swarm.digest),
                                  to_hex(*swarm.row.digest), swarm.row.head.value())});
+  }
+  if (!missing_values_.empty()) {
+    const ValuePlace& first = missing_values_.begin()->first;
+    found.push_back({Code::kCorrupt,
+                     fmt::format("the detached value of key '{}' in swarm '{}' is missing or "
+                                 "damaged ({} in all)",
+                                 first.key.value(), first.swarm.value(), missing_values_.size())});
   }
   return found;
 }

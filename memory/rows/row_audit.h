@@ -7,11 +7,12 @@
 //   add(row) ... add(row)   a row's shape and value; that its swarm is known; that no version is
 //                           above the head; that a value is the one of its content hash
 //   finish()                that the records of each swarm add up to the digest stored with its
-//   head
+//   head, and that each stub has its bytes
 //
 // REQUIRES: the families in the order of the database's kind, `meta` first, keys rising.
 //
-// A value, not thread-safe. Bound: memory for the swarms and one number for each writer.
+// A value, not thread-safe. Bound: memory for the swarms, one number for each writer, and the
+// stubs.
 
 #include <cstdint>
 #include <map>
@@ -56,12 +57,16 @@ class RowAudit {
   [[nodiscard]] Status add_row(const ReceiptRow& row);
   [[nodiscard]] Status add_row(const OutboxRow& row);
   [[nodiscard]] Status add_row(const ReplicaRow& row);
+  [[nodiscard]] Status add_chunk(std::string_view key, std::string_view bytes);
+  void expect_values(const SwarmId& swarm, const Key& key, const Register* value);
   [[nodiscard]] Result<Swarm*> swarm_of(const SwarmId& id);
 
   StoreRow store_;
   std::uint64_t format_ = 0;
   std::map<SwarmId, Swarm> swarms_;
   std::map<WriterAt, Seq> writers_;
+  std::map<ValuePlace, Stub> missing_values_;  // by their first chunk
+  Stub read_so_far_;                           // of the large value that is being read
 };
 
 }  // namespace waggle

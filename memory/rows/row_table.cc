@@ -7,6 +7,13 @@
 #include "memory/rows/state_digest.h"
 
 namespace waggle {
+namespace {
+
+// This store has no history, but keeps the most recently released values for current readers.
+constexpr std::uint64_t kReleasedBytesKept = std::uint64_t{32} << 20;
+constexpr std::size_t kReleasedValuesKept = 4'096;
+
+}  // namespace
 
 void RowTable::apply(const Batch& batch) {
   for (const Row& row : batch.rows) apply(row);
@@ -29,7 +36,9 @@ void RowTable::apply_row(const SwarmRow& row) {
 void RowTable::apply_row(const RecordRow& row) {
   WAGGLE_CHECK(row.record != nullptr, "a record row without a record: " + row.key.value());
   records_[{row.swarm, row.key}] = SharedRecord{row.record};
-  if (row.purge) receipts_.erase({row.swarm, row.key});
+  if (!row.purge) return;
+  receipts_.erase({row.swarm, row.key});
+  erase_chunks({row.swarm, row.key}, {row.swarm, row.key, UINT64_MAX, UINT32_MAX});
 }
 
 void RowTable::apply_row(const ForgetRow& row) {
@@ -88,6 +97,33 @@ void RowTable::apply_row(const AuxRow& row) {
     aux_.erase({row.swarm, row.table, row.key});
   else
     aux_.insert_or_assign({row.swarm, row.table, row.key}, row);
+}
+
+void RowTable::apply_row(const ChunkRow& row) {
+  chunks_[row.place] = row.bytes;
+}
+
+void RowTable::apply_row(const ReleaseRow& row) {
+  for (const ReleasedValue& value : row.values) {
+    released_.push_back({{row.swarm, value.key, value.id}, value.size});
+    released_bytes_ += value.size;
+  }
+  for (; released_bytes_ > kReleasedBytesKept || released_.size() > kReleasedValuesKept;
+       released_.pop_front()) {
+    const auto& [first, size] = released_.front();
+    erase_chunks(first, {first.swarm, first.key, first.id, UINT32_MAX});
+    released_bytes_ -= size;
+  }
+}
+
+void RowTable::erase_chunks(const ValuePlace& first, const ValuePlace& last) {
+  chunks_.erase(chunks_.lower_bound(first), chunks_.upper_bound(last));
+}
+
+Result<std::string> RowTable::read_chunk(const ValuePlace& place) const {
+  const auto found = chunks_.find(place);
+  if (found == chunks_.end()) return std::unexpected(value_is_gone(place.key));
+  return found->second;
 }
 
 void RowTable::apply_row(const IdentityRow& row) {

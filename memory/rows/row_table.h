@@ -7,6 +7,7 @@
 // A plain value: copying one takes a snapshot that shares the immutable records. Not thread-safe.
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <tuple>
 #include <utility>
@@ -33,6 +34,7 @@ class RowTable {
   [[nodiscard]] Result<CoordinatorState> load_coordinator() const;
   [[nodiscard]] AgentState load_agent() const;
   [[nodiscard]] std::vector<ReceiptRow> receipts(const ReceiptScan& scan) const;
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) const;
 
   friend bool operator==(const RowTable&, const RowTable&) = default;
 
@@ -59,6 +61,9 @@ class RowTable {
   void apply_row(const ConflictRow& row);
   void apply_row(const HistoryRow& row);
   void apply_row(const AuxRow& row);
+  void apply_row(const ChunkRow& row);
+  void apply_row(const ReleaseRow& row);
+  void erase_chunks(const ValuePlace& first, const ValuePlace& last);
   void apply_row(const IdentityRow& row);
   void apply_row(const OutboxRow& row);
   void apply_row(const ReplicaRow& row);
@@ -75,6 +80,10 @@ class RowTable {
   std::map<std::pair<SwarmId, ConflictId>, ParkedConflict> conflicts_;
   std::map<std::tuple<SwarmId, Key, Revision>, SharedRecord> history_;
   std::map<std::tuple<SwarmId, AuxTable, std::string>, AuxRow> aux_;
+  std::map<ValuePlace, std::string> chunks_;
+  // The first chunk of each value and its size, oldest first. Readers may still hold their stubs.
+  std::deque<std::pair<ValuePlace, std::uint64_t>> released_;
+  std::uint64_t released_bytes_ = 0;
 
   IdentityRow identity_;
   HeldState held_;

@@ -67,13 +67,18 @@ Range beginning_with(std::string prefix, std::size_t tail_max) {
   return {std::move(prefix), std::move(end)};
 }
 
-// name(swarm) length(2) key
-std::string whole_key(const SwarmId& swarm, const Key& key) {
+void put_key(std::string& out, const Key& key) {
   WAGGLE_CHECK(key.value().size() <= kKeyMax);
-  std::string out;
-  put_name(out, swarm.value());
   put_number<2>(out, key.value().size());
   out += key.value();
+}
+
+// name(swarm) [tag] length(2) key
+std::string whole_key(const SwarmId& swarm, const Key& key, std::string_view tag = {}) {
+  std::string out;
+  put_name(out, swarm.value());
+  out += tag;
+  put_key(out, key);
   return out;
 }
 
@@ -122,6 +127,46 @@ std::string version(const VersionAt& at) {
   std::string out = whole_key(at.swarm, at.key);
   put_number<8>(out, at.version.value());
   return out;
+}
+
+std::string chunk(const ValuePlace& place) {
+  std::string out = whole_key(place.swarm, place.key, "v");
+  put_number<8>(out, place.id);
+  put_number<4>(out, place.index);
+  return out;
+}
+
+Range chunks_of(const SwarmId& swarm, const Key& key) {
+  return beginning_with(whole_key(swarm, key, "v"), 8 + 4);
+}
+
+std::optional<ValuePlace> read_chunk(std::string_view bytes) {
+  Reader reader(bytes);
+  SwarmId swarm(reader.name());
+  if (reader.number<1>() != 'v') return std::nullopt;
+  return reader.finish(ValuePlace{std::move(swarm), Key(reader.key()), reader.number<8>(),
+                                  static_cast<std::uint32_t>(reader.number<4>())});
+}
+
+Range releases_from(const SwarmId& swarm, Revision revision) {
+  Range range{state(swarm, Key("r")), state(swarm, Key("s"))};
+  put_number<8>(range.begin, revision.value());
+  return range;
+}
+
+std::string release(const ReleaseAt& at) {
+  std::string out = releases_from(at.swarm, at.revision).begin;
+  put_key(out, at.key);
+  put_number<8>(out, at.id);
+  return out;
+}
+
+std::optional<ReleaseAt> read_release(std::string_view bytes) {
+  Reader reader(bytes);
+  SwarmId swarm(reader.name());
+  if (reader.number<1>() != 'r') return std::nullopt;
+  return reader.finish(ReleaseAt{std::move(swarm), Revision(reader.number<8>()), Key(reader.key()),
+                                 reader.number<8>()});
 }
 
 std::string aux(const AuxRow& row) {

@@ -20,6 +20,8 @@
 //   receipts    name(swarm) length(2) key head(8) number(4)             Receipt
 //   conflicts   name(swarm) id(8)                                       Conflict
 //   history     name(swarm) length(2) key version(8)                    Record
+//   detached    name(swarm) 'r' revision(8) length(2) key id(8)         size of a released value
+//   detached    name(swarm) 'v' length(2) key id(8) index(4)            a chunk's bytes
 //
 // and of an agent, whose store belongs to one agent of one swarm:
 //
@@ -85,6 +87,12 @@ struct VersionAt {
   Key key;
   Revision version;
 };
+struct ReleaseAt {
+  SwarmId swarm;
+  Revision revision;
+  Key key;
+  std::uint64_t id = 0;
+};
 struct OutboxAt {
   Incarnation incarnation;
   Seq seq;
@@ -108,12 +116,16 @@ struct Range {
 [[nodiscard]] std::string conflict(const ConflictAt& at);
 [[nodiscard]] std::string version(const VersionAt& at);
 [[nodiscard]] std::string aux(const AuxRow& row);
+[[nodiscard]] std::string chunk(const ValuePlace& place);
+[[nodiscard]] std::string release(const ReleaseAt& at);
 [[nodiscard]] std::string outbox(const OutboxAt& at);
 [[nodiscard]] std::string value(std::string_view space, std::string_view key);
 
 [[nodiscard]] Range outcomes_of(const WriterAt& writer);
 [[nodiscard]] Range receipts_of(const SwarmId& swarm, const Key& key);
 [[nodiscard]] Range receipts_of(const SwarmId& swarm);
+[[nodiscard]] Range chunks_of(const SwarmId& swarm, const Key& key);
+[[nodiscard]] Range releases_from(const SwarmId& swarm, Revision revision);
 // The keys of a namespace that begin so.
 [[nodiscard]] Range values_of(std::string_view space, std::string_view prefix);
 [[nodiscard]] Range whole_replica();
@@ -125,6 +137,8 @@ struct Range {
 [[nodiscard]] std::optional<ConflictAt> read_conflict(std::string_view bytes);
 [[nodiscard]] std::optional<VersionAt> read_version(std::string_view bytes);
 [[nodiscard]] std::optional<AuxRow> read_aux(std::string_view bytes);  // without the value
+[[nodiscard]] std::optional<ValuePlace> read_chunk(std::string_view bytes);
+[[nodiscard]] std::optional<ReleaseAt> read_release(std::string_view bytes);
 [[nodiscard]] std::optional<OutboxAt> read_outbox(std::string_view bytes);
 [[nodiscard]] std::optional<ValueAt> read_value(std::string_view bytes);
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/parse_number.h"
 #include "memory/rows/compact_receipt.h"
 #include "memory/rows/store_keys.h"
 
@@ -112,6 +113,15 @@ Result<ReceiptRow> receipt(std::string_view key, std::string_view value) {
       compact ? decode_compact_receipt(at->place.key, value) : decode<Receipt>(key, value);
   if (!receipt) return std::unexpected(compact ? bad_value(key, receipt.error()) : receipt.error());
   return ReceiptRow{std::move(at->swarm), at->place.at, at->place.index, *std::move(receipt)};
+}
+
+Result<ReleaseRow> release(std::string_view key, std::string_view value) {
+  std::optional<store_keys::ReleaseAt> at = store_keys::read_release(key);
+  if (!at) return std::unexpected(bad_key(key));
+  const auto size = parse_number<std::uint64_t>(value);
+  if (!size || *size > kStoredValueBytes)
+    return std::unexpected(bad_value(key, {Code::kCorrupt, "expected a size"}));
+  return ReleaseRow{std::move(at->swarm), at->revision, {{std::move(at->key), at->id, *size}}};
 }
 
 Result<OutboxRow> outbox(std::string_view key, std::string_view value) {

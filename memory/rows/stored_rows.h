@@ -45,6 +45,8 @@ template <typename T>
 [[nodiscard]] Result<ConflictRow> conflict(std::string_view key, std::string_view value);
 [[nodiscard]] Result<HistoryRow> version(std::string_view key, std::string_view value);
 [[nodiscard]] Result<ReceiptRow> receipt(std::string_view key, std::string_view value);
+// It has one value.
+[[nodiscard]] Result<ReleaseRow> release(std::string_view key, std::string_view value);
 
 // ---- of an agent
 [[nodiscard]] Result<OutboxRow> outbox(std::string_view key, std::string_view value);

@@ -48,6 +48,11 @@ Result<SnapshotHead> head_of(RocksdbDatabase& database, const rocksdb::Snapshot*
   if (!format) return std::unexpected(format.error());
   // The number was validated when the database was opened.
   head.store_format = std::min<std::uint64_t>(std::stoull(*format), kStoreFormat);
+  const auto note_detached = [&](auto, auto) -> Status {
+    head.store_format = kDetachedStoreFormat;
+    return failed(Code::kCommitted, {});  // only ends the scan
+  };
+  (void)database.scan(kDetachedFamily, {}, {}, note_detached, at);
   Status read = database.scan(
       kMetaFamily, {}, {},
       [&](auto key, auto value) -> Status {

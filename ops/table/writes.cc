@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
 #include "base/element.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
@@ -18,6 +19,7 @@
 #include "ops/queries/records.h"
 #include "ops/table/rows.h"
 #include "ops/value_json.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/request_note.h"
 #include "protocol/time_to_live.h"
@@ -59,6 +61,7 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
     if (arguments.millis("ttl") == 0) return wrong(R"("ttl" must be at least 1ms)");
     metadata[std::string(kTtlMetadata)] = std::to_string(arguments.millis("ttl"));
   }
+  if (arguments.flag("detach")) metadata[kDetachMetadata] = kDetachWanted;
   Entry entry{Key(arguments.text("key")), *condition,
               within(arguments.texts("field"), std::move(op)), std::move(metadata)};
   if (Status added = add_dependencies(arguments, entry.dependencies); !added)
@@ -68,7 +71,7 @@ Result<Entry> make_entry(const Arguments& arguments, Op op) {
 
 Status set_ephemeral(Request& request, Entry entry) {
   for (const char* name : {"beside", "field", "if_version", "if_absent", "if_mine", "if_unchanged",
-                           "depends_on", "token"})
+                           "depends_on", "token", "detach", "stub"})
     if (request.arguments.has(name))
       return wrong(
           fmt::format(R"("{}" cannot be used with "ephemeral": the last write always wins)", name));
@@ -189,8 +192,17 @@ Result<Entry> group_entry(Json call, const AgentId& agent) {
   return std::move(write->entries.front());
 }
 
+Result<Register> uploaded_value(const Arguments& arguments) {
+  if (arguments.has("value") || arguments.has("base64"))
+    return wrong(R"("stub" excludes "value" and "base64")");
+  const Register value{ContentType::kDetached, from_base64(arguments.text("stub")).value_or("")};
+  if (stub_of(&value)) return value;
+  return wrong(R"("stub": expected the text that an upload or a read of this key returned)");
+}
+
 Status build_put(Request& request) {
-  auto value = register_of(request.arguments.json());
+  const Arguments& arguments = request.arguments;
+  auto value = arguments.has("stub") ? uploaded_value(arguments) : register_of(arguments.json());
   if (!value) return std::unexpected(value.error());
   const ValueType type =
       request.arguments.flag("beside") ? ValueType::kMultiRegister : ValueType::kRegister;
@@ -437,6 +449,9 @@ std::vector<Operation> write_rows() {
             base64_parameter(),
             content_parameter(),
             {"beside", kFlag, "--beside", "Keep concurrent values side by side (a multi-register)"},
+            {"detach", kFlag, "--detach",
+             "Keep the value on the coordinator's disk only; agents fetch it when they read"},
+            {"stub", kString, "", "Instead of a value: the stub of a large one that was uploaded"},
             ephemeral}),
        .example = R"({"key":"plan","value":{"go":"north"}})",
        .cli_example = "plan 'go north'",

@@ -58,6 +58,7 @@ struct ReadDone {
   bool pending = false;         // at least one value counts own writes that are not committed yet
   std::vector<Change> changes;  // absent keys with a null record
   bool more = false;            // the limit left keys out
+  bool loaded = false;          // it has detached values, so later changes may have overtaken it
 };
 // The committed state moved from one revision to the next one held.
 enum class ChangeSource : std::uint8_t { kUpdate, kDelta, kSnapshot };

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "crdt/stub.h"
 #include "protocol/call.h"
 #include "protocol/mutation.h"
 
@@ -81,6 +82,19 @@ struct RefusedListed {
   static constexpr DeliveryKind kKind{29};
   RequestId request;
   std::vector<KeptRefusal> writes{};  // all, or the one that was named
+};
+// The coordinator waits for the bytes of these queued values before it takes the write. Repeated
+// until it has them; see runtime/agent_values.h.
+struct UploadWanted {
+  static constexpr DeliveryKind kKind{31};
+  OwnThrough write;
+  std::vector<std::pair<Key, Stub>> values{};
+};
+// The write is refused with this error, because its bytes cannot be uploaded.
+struct UploadFailedCommand {
+  static constexpr CommandKind kKind{19};
+  OwnThrough write;
+  Error error;
 };
 // A committed register of this agent's id no longer stands, or was merged: a rule chose between it
 // and a concurrent write, or a round, or a person did. Told once the view has what stands now, so

@@ -14,6 +14,7 @@
 #include "crdt/rules/author.h"
 #include "crdt/rules/reason.h"
 #include "crdt/small_types.h"
+#include "crdt/stub.h"
 #include "protocol/message.h"
 
 namespace waggle {
@@ -68,6 +69,9 @@ struct ClaimResult {
   // the worker may not read, are only named.
   std::map<std::string, std::string> results{};
   std::vector<std::string> results_omitted{};
+  // The stubs of omitted results that the worker can fetch. Inside the coordinator, also of those
+  // that the host fills in.
+  std::map<std::string, Stub> detached_results{};
 };
 
 }  // namespace waggle

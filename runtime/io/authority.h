@@ -19,7 +19,7 @@ namespace waggle {
 // hellos.
 [[nodiscard]] inline bool needs_authority(const Send& send) {
   const auto* reply = get_if<SendTo>(&send);
-  if (reply == nullptr) return is_one_of<SendReceipts, SendHistory>(send);
+  if (reply == nullptr) return is_one_of<SendReceipts, SendHistory, SendValues>(send);
   return !is_best_effort(*reply->message);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "protocol/value_answers.h"
 #include "runtime/io/authority.h"
 #include "runtime/io/limits.h"
 
@@ -190,7 +191,14 @@ void Host::answer(const SendHistory& question) {
     result.code = read.error().code;
     result.text = std::move(read.error().text);
   }
-  transport_.send(SendTo{question.peer, make_message(std::move(result))});
+  answer(SendValues{question.peer, question.read->swarm, question.features,
+                    make_message(std::move(result))});
+}
+
+void Host::answer(const SendValues& question) {
+  Message whole = with_values(*question.message, question.swarm, question.features,
+                              std::bind_front(&Journal::read_chunk, &journal_));
+  transport_.send(SendTo{question.peer, make_message(std::move(whole)), question.compression});
 }
 
 // If the log cannot be read, the write is decided without its ancestor.
@@ -206,6 +214,8 @@ void Host::carry_out(Actions& actions) {
       answer(*question);
     } else if (const auto* history = get_if<SendHistory>(&send)) {
       answer(*history);
+    } else if (const auto* values = get_if<SendValues>(&send)) {
+      answer(*values);
     } else if (const auto* load = get_if<LoadAncestor>(&send)) {
       answer(*load);
     } else {

@@ -38,6 +38,7 @@ struct LoadAncestor;
 struct QueryResult;
 struct SendHistory;
 struct SendReceipts;
+struct SendValues;
 
 // ---- ports -------------------------------------------------------------------------------------
 
@@ -71,6 +72,9 @@ class Journal {
   [[nodiscard]] virtual Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) = 0;
   [[nodiscard]] virtual Status read_history(const HistoryRead& /*read*/, QueryResult& /*result*/) {
     return failed(Code::kUnsupported, "this coordinator keeps no history");
+  }
+  [[nodiscard]] virtual Result<std::string> read_chunk(const ValuePlace& place) {
+    return std::unexpected(value_is_gone(place.key));
   }
 };
 
@@ -133,6 +137,7 @@ class Host {
   void carry_out(Actions& actions);
   void answer(const SendReceipts& question);
   void answer(const SendHistory& question);
+  void answer(const SendValues& question);
   void answer(const LoadAncestor& question);
 
   Core& core_;

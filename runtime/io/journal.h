@@ -40,6 +40,9 @@ class StoreJournal : public Journal {
   [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
     return store_.read_history(read, result);
   }
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+    return store_.read_chunk(place);
+  }
 
  protected:
   CommitStore& store_;

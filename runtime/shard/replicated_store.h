@@ -39,6 +39,9 @@ class ReplicatedStore final : public CommitStore {
   [[nodiscard]] Status read_history(const HistoryRead& read, QueryResult& result) override {
     return store_.read_history(read, result);
   }
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+    return store_.read_chunk(place);
+  }
 
  private:
   [[nodiscard]] CommitResult commit_rows(const Batch& batch);

@@ -38,6 +38,9 @@ class StoredJournal final : public Journal {
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
     return table_.receipts(scan);
   }
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+    return table_.read_chunk(place);
+  }
 
   // The process died: a batch on its way is there after all, or it is not.
   void die(bool stays) {

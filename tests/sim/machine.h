@@ -78,6 +78,9 @@ class Machine {
     [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override {
       return journal_.receipts(scan);
     }
+    [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+      return journal_.read_chunk(place);
+    }
 
    private:
     Machine& machine_;

@@ -78,6 +78,13 @@ std::vector<ReceiptRow> SimStore::receipts(const ReceiptScan& scan) const {
   return written.receipts(scan);
 }
 
+Result<std::string> SimStore::read_chunk(const ValuePlace& place) const {
+  if (unsynced_.empty()) return durable_.read_chunk(place);
+  RowTable written = durable_;
+  for (const Batch& batch : unsynced_) written.apply(batch);
+  return written.read_chunk(place);
+}
+
 Result<std::vector<ReceiptRow>> SimJournal::receipts(const ReceiptScan& scan) {
   return store_.receipts(scan);
 }

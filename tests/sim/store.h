@@ -40,6 +40,7 @@ class SimStore {
   void wipe();
   // Of what was written, synced or not.
   [[nodiscard]] std::vector<ReceiptRow> receipts(const ReceiptScan& scan) const;
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) const;
 
   [[nodiscard]] const RowTable& durable() const { return durable_; }
   void replace(RowTable table);
@@ -76,6 +77,9 @@ class SimJournal final : public Journal {
   [[nodiscard]] Progress poll() override;
   [[nodiscard]] std::string failure() const override { return "the simulated disk failed"; }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override;
+  [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
+    return store_.read_chunk(place);
+  }
   // The process is killed: a batch on its way may have reached the disk.
   void kill();
 

@@ -2,6 +2,7 @@
 
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
+#include "protocol/detached.h"
 
 namespace waggle::python {
 
@@ -10,7 +11,7 @@ void ReadCache::apply(const Delivery& delivery) {
     if (changed->cleared || changed->source == ChangeSource::kSnapshot) clear();
     cursor_ = changed->to;
     store(changed->changes);
-  } else if (const auto* read = get_if<ReadDone>(&delivery)) {
+  } else if (const auto* read = get_if<ReadDone>(&delivery); read != nullptr && !read->loaded) {
     cursor_ = read->at;
     if (!read->pending) store(read->changes);
   } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
@@ -22,7 +23,8 @@ void ReadCache::apply(const Delivery& delivery) {
 
 void ReadCache::store(const std::vector<Change>& changes) {
   for (const Change& change : changes) {
-    if (change.record && change.record->live() && !change.record->ephemeral) {
+    if (change.record && change.record->live() && !change.record->ephemeral &&
+        stubs_in(change).empty()) {
       records_.insert_or_assign(change.key.value(), change.record);
     } else {
       records_.erase(change.key.value());

@@ -18,8 +18,11 @@ ValueType = 'text'|'json'|'bytes'|'sealed'|'counter'|'grow-counter'|'resettable-
 
 RegisterValue: A text, JSON, binary or sealed value
   type ValueType: Type of the value
-  value? any: The content, unless it is binary or sealed
+  value? any: The content, unless it is binary or sealed, or only its stub is shown
   base64? string: The content, if it is binary
+  size? integer: Bytes of a detached value, if only its stub is shown
+  hash? string: Checksum of that value
+  stub? string: Names that value of this key, to stream it or to put it again
   group_key? string: Fingerprint of the key that a sealed value needs
   why? 'no_key'|'forged'|'not_sealed': Why a sealed value could not be opened
 

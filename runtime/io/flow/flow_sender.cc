@@ -26,6 +26,7 @@ std::uint64_t subject_of(const Message& message) {
   if (const auto* chunk = get_if<DeltaChunk>(&message)) return chunk->request.value();
   if (const auto* result = get_if<QueryResult>(&message)) return result->request.value();
   if (const auto* result = get_if<ClaimResult>(&message)) return result->request.value();
+  if (is_one_of<UploadRequest, ValueResult>(message)) return request_of(message).value();
   if (const auto* state = get_if<EphemeralState>(&message))
     return state->request.value() + state->piece;
   return 0;
@@ -46,7 +47,8 @@ Outgoing classify(const Message& message, Frame frame) {
       is_one_of<SubmitResult, StateUpdate, EphemeralUpdate, EphemeralState, PresenceReply>(message);
   if (small) return {std::move(frame), numbered ? Lane::kOrdered : Lane::kControl};
   // A grant is repeated until the replica has caught up, so it must not go before the chunks.
-  const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult, ClaimResult>(message);
+  const bool bulk = is_one_of<DeltaChunk, SubscriptionUpdate, QueryResult, ClaimResult,
+                              UploadRequest, ValueResult>(message);
   return {std::move(frame), bulk ? Lane::kBulk : Lane::kOrdered, subject_of(message)};
 }
 

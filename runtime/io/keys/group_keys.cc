@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/glob.h"
+#include "crdt/stub.h"
 #include "protocol/shape.h"
 #include "runtime/io/keys/key_file.h"
 
@@ -150,7 +151,11 @@ Result<Register> GroupKeys::seal(const SwarmId& swarm, const Key& key,
   return with != nullptr ? with->sealing.seal(swarm, key, value) : value;
 }
 
-Register GroupKeys::open(const SwarmId& swarm, const Key& key, const Register& value) const {
+Register GroupKeys::open(const SwarmId& swarm, const Key& key, const Register& value,
+                         const std::optional<Key>& sealed_for) const {
+  if (const std::optional<Stub> stub = stub_of(&value);
+      stub && stub->content == ContentType::kSealed)
+    return value;  // it is opened as it is read
   if (value.content != ContentType::kSealed) {
     const GroupKey* wanted = sealing(key.value());
     if (wanted == nullptr) return value;
@@ -161,7 +166,8 @@ Register GroupKeys::open(const SwarmId& swarm, const Key& key, const Register& v
     if (one->sealing.fingerprint() != note.fingerprint) continue;
     // Only for its own keys: who holds this one may not have that of the others.
     if (one->is_for(key.value()))
-      if (std::optional<Register> opened = one->sealing.open(swarm, key, value))
+      if (std::optional<Register> opened =
+              one->sealing.open(swarm, sealed_for ? *sealed_for : key, value))
         return *std::move(opened);
     return unopened({note.fingerprint, Unopened::kForged});
   }

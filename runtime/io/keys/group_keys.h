@@ -13,6 +13,7 @@
 // of it.
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,7 +51,9 @@ class GroupKeys {
   [[nodiscard]] Result<Register> seal(const SwarmId& swarm, const Key& key,
                                       const Register& value) const;
   // What was sealed, or unopened(). As it is where there is neither a seal nor a key for it.
-  [[nodiscard]] Register open(const SwarmId& swarm, const Key& key, const Register& value) const;
+  // `sealed_for` replaces the key in what is authenticated.
+  [[nodiscard]] Register open(const SwarmId& swarm, const Key& key, const Register& value,
+                              const std::optional<Key>& sealed_for = {}) const;
   // The same of a record; what is no register and should be sealed is unopened() too.
   [[nodiscard]] RecordPtr open(const SwarmId& swarm, const Key& key, const RecordPtr& record) const;
 

@@ -5,6 +5,7 @@
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
 
+#include "base/json/document_fields.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 
@@ -43,14 +44,13 @@ BOOST_AUTO_TEST_CASE(a_body_and_a_result_are_copied_as_text_whatever_they_contai
         read_task("t", R"({"title":"\"body\":0,","after":["by"],"body":)" + text + "}").value();
     const std::string earlier = to_json(task);
     BOOST_TEST(earlier == to_json(parse_json(earlier).value()));
-    BOOST_TEST(task_field_text(earlier, "result").empty());
+    BOOST_TEST(member_text(earlier, "result").empty());
     task.failures = {{AgentId("bob"), 5, "it rained"}};
     task.result = task.body;
     const std::string whole = to_json(task);
     task.body.reset();
-    task.body_omitted = true;
     BOOST_TEST(to_json(task, earlier) == whole);
-    BOOST_TEST(task_field_text(whole, "result") == text);
+    BOOST_TEST(member_text(whole, "result") == text);
   }
 }
 

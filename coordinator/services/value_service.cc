@@ -1,0 +1,229 @@
+#include "coordinator/services/value_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/bytes.h"
+#include "protocol/detached.h"
+#include "protocol/store_reads.h"
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::int64_t kUploadIdleMillis = std::int64_t{3600} * 1000;
+constexpr std::size_t kUploadsMax = 1'024;  // beyond: the longest idle one is dropped
+constexpr std::int64_t kQueuedRetryMillis = 100;
+
+AgentId uploader_of(const Session& session) {
+  return session.who != nullptr ? session.who->agent : AgentId();
+}
+
+}  // namespace
+
+// ---- uploads -----------------------------------------------------------------------------------
+
+void ValueService::on_upload(const Session& session, const UploadRequest& request) {
+  const Status allowed = check_upload(session, request);
+  const Result<Stub> received =
+      allowed ? append({request.key, uploader_of(session), request.token}, request)
+              : std::unexpected(allowed.error());
+  if (!received)
+    return step_.send_error(session, request.request, received.error().code, received.error().text);
+  step_.send(session.peer, make_message(UploadResult{session.id, request.request, *received}));
+}
+
+// The put is checked again when it arrives. This spares its sender a long upload in vain.
+Status ValueService::check_upload(const Session& session, const UploadRequest& request) const {
+  if (Violation text = access_.check(session, Act::kWrite, request.key.value()))
+    return failed(Code::kDenied, *std::move(text));
+  const Register large = to_register({request.before.content, kLargeValueBytes});
+  if (auto refusal = gate_.check({}, Candidate::of(request.key, large));
+      refusal && refusal->reason != Reason::kClaimed)
+    return failed(refusal->code, std::move(refusal->text));
+  if (request.bytes.empty() || request.before.size % kValueChunkBytes != 0 ||
+      request.before.size + request.bytes.size() > kStoredValueBytes)
+    return failed(Code::kRejected, "an upload takes whole chunks, and at most 1 GiB");
+  return {};
+}
+
+Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& request) {
+  const auto found = uploads_.find(name);
+  Upload upload = found != uploads_.end() ? found->second : Upload{{request.before.content}};
+  if (!upload.received.same_value(request.before)) return upload.received;
+  if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
+  if (ledger_.full()) return failed(Code::kOverloaded, ledger_.state_full_text());
+  if (Violation text = check_quota(request.bytes.size()))
+    return failed(Code::kOverloaded, *std::move(text));
+  if (found == uploads_.end()) {
+    const auto last_use = [](const auto& one) { return one.second.used_wall_millis; };
+    if (uploads_.size() >= kUploadsMax) abandon(std::ranges::min_element(uploads_, {}, last_use));
+    upload.received.id = kUploadedId | step_.random().next();
+  }
+  for (std::size_t at = 0; at < request.bytes.size(); at += kValueChunkBytes) {
+    std::string chunk = request.bytes.substr(at, kValueChunkBytes);
+    const auto index = static_cast<std::uint32_t>(upload.received.size / kValueChunkBytes);
+    upload.received.extend(chunk);
+    ledger_.store_chunk(request.key, upload.received.id, index, std::move(chunk));
+  }
+  upload.used_wall_millis = step_.wall_millis();
+  uploaded_ += request.bytes.size();
+  store(name, &upload);
+  return uploads_.insert_or_assign(name, upload).first->second.received;
+}
+
+Violation ValueService::check_quota(std::uint64_t more) const {
+  const CoordinatorOptions& options = step_.options();
+  // Without a disk, the values are in memory after all.
+  const bool in_memory =
+      options.level == Level::kMemory && options.state_bytes_max < options.detached_bytes_max;
+  const std::uint64_t limit = in_memory ? options.state_bytes_max : options.detached_bytes_max;
+  if (bytes() + more <= limit) return std::nullopt;
+  return fmt::format(
+      "the swarm's detached values and unfinished uploads have {} bytes, and at most {} are "
+      "allowed; delete keys or raise {}",
+      bytes(), limit, in_memory ? "limits.state_bytes_max" : "limits.detached_bytes_max");
+}
+
+void ValueService::store(const UploadName& name, const Upload* upload) {
+  const auto& [key, uploader, token] = name;
+  ByteWriter row_key;
+  row_key.string(key.value());
+  row_key.string(uploader.value());
+  row_key.fixed64(token);
+  ByteWriter value;
+  if (upload != nullptr) {
+    value.signed_number(upload->used_wall_millis);
+    value.raw(to_register(upload->received).bytes);
+  }
+  step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads, row_key.take(), value.take()});
+}
+
+void ValueService::restore() {
+  for (const AuxRow& row : ledger_.take_restored(AuxTable::kUploads)) {
+    ByteReader key("upload", row.key);
+    UploadName name{Key(key.string(limits::kKeyBytes)), AgentId(key.string(limits::kIdBytes)),
+                    key.fixed64()};
+    ByteReader value("upload", row.value);
+    const std::int64_t used = value.signed_number();
+    const std::optional<Stub> received = decode_stub(value.take(value.remaining()));
+    if (!key.finish() || !received) continue;
+    uploaded_ += received->size;
+    uploads_.emplace(std::move(name), Upload{*received, used});
+  }
+}
+
+ValueService::Uploads::iterator ValueService::forget(Uploads::iterator upload) {
+  uploaded_ -= upload->second.received.size;
+  store(upload->first, nullptr);
+  return uploads_.erase(upload);
+}
+
+// A put in this group may have taken it over, so release_unused() decides about its bytes.
+ValueService::Uploads::iterator ValueService::abandon(Uploads::iterator upload) {
+  ledger_.note_dropped(std::get<Key>(upload->first), upload->second.received);
+  return forget(upload);
+}
+
+void ValueService::sweep() {
+  if (!step_.may_delete()) return;
+  for (auto upload = uploads_.begin(); upload != uploads_.end();)
+    upload = step_.wall_millis() - upload->second.used_wall_millis >= kUploadIdleMillis
+                 ? abandon(upload)
+                 : std::next(upload);
+}
+
+void ValueService::on_clear() {
+  while (!uploads_.empty()) abandon(uploads_.begin());
+}
+
+void ValueService::on_purged(const Key& key) {
+  auto upload = uploads_.lower_bound({key, {}, 0});
+  while (upload != uploads_.end() && std::get<Key>(upload->first) == key) upload = forget(upload);
+}
+
+// ---- references --------------------------------------------------------------------------------
+
+std::optional<std::uint64_t> ValueService::find_id(const Session& session, const Key& key,
+                                                   const Stub& stub) const {
+  for (auto upload = uploads_.lower_bound({key, uploader_of(session), 0});
+       upload != uploads_.end() && std::get<Key>(upload->first) == key &&
+       std::get<AgentId>(upload->first) == uploader_of(session);
+       ++upload)
+    if (upload->second.received.same_value(stub)) return upload->second.received.id;
+  // Otherwise the answer would tell a writer what the key holds.
+  if (!session.rights->allows(Act::kRead, key.value())) return std::nullopt;
+  const std::optional<Stub> current = stub_of(register_in(ledger_.find(key).get()));
+  return current && current->same_value(stub) ? std::optional(current->id) : std::nullopt;
+}
+
+std::optional<Outcome> ValueService::bind(const Session& session, Mutation& mutation) {
+  for (Entry& entry : mutation.entries) {
+    const std::optional<Stub> stub = stub_of(entry.op);
+    if (!stub) continue;
+    const std::optional<std::uint64_t> id = find_id(session, entry.key, *stub);
+    if (!id && !stub->queued)
+      return ledger_.refusal(
+          entry.key, Code::kRejected, Reason::kBaseLost,
+          fmt::format(
+              "the value for '{}' was not uploaded, or its upload has expired; put it again",
+              entry.key.value()));
+    if (!id) {
+      Outcome later = ledger_.unchanged();
+      later.code = Code::kUnavailable;
+      later.retry_millis = kQueuedRetryMillis;
+      later.text = check_quota(kValueChunkBytes).value_or("a large value is being uploaded");
+      return later;
+    }
+    std::get<PutOp>(entry.op).bytes =
+        to_register({stub->content, stub->size, stub->hash, *id}).bytes;
+    entry.signature.reset();  // it covers the stub, not the value
+    bound_ = true;
+  }
+  return std::nullopt;
+}
+
+bool ValueService::is_used(const Key& key, std::uint64_t id) const {
+  const auto refers = [&](const Register* value) {
+    return std::ranges::count(stubs_in(key.value(), value), id, &Stub::id) > 0;
+  };
+  const ParkedConflict* const parked = conflicts_.of_key(key);
+  return refers(register_in(ledger_.find(key).get())) ||
+         (parked != nullptr && std::ranges::any_of(parked->sides, [&](const ConflictSide& side) {
+            return side.value && refers(&*side.value);
+          }));
+}
+
+void ValueService::release_unused() {
+  std::vector<ReleasedValue> dropped = ledger_.take_dropped();
+  if (std::exchange(bound_, false)) {
+    for (auto upload = uploads_.begin(); upload != uploads_.end();) {
+      const std::uint64_t id = upload->second.received.id;
+      const bool taken_over = is_used(std::get<Key>(upload->first), id) ||
+                              std::ranges::count(dropped, id, &ReleasedValue::id) > 0;
+      upload = taken_over ? forget(upload) : std::next(upload);
+    }
+  }
+  std::erase_if(dropped, [this](const ReleasedValue& one) { return is_used(one.key, one.id); });
+  if (!dropped.empty())
+    step_.rows().emplace_back(ReleaseRow{ledger_.id(), ledger_.head(), std::move(dropped)});
+}
+
+std::size_t ValueService::on_request(const Session& session, ValueRequest request) {
+  std::size_t bytes = 0;
+  for (auto& [key, stub, index] : request.chunks) {
+    if (Violation text = filter_.check_read(session, key)) {
+      step_.send_error(session, request.request, Code::kDenied, *std::move(text));
+      return 0;
+    }
+    // The sender's own put, of which it has not received the record yet.
+    if (stub.id == 0) stub.id = find_id(session, key, stub).value_or(0);
+    bytes += stub.large() ? kValueChunkBytes : stub.size;
+  }
+  step_.emit(
+      SendValues{session.peer, ledger_.id(), session.features, make_message(std::move(request))});
+  return std::min(bytes, kValueResultBytes);
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,87 @@
+#pragma once
+
+// Receives uploads, authorizes fetches, and releases the detached values that nothing refers to any
+// more. The store deletes a released value once its history has expired.
+//
+// An upload is stored as it arrives, so it survives a restart. It ends when a record or a parked
+// conflict takes it over, or when it has been idle for an hour.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <tuple>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/admission/commit_gate.h"
+#include "coordinator/admission/read_filter.h"
+#include "coordinator/services/conflict_inbox.h"
+#include "coordinator/state/ledger.h"
+#include "coordinator/state/step_context.h"
+#include "protocol/messages/values.h"
+
+namespace waggle::coord {
+
+class ValueService final : public SwarmService {
+ public:
+  ValueService(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
+               const CommitGate& gate, const ConflictInbox& conflicts)
+      : step_(step),
+        ledger_(ledger),
+        access_(access),
+        filter_(filter),
+        gate_(gate),
+        conflicts_(conflicts) {}
+
+  void on_upload(const Session& session, const UploadRequest& request);
+  // Returns an estimate of the answer's size.
+  [[nodiscard]] std::size_t on_request(const Session& session, ValueRequest request);
+  // Gives each stub that the mutation puts the id of its bytes. Returns an outcome if some have not
+  // arrived.
+  [[nodiscard]] std::optional<Outcome> bind(const Session& session, Mutation& mutation);
+  // Forgets the key's uploads, whose bytes the store erases with its history.
+  void on_purged(const Key& key);
+
+  // What counts against limits.detached_bytes_max.
+  [[nodiscard]] std::uint64_t bytes() const { return ledger_.state().detached_bytes() + uploaded_; }
+  // Says why, if the swarm has no room for that many more detached bytes.
+  [[nodiscard]] Violation check_quota(std::uint64_t more) const;
+  // Call it before the ledger finishes the group.
+  void release_unused();
+
+  void restore() override;
+  void sweep() override;
+  void on_clear() override;
+
+ private:
+  // The key, the agent that proved its identity if keys are used, and the sender's token.
+  using UploadName = std::tuple<Key, AgentId, std::uint64_t>;
+  struct Upload {
+    Stub received;
+    std::int64_t used_wall_millis = 0;
+  };
+  using Uploads = std::map<UploadName, Upload>;
+
+  [[nodiscard]] Status check_upload(const Session& session, const UploadRequest& request) const;
+  [[nodiscard]] Result<Stub> append(const UploadName& name, const UploadRequest& request);
+  // The id under which the store has the stub's bytes for this session.
+  [[nodiscard]] std::optional<std::uint64_t> find_id(const Session& session, const Key& key,
+                                                     const Stub& stub) const;
+  // True if the key's record or parked conflict refers to the value.
+  [[nodiscard]] bool is_used(const Key& key, std::uint64_t id) const;
+  void store(const UploadName& name, const Upload* upload);
+  Uploads::iterator forget(Uploads::iterator upload);
+  Uploads::iterator abandon(Uploads::iterator upload);
+
+  StepContext& step_;
+  Ledger& ledger_;
+  AccessControl& access_;
+  const ReadFilter& filter_;
+  const CommitGate& gate_;
+  const ConflictInbox& conflicts_;
+  Uploads uploads_;
+  std::uint64_t uploaded_ = 0;  // their bytes
+  bool bound_ = false;          // in this group, so an upload may have been taken over
+};
+
+}  // namespace waggle::coord

@@ -1,0 +1,25 @@
+#pragma once
+
+// Completes the coordinator's answers with the bytes of detached values. The core decides that an
+// answer needs them, and the host reads them when it sends it.
+
+#include <functional>
+#include <string>
+
+#include "protocol/message.h"
+#include "protocol/row.h"
+
+namespace waggle {
+
+// True if the message has stubs that a reader with these features gets as whole values. Only the
+// updates of a replica with kFeatureHoldsStubs keep them.
+[[nodiscard]] bool needs_values(const Message& message, std::uint64_t features);
+
+using ReadChunk = std::function<Result<std::string>(const ValuePlace&)>;
+
+// The message with its values, or the answer to a ValueRequest. If a value cannot be read, or is
+// too large for a reader with these features, the result says so instead.
+[[nodiscard]] Message with_values(Message message, const SwarmId& swarm, std::uint64_t features,
+                                  const ReadChunk& read);
+
+}  // namespace waggle

@@ -1,0 +1,79 @@
+#pragma once
+
+// Moves an agent's large values, beside its core, which only handles their stubs.
+//
+// With a data directory, a value is first queued there, so that its put works offline and survives
+// a restart. The coordinator postpones that put, the core delivers UploadWanted, and a thread here
+// uploads the bytes. Without a data directory, store() uploads them itself.
+//
+// Thread-safe.
+
+#include <chrono>
+#include <condition_variable>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <thread>
+#include <vector>
+
+#include "protocol/calls/writes.h"
+#include "runtime/value_stream.h"
+
+namespace waggle {
+
+class Outbox;
+class RequestClient;
+class RocksdbStore;
+
+class AgentValues {
+ public:
+  struct Setup {
+    SwarmId swarm;
+    GroupKeysPtr keys;
+    RocksdbStore* store = nullptr;  // borrowed; null without a data directory
+    std::function<Result<std::unique_ptr<RequestClient>>(std::int64_t timeout_millis)> dial;
+    std::function<void(UploadFailedCommand)> on_failure;
+  };
+  // Erases the queued values that no write in `outbox` puts.
+  AgentValues(Setup setup, const std::vector<OutboxRow>& outbox);
+
+  // These block. See the functions of RequestClient.
+  [[nodiscard]] Result<Register> store(const Key& key, ValueSource source,
+                                       std::int64_t timeout_millis);
+  [[nodiscard]] Result<ContentType> read(const Key& key, const Stub& stub, const ValueSink& sink,
+                                         std::int64_t timeout_millis, ByteRange range);
+
+  // Ends the background work for good, and waits for it.
+  void stop();
+  void on_upload_wanted(const UploadWanted& wanted);
+  // Erases the queued values whose writes have left the outbox. Call it on the agent's thread.
+  void collect(const Outbox& outbox);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Queued {
+    Key key;
+    Clock::time_point kept_until =
+        {};  // even if it is not in the outbox, because its put may follow
+  };
+
+  [[nodiscard]] Result<Stub> queue(const Key& key, ValueSource& chunks);
+  [[nodiscard]] Result<std::string> read_queued(const Stub& stub, std::uint32_t index) const;
+  void start_thread();
+  void run(const std::stop_token& stop);
+  [[nodiscard]] Status upload(const UploadWanted& wanted, const std::stop_token& stop);
+
+  const Setup setup_;
+  std::mutex mutex_;  // guards what follows
+  std::condition_variable_any changed_;
+  std::map<std::uint64_t, Queued> queued_;  // by id
+  std::vector<std::uint64_t> unused_;
+  std::optional<UploadWanted> wanted_;  // stays set during its upload
+  bool stopped_ = false;
+  std::jthread thread_;  // last, so that it stops first
+};
+
+}  // namespace waggle

@@ -1,0 +1,55 @@
+#pragma once
+
+// The two ends of a streamed value, and the sealing of one that is too large for a register.
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "crdt/stub.h"
+#include "runtime/io/keys/group_keys.h"
+
+namespace waggle {
+
+// An error of any of these functions ends the transfer with that error.
+struct ValueSource {
+  ContentType content = ContentType::kBytes;
+  // The next bytes, at best kValueChunkBytes of them. Empty at the end.
+  std::function<Result<std::string>()> next = {};
+  // Starts again at the first byte. With it, an upload continues one that was interrupted.
+  std::function<Status()> rewind = {};
+  std::optional<std::uint64_t> size = {};  // if it is known, so that too much is refused at once
+};
+using ValueSink = std::function<Status(std::string_view bytes)>;
+
+// The part of a value that is read.
+struct ByteRange {
+  std::uint64_t offset = 0;
+  std::uint64_t length = UINT64_MAX;
+};
+
+[[nodiscard]] ValueSource source_of(Register value);
+
+// Takes a source whose pieces are exactly the chunks of the stored value, and returns its stub.
+using StoreChunks = std::function<Result<Stub>(ValueSource& chunks)>;
+// Reads the source. Returns the value itself if it fits in a register, and otherwise the stub from
+// `store`. Such a value is sealed first if one of `keys` is for its key.
+[[nodiscard]] Result<Register> store_value(const SwarmId& swarm, const GroupKeys* keys,
+                                           const Key& key, ValueSource source,
+                                           const StoreChunks& store);
+
+// Gets the stored chunk with that index. It may read ahead.
+using FetchChunk = std::function<Result<std::string>(std::uint32_t index)>;
+// The stored chunks of a large value, as a source.
+[[nodiscard]] ValueSource chunks_of(const Stub& stub, FetchChunk fetch);
+// Passes the range of a detached value to the sink, opened if it is sealed, and returns its content
+// type. If the range is all of it, its hash is verified before the last piece.
+[[nodiscard]] Result<ContentType> read_value(const SwarmId& swarm, const GroupKeys* keys,
+                                             const Key& key, const Stub& stub, ByteRange range,
+                                             const FetchChunk& fetch, const ValueSink& sink);
+
+}  // namespace waggle
