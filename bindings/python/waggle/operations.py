@@ -53,11 +53,11 @@ class Operations(ABC, Generic[R]):
     def put(
         self, key: str, value: Any = OMITTED, *,
         type: Literal["text", "json", "bytes"] | None = None, beside: bool | None = None,
-        ephemeral: bool | None = None, field: str | Sequence[str] | None = None,
-        token: int | None = None, if_version: int | None = None, if_mine: int | None = None,
-        if_unchanged: bool | None = None, depends_on: Mapping[str, float] | None = None,
-        ttl: Duration | None = None, metadata: Mapping[str, str] | None = None,
-        if_absent: bool | None = None,
+        detach: bool | None = None, stub: str | None = None, ephemeral: bool | None = None,
+        field: str | Sequence[str] | None = None, token: int | None = None,
+        if_version: int | None = None, if_mine: int | None = None, if_unchanged: bool | None = None,
+        depends_on: Mapping[str, float] | None = None, ttl: Duration | None = None,
+        metadata: Mapping[str, str] | None = None, if_absent: bool | None = None,
     ) -> R:
         """Write a value."""
         return self._call("put", locals(), "ttl")

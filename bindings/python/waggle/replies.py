@@ -22,6 +22,9 @@ class Sibling(TypedDict):
     type: ValueType
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     writer: str
@@ -34,6 +37,9 @@ class MapField(TypedDict):
     type: ValueType
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
@@ -53,6 +59,9 @@ class KeyRecord(TypedDict):
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
@@ -76,6 +85,9 @@ class GetReply(Reply):
     type: ValueType
     value: Any
     base64: str
+    size: int
+    hash: str
+    stub: str
     group_key: str
     why: Literal["no_key", "forged", "not_sealed"]
     kind: Literal["integer", "natural", "real", "bytes"]
@@ -96,11 +108,11 @@ class GetReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal[
-        "key", "base64", "group_key", "decimal", "writer", "committed_at", "cursor"
+        "key", "base64", "hash", "stub", "group_key", "decimal", "writer", "committed_at", "cursor"
     ]) -> str: ...
 
     @overload
-    def __getitem__(self, name: Literal["version"]) -> int: ...
+    def __getitem__(self, name: Literal["version", "size"]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["type"]) -> ValueType: ...
@@ -186,6 +198,9 @@ class KeyChange(TypedDict):
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
@@ -246,6 +261,9 @@ class RegisterValue(TypedDict):
     type: ValueType
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
 
@@ -561,6 +579,9 @@ class ExportedRecord(TypedDict):
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
@@ -669,6 +690,9 @@ class RoundKey(TypedDict):
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
     kind: NotRequired[Literal["integer", "natural", "real", "bytes"]]
@@ -1999,6 +2023,9 @@ class ConflictSide(TypedDict):
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    hash: NotRequired[str]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
 
@@ -2118,13 +2145,15 @@ class ReceiptInput(TypedDict):
     agent: str
     version: int
     stamp: str
-    hash: str
+    hash: NotRequired[str]
     committed: bool
     ancestor: NotRequired[bool]
     votes: NotRequired[int]
     type: NotRequired[ValueType]
     value: NotRequired[Any]
     base64: NotRequired[str]
+    size: NotRequired[int]
+    stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]
 

@@ -55,6 +55,10 @@ export type Arguments = {
     type?: "text" | "json" | "bytes";
     /** Keep concurrent values side by side (a multi-register) */
     beside?: boolean;
+    /** Keep the value on the coordinator's disk only; agents fetch it when they read */
+    detach?: boolean;
+    /** Instead of a value: the stub of a large one that was uploaded */
+    stub?: string;
     /** The key is kept in memory only; its policy must set class = "ephemeral" */
     ephemeral?: boolean;
     /** Use this field of the map, or this path through nested maps */
@@ -1846,6 +1850,10 @@ export type GroupEntryInput = {
   type?: "text" | "json" | "bytes";
   /** Keep concurrent values side by side (a multi-register) */
   beside?: boolean;
+  /** Keep the value on the coordinator's disk only; agents fetch it when they read */
+  detach?: boolean;
+  /** Instead of a value: the stub of a large one that was uploaded */
+  stub?: string;
   /** Use this field of the map, or this path through nested maps */
   field?: string | readonly string[];
   /** Write only if the key has this version; 0 means absent */
@@ -2443,6 +2451,12 @@ export type GetReply = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4246,10 +4260,16 @@ export type ValueType = "text" | "json" | "bytes" | "sealed" | "counter" | "grow
 export type Sibling = {
   /** Type of the value */
   type: ValueType;
-  /** The content, unless it is binary or sealed */
+  /** The content, unless it is binary or sealed, or only its stub is shown */
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4268,6 +4288,12 @@ export type MapField = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4300,6 +4326,12 @@ export type KeyRecord = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4340,6 +4372,12 @@ export type KeyChange = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4378,10 +4416,16 @@ export type Level = "durable" | "written" | "memory" | "none";
 export type RegisterValue = {
   /** Type of the value */
   type: ValueType;
-  /** The content, unless it is binary or sealed */
+  /** The content, unless it is binary or sealed, or only its stub is shown */
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4454,6 +4498,12 @@ export type ExportedRecord = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4523,6 +4573,12 @@ export type RoundKey = {
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -4950,10 +5006,16 @@ export type ConflictSide = {
   exists: boolean;
   /** Type of the value */
   type?: ValueType;
-  /** The content, unless it is binary or sealed */
+  /** The content, unless it is binary or sealed, or only its stub is shown */
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Checksum of that value */
+  hash?: string;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
@@ -5220,8 +5282,8 @@ export type ReceiptInput = {
   version: number;
   /** Timestamp of the write */
   stamp: string;
-  /** Hash of the value */
-  hash: string;
+  /** Checksum of that value */
+  hash?: string;
   /** True for the value that was committed before */
   committed: boolean;
   /** True for the common ancestor */
@@ -5230,10 +5292,14 @@ export type ReceiptInput = {
   votes?: number;
   /** Type of the value */
   type?: ValueType;
-  /** The content, unless it is binary or sealed */
+  /** The content, unless it is binary or sealed, or only its stub is shown */
   value?: Json;
   /** The content, if it is binary */
   base64?: string;
+  /** Bytes of a detached value, if only its stub is shown */
+  size?: number;
+  /** Names that value of this key, to stream it or to put it again */
+  stub?: string;
   /** Fingerprint of the key that a sealed value needs */
   group_key?: string;
   /** Why a sealed value could not be opened */
