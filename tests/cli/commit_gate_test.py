@@ -11,6 +11,7 @@ import json
 import program
 
 CURRENT = "current"
+LARGE = "x" * (2**20 + 1)
 CYCLE = "~tree/loop/place/top"
 NODE = "~tree/free/text/n"
 CLAIMED_NODE = "~tree/held/text/n"
@@ -19,13 +20,14 @@ ENTITY = "~presence/yard/dock"
 WANTED = {"plain": "old", "claimed": "old", "voted": "old", "signed": "old", "sealed": "old",
           "ephemeral": "old", "typed": "old", "large": "x" * 3000, NODE: "old",
           CLAIMED_NODE: "old", CYCLE: "child@0", ENTITY: "old", "valid": "old", "invalid": "old",
-          INVALID_NODE: "old"}
+          INVALID_NODE: "old", "detached": "old", "detached_invalid": "old"}
 STRICT = """schema = '{"minLength": 4}'"""
 POLICIES = {"plain": "", "claimed": "", "voted": 'vote = "simple"', "signed": "signed = true",
             "sealed": "sealed = true", "ephemeral": 'class = "ephemeral"',
             "typed": 'type = "counter"', "large": "", "~tree/": "",
             "valid": """schema = '{"maxLength": 3}'""", "invalid": STRICT,
-            "~tree/strict/text/": STRICT}
+            "~tree/strict/text/": STRICT,
+            "detached": "detach = true", "detached_invalid": f"detach = true\n{STRICT}"}
 
 # What each way answers for a key. The first entry is the default; None means that it commits.
 TREES = {"round": "cannot change trees", "task": "not reserved", "proposal": "not reserved"}
@@ -40,6 +42,8 @@ TABLE = {
     "large": ("limits.value_bytes", {}),
     "valid": (None, {}),
     "invalid": ("rule #/minLength", {}),
+    "detached": (None, {"round": "cannot have detached values"}),
+    "detached_invalid": ("rule #/minLength", {"round": "cannot have detached values"}),
     INVALID_NODE: ("rule #/minLength", TREES),
     NODE: (None, TREES),
     CLAIMED_NODE: ("is claimed", TREES),
@@ -47,6 +51,22 @@ TABLE = {
     ENTITY: (None, {"submit": "waggle presence", "round": "reserved key",
                     "task": "not reserved", "proposal": "not reserved",
                     "settlement": "no conflict"}),
+}
+# The same for a put that asks to be detached, and for one of more than 1 MiB.
+DETACHED_PUTS = {
+    "plain": (None, None),
+    "detached": (None, None),
+    "claimed": ("is claimed", "is claimed"),
+    "voted": ("only by a proposal", "only by a proposal"),
+    "signed": ("requires signed writes", "requires signed writes"),
+    "sealed": ("sealed values only", "sealed values only"),
+    "ephemeral": ("ephemeral", "ephemeral"),
+    "typed": ("counter", "counter"),
+    "valid": (None, "its policy validates values"),
+    "invalid": ("rule #/minLength", "its policy validates values"),
+    "merged": ("its policy merges", "its policy merges"),
+    NODE: ("reserved key", "reserved key"),
+    ENTITY: ("reserved key", "reserved key"),
 }
 IDS = itertools.count(1)
 
@@ -135,6 +155,45 @@ class CommitGate(program.Case):
 
     def test_submit(self):
         self.check("submit", lambda key: self.ask("put", key=key, value=WANTED[key]))
+
+    def put_large(self, key):
+        (self.directory / "large").write_text(LARGE)
+        done = self.waggle("state", "put", key, "--file", "large", patient=True)
+        return done.stdout + done.stderr
+
+    def test_detached_and_large_puts(self):
+        self.impose_rules()
+        self.assertIn("limits.value_bytes", self.put_large("plain"))
+        self.restart(rules().replace("2KiB", "1MiB")
+                     + '[[policy]]\nprefix = "merged"\nstrategy = "merge"\n')
+        self.bot = self.attached_agent("bot")
+        puts = {"new": lambda key: json.dumps(self.ask("put", key=key, value="new", detach=True)),
+                LARGE: self.put_large}
+        for key, reasons in DETACHED_PUTS.items():
+            for (value, put), reason in zip(puts.items(), reasons):
+                with self.subTest(key=key, size=len(value)):
+                    before = self.waggle("state", "get", key).stdout
+                    answer = put(key)
+                    after = self.waggle("state", "get", key).stdout
+                    self.assertTrue(after == (before if reason else value), answer)
+                    self.assertIn(reason or "", answer)
+
+    def test_a_detached_value_is_only_replaced_as_a_whole(self):
+        self.restart("")
+        self.bot = self.attached_agent("bot")
+        self.must("put", key="small", value={"a": 1}, detach=True)
+        self.put_large("big")
+        for key in ("small", "big"):
+            version = self.json("state", "ls", key)["records"][0]["version"]
+            for op, arguments in (("patch", {"patch": {"a": 2}}), ("append", {"text": "x"}),
+                                  ("incr", {}), ("setfield", {"field": "a", "value": 2})):
+                self.assertFalse(self.ask(op, key=key, **arguments).get("ok"), op)
+            self.ask("offer", key=key, value="offered")
+            self.ask("sync", keys=[key], timeout="2s")
+            self.ask("withdraw", key=key)
+            self.assertEqual(self.json("state", "ls", key)["records"][0]["version"], version)
+            self.must("put", key=key, value={"a": 3})
+            self.must("patch", key=key, patch={"b": 4})
 
     def test_no_other_way_changes_mail_or_profiles(self):
         self.impose_rules()

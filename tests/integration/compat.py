@@ -6,6 +6,7 @@ not. `./dev compat COMMIT` builds that program and runs this.
 """
 
 import contextlib
+import json
 import os
 import signal
 import sys
@@ -15,6 +16,7 @@ from inbox import program
 
 THIS = program.PROGRAM
 OTHER = os.environ.get("WAGGLE_OTHER_PROGRAM", "")
+DETACH = '[[policy]]\nprefix = "d/"\ndetach = true\n'
 WRITES = (
     {"op": "put", "key": "plan", "value": "north"},
     {"op": "put", "key": "big", "value": "x" * 200_000},
@@ -44,10 +46,10 @@ class Compat(program.Case):
             self.skipTest("WAGGLE_OTHER_PROGRAM names no program")
         self.count = 0
 
-    def join(self, which, name):
+    def join(self, which, name, *arguments):
         """An agent that is attached; where the versions refuse each other, in words, no more is asked."""
         with run_by(which):
-            agent = self.agent(name, "--data", name)
+            agent = self.agent(name, "--data", name, *arguments)
         while True:
             link = agent.wait_for("link")
             if link["state"] == "attached":
@@ -192,6 +194,106 @@ class Compat(program.Case):
             self.serve()
         self.check_no_guess_passes_for_real(self.join(THIS, "writer"), self.join(THIS, "reader"))
 
+    def require_no_detached_values(self):
+        with run_by(OTHER):
+            if "--detach" in self.out("state", "put", "--help"):
+                self.skipTest("the other program has detached values")
+
+    def write_detached(self, writer, name):
+        """Returns what the keys hold."""
+        values = {f"d/{name}": f"by policy {name}", f"k/{name}": name * 100_000}
+        for key, value in values.items():
+            reply = writer.ask(op="put", key=key, value=value, detach=key.startswith("k/"))
+            self.assertTrue(reply["ok"], reply)
+        writer.ask(op="task_add", task_id=name, title="long", body="b" * 5_000)
+        writer.ask(op="task_claim", of=name)
+        self.assertTrue(writer.ask(op="task_done", task_id=name, result="r" * 5_000)["ok"])
+        return values
+
+    def check_reads_whole(self, reader, name, values, full):
+        head = self.json("status")["swarms"][0]
+        for key, value in values.items():
+            self.assertEqual(reader.ask(op="get", key=key, at_least=head["revision"])["value"], value)
+        task = reader.ask(op="get", key=f"~task/{name}")["value"]
+        self.assertEqual((task["body"], task["result"]), ("b" * 5_000, "r" * 5_000))
+        if full:
+            self.assertEqual(reader.ask(op="status")["digest"], head["digest"])
+
+    def test_older_agents_read_detached_values_whole(self):
+        self.require_no_detached_values()
+        self.serve(config=DETACH, heartbeat="500ms")
+        writer = self.join(THIS, "writer")
+        kinds = {"full": (), "partial": ("--subscribe", "?/*", "--subscribe", "~task/*")}
+        readers = {kind: self.join(OTHER, kind, *options) for kind, options in kinds.items()}
+        written = {"live": self.write_detached(writer, "live")}
+        for kind, reader in readers.items():
+            self.check_reads_whole(reader, "live", written["live"], kind == "full")
+            self.assertTrue(reader.ask(op="put", key=f"d/{kind}", value=kind)["ok"])
+            self.assertEqual(reader.ask(op="get", key=f"d/{kind}")["value"], kind)
+            self.assertEqual(self.out("state", "get", f"d/{kind}"), kind)
+            self.kill(reader)
+        written["away"] = self.write_detached(writer, "away")
+        later = {kind: self.join(OTHER, kind, *options) for kind, options in kinds.items()}
+        later["fresh"] = self.join(OTHER, "fresh")
+        for kind, reader in later.items():
+            for name, values in written.items():
+                self.check_reads_whole(reader, name, values, kind != "partial")
+        self.assertFalse(later["full"].wait_for("caught_up", again=True)["snapshot"])
+        for reader in (*readers.values(), *later.values()):
+            self.assertNotIn("mismatch", "".join(reader.out.lines))
+
+        worker = later["full"]
+        worker.ask(op="task_add", task_id="next", title="next", body="n" * 5_000, after=["live"])
+        grant = json.dumps(worker.ask(op="task_claim", of="next"))
+        self.assertTrue("n" * 5_000 in grant and "r" * 5_000 in grant, grant)
+        self.kill(worker)
+        self.check_reads_whole(self.join(THIS, "full"), "live", written["live"], False)
+
+    def test_older_commands_read_detached_values_and_are_told_of_a_large_one(self):
+        self.require_no_detached_values()
+        self.serve(config=DETACH)
+        values = self.write_detached(self.join(THIS, "writer"), "one")
+        version = self.json("state", "get", "d/one")["version"]
+        with run_by(OTHER):
+            listed = self.json("state", "ls", "?/*")["records"]
+            self.assertEqual({record["key"]: record["value"] for record in listed}, values)
+            self.out("state", "put", "d/one", "second")
+            self.assertEqual(self.out("state", "get", "d/one", "--at", version), values["d/one"])
+            self.assertIn("second", self.waggle("state", "put", "d/one", "x", "--if-absent",
+                                                "--json").stdout)
+            self.out("log", "d/one")
+            shown = self.out("task", "show", "one", "--json")
+            self.assertTrue("b" * 5_000 in shown and "r" * 5_000 in shown, shown)
+        self.out(*self.large_put())
+        with run_by(OTHER):
+            for command in (("state", "get", "large"), ("state", "ls")):
+                self.assertIn("too old to read 'large'", self.waggle(*command).stderr)
+            self.assertEqual(self.out("state", "get", "d/one"), "second")
+
+    def large_put(self):
+        (self.directory / "large").write_bytes(b"x" * 2_000_000)
+        return "state", "put", "large", "--file", "large"
+
+    def test_an_older_agent_and_a_large_value_exclude_each_other(self):
+        self.require_no_detached_values()
+        self.serve()
+        old = self.join(OTHER, "old")
+        self.assertIn("agent 'old' is too old", self.waggle(*self.large_put()).stderr)
+        old.close_input()
+        old.wait()
+        self.out(*self.large_put())
+        with run_by(OTHER):
+            self.assertIn("too old to read 'large'",
+                          self.agent("late").wait_for("link", state="ended")["text"])
+
+    def test_an_older_coordinator_refuses_a_large_value_and_keeps_a_detached_one_whole(self):
+        self.require_no_detached_values()
+        with run_by(OTHER):
+            self.serve()
+        self.assertIn("needs a newer coordinator", self.waggle(*self.large_put()).stderr)
+        agent = self.join(THIS, "new")
+        self.check_reads_whole(agent, "one", self.write_detached(agent, "one"), True)
+
     def new_program_takes_over(self, before, after):
         """Stores of coordinator and agent, with a write on its way."""
         with run_by(before):
@@ -239,15 +341,17 @@ class Compat(program.Case):
         serve = self.serve()
         self.out("claim", "take", "--path", "a", "--path", "b", "--ttl", "1h")
         self.kill(serve)
+        self.out("snapshot", "save", "all.wsnap", "--store", "coordinator")
         with run_by(OTHER):
             if "--path" not in self.out("claim", "take", "--help"):
                 self.skipTest("the other program has no claims on files")
-            serve = self.serve()
+            self.out("snapshot", "restore", "all.wsnap", "--store", "back")
+            serve = self.serve("--data", "back")
             self.expect(4, "claim", "take", "--path", "b")
             for claim in self.json("claim", "ls")["claims"]:
                 self.waggle("claim", "release", claim["pattern"], "--token", claim["token"])
         self.kill(serve)
-        self.serve()
+        self.serve("--data", "back")
         self.until(lambda: not self.json("claim", "ls")["claims"], "the end of the list")
 
     def test_this_program_takes_over_stores_of_the_other(self):
