@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "base/base64.h"
 #include "cli/args/parameter_words.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
+#include "cli/process/value_files.h"
 #include "features/tasks/task.h"
 #include "ops/op_fields.h"
 #include "ops/op_words.h"
@@ -152,31 +152,29 @@ Status set_erased_type(Arguments& arguments) {
   return {};
 }
 
-Result<std::string> read_content(const Arguments& arguments, std::string_view name) {
-  if (arguments.has("file")) return read_input(arguments.text("file"));
-  if (arguments.has(name) && arguments.text(name) != "-") return arguments.text(name);
+// The file that holds the content, "-" for standard input, or nothing if it is the argument itself.
+std::optional<std::string> content_file(const Arguments& arguments, std::string_view name) {
+  if (arguments.has("file")) return arguments.text("file");
+  if (arguments.has(name) && arguments.text(name) != "-") return std::nullopt;
   if (!arguments.has(name) && isatty(STDIN_FILENO) == 1)
     say("reading the value from the terminal; end it with Ctrl-D");
-  return read_input("-");
+  return "-";
+}
+
+Result<std::string> read_content(const Arguments& arguments, std::string_view name) {
+  const std::optional<std::string> file = content_file(arguments, name);
+  return file ? read_input(*file) : arguments.text(name);
 }
 
 Status load_value(Arguments& arguments) {
   const auto bytes = read_content(arguments, "value");
-  if (!bytes) return std::unexpected(bytes.error());
-  const std::string type = arguments.text("type");
-  if (type == "json") {
-    Result<Json> parsed = parse_json(*bytes);
-    if (!parsed) return wrong("the value is not JSON: " + parsed.error().text);
-    arguments.set("value", *std::move(parsed));
-  } else if (type != "bytes" && is_utf8(*bytes)) {
-    arguments.set("value", *bytes);
-  } else if (type == "text") {
-    return wrong("the value is not UTF-8 text; use --type bytes");
-  } else {
-    arguments.erase("value");
-    arguments.set("base64", to_base64(*bytes));
-  }
-  return {};
+  return bytes ? set_value(arguments, *bytes) : to_status(bytes);
+}
+
+Result<std::optional<ValueSource>> open_value(Arguments& arguments) {
+  if (const auto file = content_file(arguments, "value")) return load_file_value(arguments, *file);
+  if (const Status loaded = load_value(arguments); !loaded) return std::unexpected(loaded.error());
+  return std::nullopt;
 }
 
 Status load_message_body(Arguments& arguments) {
@@ -214,11 +212,12 @@ struct ArgumentHooks {
   Status (*expand)(Arguments&) = nullptr;            // its failure is a usage error
   std::string_view timeout_parameter{};              // defaults to --timeout
   Status (*load)(Arguments&) = nullptr;              // reads a file or standard input
+  Result<std::optional<ValueSource>> (*open)(Arguments&) = nullptr;  // or streams it
 };
 
 ArgumentHooks hooks_of(const Operation& operation) {
   static const std::map<std::string_view, ArgumentHooks> kHooks = {
-      {"put", {.load = load_value}},
+      {"put", {.load = load_value, .open = open_value}},
       {"patch", {.load = load_patch}},
       {"clear", {.select = select_clear}},
       {"delete", {.select = select_delete, .expand = check_delete_options}},
@@ -278,7 +277,8 @@ std::string with_flag_names(std::string text, const CommandLine& line) {
 
 }  // namespace
 
-std::expected<Request, int> request_from(const CommandLine& line) {
+std::expected<Request, int> request_from(const CommandLine& line,
+                                         std::optional<ValueSource>* large) {
   const auto usage_error = [&](const Error& error) {
     return std::unexpected(fail_usage(with_flag_names(error.text, line), line.json));
   };
@@ -295,8 +295,13 @@ std::expected<Request, int> request_from(const CommandLine& line) {
   if (acts_as_agent(operation))
     if (const std::string agent = acting_name(arguments.text("agent")); !agent.empty())
       arguments.set("agent", agent);
-  const Status loaded = hooks.load != nullptr ? hooks.load(arguments) : Status();
-  if (!loaded) return std::unexpected(fail(loaded.error(), line.json));
+  if (hooks.open != nullptr && large != nullptr) {
+    Result<std::optional<ValueSource>> opened = hooks.open(arguments);
+    if (!opened) return std::unexpected(fail(opened.error(), line.json));
+    *large = *std::move(opened);
+  } else if (const Status loaded = hooks.load ? hooks.load(arguments) : Status(); !loaded) {
+    return std::unexpected(fail(loaded.error(), line.json));
+  }
 
   for (const Parameter& parameter : operation.parameters)
     if (parameter.is_cli_only) arguments.erase(parameter.name);

@@ -6,10 +6,13 @@
 #include <expected>
 
 #include "cli/args/options.h"
+#include "runtime/value_stream.h"
 
 namespace waggle::cli {
 
 // On failure, prints the error and returns the exit code. `line.operation` must be set.
-[[nodiscard]] std::expected<Request, int> request_from(const CommandLine& line);
+// With `large`, a put may have a large value, which is left there for upload_value().
+[[nodiscard]] std::expected<Request, int> request_from(const CommandLine& line,
+                                                       std::optional<ValueSource>* large = nullptr);
 
 }  // namespace waggle::cli

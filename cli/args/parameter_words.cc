@@ -1,17 +1,13 @@
 #include "cli/args/parameter_words.h"
 
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
-#include <unistd.h>
 
 #include "base/limits.h"
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "cli/process/value_files.h"
 #include "crdt/amount.h"
 #include "features/presence/region.h"
 #include "ops/op_fields.h"
@@ -19,37 +15,6 @@
 
 namespace waggle::cli {
 namespace {
-
-// Reads one byte more than the limit, so that oversized input is refused and not truncated.
-Result<std::string> read_value(int fd, const std::string& name) {
-  std::string bytes(limits::kValueBytes + 1, '\0');
-  std::size_t size = 0;
-  while (size < bytes.size()) {
-    const ssize_t got = read(fd, bytes.data() + size, bytes.size() - size);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0 && errno == EAGAIN) {
-      pollfd in{fd, POLLIN, 0};
-      (void)poll(&in, 1, -1);
-      continue;
-    }
-    if (got < 0 && errno == EBADF)
-      return failed(Code::kRejected, fmt::format("{} is closed and no value was given; an empty "
-                                                 "value is written as ''",
-                                                 name));
-    if (got < 0)
-      return failed(Code::kRejected,
-                    fmt::format("{} can't be read: {}", name, std::strerror(errno)));
-    if (got == 0) break;
-    size += static_cast<std::size_t>(got);
-  }
-  bytes.resize(size);
-  if (bytes.size() > limits::kValueBytes)
-    return failed(Code::kRejected,
-                  fmt::format("{} holds more than {} bytes, which is the limit of a "
-                              "value; store it elsewhere and put its address here",
-                              name, limits::kValueBytes));
-  return bytes;
-}
 
 // CLI11 would clamp large numbers and read 010 as octal.
 Result<Json> integer_word(const std::string& word, std::int64_t min, std::int64_t max) {
@@ -200,15 +165,6 @@ Result<Json> parameter_value(const Parameter& parameter, const std::vector<std::
   if (!value) return value;
   if (const auto valid = parameter.check(*value); !valid) return std::unexpected(valid.error());
   return value;
-}
-
-Result<std::string> read_input(const std::string& file) {
-  if (file == "-") return read_value(STDIN_FILENO, "standard input");
-  const int fd = open(file.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return wrong(fmt::format("cannot open '{}': {}", file, std::strerror(errno)));
-  Result<std::string> bytes = read_value(fd, fmt::format("the file '{}'", file));
-  close(fd);
-  return bytes;
 }
 
 }  // namespace waggle::cli

@@ -13,7 +13,5 @@ namespace waggle::cli {
 // `words` is not empty. The error does not name the parameter.
 [[nodiscard]] Result<Json> parameter_value(const Parameter& parameter,
                                            const std::vector<std::string>& words);
-// Reads a file, or standard input for "-". Fails if it is larger than a value may be.
-[[nodiscard]] Result<std::string> read_input(const std::string& file);
 
 }  // namespace waggle::cli

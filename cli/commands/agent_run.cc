@@ -11,6 +11,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <filesystem>
 #include <map>
 #include <optional>
 
@@ -28,12 +29,14 @@
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
 #include "cli/process/state_command.h"
+#include "cli/process/value_files.h"
 #include "consensus/proposal.h"
 #include "ops/agent_events.h"
 #include "ops/agent_executor.h"
 #include "ops/durations.h"
 #include "ops/interval_mode.h"
 #include "ops/json_lines.h"
+#include "ops/op_fields.h"
 #include "ops/record_json.h"
 #include "protocol/calls/writes.h"
 #include "protocol/instance.h"
@@ -109,12 +112,15 @@ class AgentProgram {
 
   // ---- waiting ---------------------------------------------------------------------------------
 
-  void turn() {
-    const bool read_input =
-        executor_->ready() && executor_->has_capacity() && reading_ && out_.size() < kOutputFull;
+  // Within a line's file transfer, a turn reads no input.
+  enum class Turn : std::uint8_t { kNormal, kAwaitReply, kBetweenChunks };
+
+  void turn(Turn kind = Turn::kNormal) {
+    const bool takes_input = kind == Turn::kNormal && executor_->ready() &&
+                             executor_->has_capacity() && reading_ && out_.size() < kOutputFull;
     pollfd fds[] = {{signals_.fd(), POLLIN, 0},
                     {executor_->fd(), POLLIN, 0},
-                    {read_input ? STDIN_FILENO : -1, POLLIN, 0},
+                    {takes_input ? STDIN_FILENO : -1, POLLIN, 0},
                     {STDOUT_FILENO, static_cast<short>(out_.empty() ? 0 : POLLOUT), 0}};
     int wait = executor_->ready() ? -1 : 50;
     if (drain_until_) {
@@ -122,7 +128,7 @@ class AgentProgram {
           std::chrono::duration_cast<std::chrono::milliseconds>(*drain_until_ - Clock::now());
       wait = static_cast<int>(std::clamp<std::int64_t>(left.count() + 1, 20, 1'000));
     }
-    if (poll(fds, 4, wait) < 0) return;
+    if (poll(fds, 4, kind == Turn::kBetweenChunks ? 0 : wait) < 0) return;
     if (const int signal = signals_.take(); signal != 0) on_signal(signal);
     if (fds[3].revents != 0) {
       const bool gone =
@@ -200,10 +206,12 @@ class AgentProgram {
       return;
     }
     if (!line)
-      return refuse({}, {Code::kRejected,
-                         fmt::format("the line has more than {} bytes; the limit for a value is {}",
-                                     kLineBytesMax, limits::kValueBytes)});
+      return refuse({},
+                    {Code::kRejected, fmt::format("the line has more than {} bytes; the limit for "
+                                                  "a value is {}, unless it is put from a \"file\"",
+                                                  kLineBytesMax, limits::kValueBytes)});
     if (line->find_first_not_of(" \t\r") == std::string::npos) return;
+    if (const std::optional<Arguments> call = file_call(*line)) return run_file_call(*call);
     ParsedLine parsed = parse_line(*line, AgentId(args_.id));
     if (!parsed.request) return refuse(parsed.id, parsed.request.error());
     const auto taken = executor_->submit(*std::move(parsed.request), parsed.id,
@@ -221,6 +229,100 @@ class AgentProgram {
   void print_reply(const Reply& reply) {
     out_.add(reply.body);
     if (!reply.ok() && !first_refusal_) first_refusal_ = Error{reply.code, reply.message};
+  }
+
+  // ---- files -----------------------------------------------------------------------------------
+
+  // "file" is no parameter of the operations, so that no other front end can reach local files.
+  static std::optional<Arguments> file_call(const std::string& line) {
+    if (!line.contains(R"("file")")) return std::nullopt;
+    Result<Json> parsed = parse_json(line);
+    if (!parsed || parsed->find("file") == nullptr || parsed->find("file")->is_null())
+      return std::nullopt;
+    Arguments call(*std::move(parsed));
+    if (call.text("op") != "put" && call.text("op") != "get") return std::nullopt;
+    return call;
+  }
+
+  // Later lines wait for the transfer, so that they keep their order.
+  void run_file_call(Arguments call) {
+    const Json id = call.has("id") ? *call.find("id") : Json();
+    if (call.find("file")->text() == nullptr)
+      return refuse(id, wrong_type("file", "a string", *call.find("file")).error());
+    const std::string file = call.text("file");
+    call.erase("id");
+    call.erase("file");
+    const Status done =
+        call.text("op") == "put" ? put_file(call, file, id) : get_file(call, file, id);
+    if (!done) refuse(id, done.error());
+  }
+
+  Status continue_transfer(Turn kind = Turn::kBetweenChunks) {
+    turn(kind);
+    if (reading_ && !executor_->failure()) return {};
+    return failed(Code::kUnavailable, "the agent is leaving, so the transfer was interrupted");
+  }
+
+  Status put_file(Arguments call, const std::string& file, const Json& id) {
+    if (call.has("value") || call.has("base64") || call.has("stub"))
+      return wrong(R"("file" excludes "value", "base64" and "stub")");
+    // A pipe could block the agent for ever.
+    if (std::error_code error; file == "-" || !std::filesystem::is_regular_file(file, error))
+      return wrong(fmt::format(R"("file": '{}' is not a regular file)", printable(file, 200)));
+    const Result<std::optional<ValueSource>> large = load_file_value(call, file);
+    if (!large) return to_status(large);
+    Result<Request> request = make_request(call.json(), AgentId(args_.id));
+    if (!request) return to_status(request);
+    const auto store = [&](const Key& key, ValueSource source) {
+      source.next = [this, next = source.next]() -> Result<std::string> {
+        if (const Status going = continue_transfer(); !going) return std::unexpected(going.error());
+        return next();
+      };
+      return executor_->runtime().store_value(key, std::move(source), config_.timeout_millis);
+    };
+    if (Status stored = *large ? upload_value(*request, **large, store) : Status(); !stored)
+      return stored;
+    return to_status(executor_->submit(*std::move(request), id,
+                                       [this](const Reply& reply) { print_reply(reply); }));
+  }
+
+  Status get_file(const Arguments& call, const std::string& file, const Json& id) {
+    if (call.has("keys") || call.has("field"))
+      return wrong(R"("file" excludes "keys" and "field")");
+    Result<Request> request = make_request(call.json(), AgentId(args_.id));
+    if (!request) return to_status(request);
+    const auto answer = std::make_shared<std::optional<Reply>>();
+    Status going = to_status(
+        executor_->submit(*std::move(request), id, [answer](const Reply& got) { *answer = got; }));
+    while (going && !*answer) going = continue_transfer(Turn::kAwaitReply);
+    if (!going) return going;
+    Reply& reply = **answer;
+    if (Arguments(reply.body).flag("exists")) {
+      if (Status saved = save_record(Key(call.text("key")), reply.body, file); !saved) return saved;
+      reply.body.set("file", file);
+    }
+    print_reply(reply);
+    return {};
+  }
+
+  Status save_record(const Key& key, const Json& record, const std::string& file) {
+    const std::optional<Stub> stub = stub_in(record);
+    if (!stub) {
+      const Result<Register> value = register_of(record);
+      if (value) return save_value(file, value->bytes);
+      return wrong(fmt::format(R"("file" needs text, JSON or bytes, but the key's type is {})",
+                               Arguments(record).text("type")));
+    }
+    if (Status readable = check_readable(key, *stub, !config_.group_keys.empty()); !readable)
+      return readable;
+    return download_value(file, *stub, [&](const ValueSink& sink, ByteRange range) {
+      const auto take = [&](std::string_view bytes) {
+        const Status taken = sink(bytes);
+        return taken ? continue_transfer() : taken;
+      };
+      return to_status(
+          executor_->runtime().read_value(key, *stub, take, config_.timeout_millis, range));
+    });
   }
 
   // ---- deliveries ------------------------------------------------------------------------------

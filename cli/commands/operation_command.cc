@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "cli/args/operation_request.h"
 #include "cli/process/output.h"
+#include "cli/process/value_files.h"
 #include "features/presence/blocking.h"
 #include "ops/record_json.h"
 #include "protocol/actor.h"
@@ -86,7 +87,7 @@ struct CommandFunctions {
 
 CommandFunctions functions_of(const Operation& operation) {
   static const std::map<std::string_view, CommandFunctions> kFunctions = {
-      {"get", {.run_text = print_key}},
+      {"get", {.run = run_get}},
       {"list", {.run_text = print_keys}},
       {"changes", {.run = run_delta}},
       {"delete", {.run_text = print_delete}},
@@ -159,6 +160,24 @@ CommandFunctions functions_of(const Operation& operation) {
   return {.print = print_fields};
 }
 
+Result<Register> send_value(ClientExecutor& executor, const Key& key, ValueSource source) {
+  ValueProgress progress("sending", source.size.value_or(0));
+  std::uint64_t sent = 0;
+  const auto next = [&] {
+    progress.show(sent);
+    Result<std::string> piece = source.next();
+    if (piece) sent += piece->size();
+    return piece;
+  };
+  ValueSource counted{source.content, next, nullptr, source.size};
+  if (source.rewind)
+    counted.rewind = [&] {
+      sent = 0;
+      return source.rewind();
+    };
+  return executor.client().store_value(key, counted, executor.options().timeout_millis);
+}
+
 int run_connected(const Invocation& call, const CommandFunctions& functions) {
   if (functions.run != nullptr) return functions.run(call);
   if (functions.run_text != nullptr && !call.line.json) return functions.run_text(call);
@@ -199,7 +218,9 @@ std::string holder_cell(const Arguments& held) {
 std::string register_cell(const Json& fields, std::size_t bytes_max) {
   const Arguments shown(fields);
   Register value{ContentType::kText, shown.text("value")};
-  if (shown.has("group_key")) {
+  if (const std::optional<Stub> stub = stub_in(fields)) {
+    value = to_register(*stub);
+  } else if (shown.has("group_key")) {
     SealedNote note{std::stoull(shown.text("group_key"), nullptr, 16)};
     for (const Unopened why : {Unopened::kForged, Unopened::kNotSealed})
       if (shown.text("why") == to_text(why)) note.why = why;
@@ -221,7 +242,8 @@ int print_table(const TableRows& rows, std::string_view if_empty) {
 
 int run_operation(const CommandLine& line, const Config& config) {
   if (const auto run_line = functions_of(*line.operation).run_line) return run_line(line, config);
-  const auto request = request_from(line);
+  std::optional<ValueSource> large;
+  auto request = request_from(line, &large);
   if (!request) return request.error();
   // An option such as --purge selects another operation than the one on the line.
   const CommandFunctions functions = functions_of(*request->operation);
@@ -239,6 +261,9 @@ int run_operation(const CommandLine& line, const Config& config) {
   options.one_shot = true;
   ClientExecutor executor(**client, std::move(options));
   if (request->refusal) return fail_usage(executor.execute(*request).error().text, line.json);
+  const auto send = std::bind_front(send_value, std::ref(executor));
+  if (const Status sent = large ? upload_value(*request, *std::move(large), send) : Status(); !sent)
+    return fail(sent.error(), line.json);
   const Invocation call{line, *request, request->arguments, executor, **client, executor.options()};
   return run_connected(call, functions);
 }

@@ -62,12 +62,12 @@ int print_node_edit(const Invocation& call, const Arguments& reply);
 int print_write(const Invocation& call);
 int print_delete(const Invocation& call);
 int print_status(const Invocation& call);
-int print_key(const Invocation& call);
 int print_keys(const Invocation& call);
 int print_diff(const Invocation& call);
 int print_revert(const Invocation& call);
 
 // Commands with extra steps, such as a prompt.
+int run_get(const Invocation& call);
 int run_sequence_edit(const Invocation& call);
 int run_clear(const Invocation& call);
 int run_swarm_delete(const Invocation& call);

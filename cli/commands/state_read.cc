@@ -5,6 +5,7 @@
 #include "base/glob.h"
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
+#include "cli/process/value_files.h"
 #include "ops/field_values.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
@@ -14,20 +15,50 @@ namespace {
 
 constexpr std::size_t kListPreviewBytes = 60;
 
-int print_value(const Value& value) {
-  return print(plain_text(value, output_is_terminal())) ? kExitDone : kExitFailure;
+int print_value(const Invocation& call, const Value& value) {
+  if (!call.line.arguments.has("file"))
+    return print(plain_text(value, output_is_terminal())) ? kExitDone : kExitFailure;
+  const Status saved = save_value(call.line.arguments.text("file"), plain_text(value, false));
+  return saved ? kExitDone : fail(saved.error(), false);
+}
+
+int print_large_value(const Invocation& call, const Key& key, const Stub& stub) {
+  if (const Status readable = check_readable(key, stub, !call.options.group_keys.empty());
+      !readable)
+    return fail(readable.error(), false);
+  const bool to_file = call.line.arguments.has("file");
+  const bool shows_progress = to_file || !output_is_terminal();
+  const auto read = [&](const ValueSink& sink, ByteRange range) {
+    ValueProgress progress("receiving", stub.size);
+    std::uint64_t received = range.offset;
+    const auto take = [&](std::string_view bytes) {
+      received += bytes.size();
+      if (shows_progress) progress.show(received);
+      return sink(bytes);
+    };
+    return to_status(call.client.read_value(key, stub, take, call.options.timeout_millis, range));
+  };
+  bool printed = true;
+  const auto print_piece = [&](std::string_view bytes) -> Status {
+    printed = print(bytes);
+    return printed ? Status() : failed(Code::kInternal, {});
+  };
+  const Status done = to_file ? download_value(call.line.arguments.text("file"), stub, read)
+                              : read(print_piece, {});
+  if (!printed) return kExitFailure;
+  return done ? kExitDone : fail(done.error(), false);
 }
 
 // The fields of a path, within the record that was read.
-int print_fields(const std::vector<std::string>& path, const Change& read,
-                 std::string_view revision) {
+int print_fields(const Invocation& call, const Change& read, std::string_view revision) {
+  const std::vector<std::string> path = call.arguments.texts("field");
   const bool live = read.record && read.record->live();
   const std::vector<NamedField> found =
       live ? fields_at(*read.record->value, path) : std::vector<NamedField>();
   const std::string key = printable(read.key.value(), 128);
   if (found.empty()) {
     if (const auto part = live ? document_part(*read.record->value, path) : std::nullopt)
-      return print_value(*part);
+      return print_value(call, *part);
     const std::optional<Register> whole = register_of(read.record.get());
     const bool is_document = whole && whole->content == ContentType::kJson;
     if (live && !is_document && !std::holds_alternative<Map>(*read.record->value))
@@ -46,23 +77,34 @@ int print_fields(const std::vector<std::string>& path, const Change& read,
         "the field {} has several types: {}; showing the last written, use --json for all",
         text_of_path(path), types));
   }
-  return print_value(found.front().field->value->value);
+  return print_value(call, found.front().field->value->value);
 }
 
 }  // namespace
 
-int print_key(const Invocation& call) {
+int run_get(const Invocation& call) {
+  if (call.line.json && call.line.arguments.has("file"))
+    return fail_usage("--output saves the value itself, so it excludes --json", true);
   Change read;
   const Result<Reply> reply = call.read([&](std::span<const Change> records) {
     read = records.front();
     return true;
   });
-  if (!reply) return fail(reply.error(), false);
+  if (!reply) return fail(reply.error(), call.line.json);
+  const std::string key = printable(read.key.value(), 128);
+  const std::optional<Stub> stub = stub_in(reply->body);
+  if (stub && call.arguments.has("field"))
+    return fail(
+        {Code::kRejected,
+         fmt::format(
+             "'{}' holds more than 1 MiB, so it can only be read as a whole; leave out --field",
+             key)},
+        call.line.json);
+  if (call.line.json) return print_reply(reply, true);
+  if (stub) return print_large_value(call, read.key, *stub);
   const std::string& cursor = *reply->body.find("cursor")->text();
   const std::string revision = cursor.substr(cursor.find('@') + 1);
-  if (call.arguments.has("field"))
-    return print_fields(call.arguments.texts("field"), read, revision);
-  const std::string key = printable(read.key.value(), 128);
+  if (call.arguments.has("field")) return print_fields(call, read, revision);
   if (reply->code == Code::kNotFound)
     return fail({reply->code, fmt::format("there is no key '{}' in swarm '{}' at revision {}", key,
                                           call.options.swarm, revision)},
@@ -73,7 +115,7 @@ int print_key(const Invocation& call) {
     return fail({reply->code, fmt::format("'{}' can't be read: {}{}", key, reply->message, hint)},
                 false);
   }
-  return print_value(*read.record->value);
+  return print_value(call, *read.record->value);
 }
 
 int print_keys(const Invocation& call) {
@@ -84,7 +126,9 @@ int print_keys(const Invocation& call) {
   TableRows rows = {{"KEY", "VERSION", "TYPE", "WRITER", "VALUE"}};
   bool any = false;
   bool printed = true;
-  const Result<Reply> listed = call.read([&](std::span<const Change> page) {
+  Request listing = call.request;
+  listing.arguments.set("keys_only", !long_list);
+  listing.take_records = [&](std::span<const Change> page) {
     any = any || !page.empty();
     std::string keys;
     for (const Change& change : page) {
@@ -99,7 +143,8 @@ int print_keys(const Invocation& call) {
     }
     printed = print(keys);
     return printed;
-  });
+  };
+  const Result<Reply> listed = call.executor.execute(listing);
   if (!listed) return fail(listed.error(), false);
   if (!printed || (rows.size() > 1 && !print(table(rows)))) return kExitFailure;
   if (!any && !glob.empty() && is_plain_key(glob))

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cli/process/log.h"
+#include "ops/durations.h"
 #include "protocol/calls/link.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/subscriptions.h"
@@ -24,24 +25,10 @@ namespace {
 
 constexpr std::size_t kMessageBytesMax = std::size_t{64} << 10;
 constexpr std::chrono::seconds kLastMessages{2};
+constexpr std::chrono::milliseconds kProgressInterval{100};
 
+std::atomic<bool> value_progress_shown = false;
 MessageThread* message_thread = nullptr;  // null: who says something writes it
-
-// `waits`: also where who shares the descriptor made it so that it does not wait.
-bool write_all(int fd, std::string_view text, bool waits) {
-  while (!text.empty()) {
-    const ssize_t written = write(fd, text.data(), text.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0 && errno == EAGAIN && waits) {
-      pollfd out{fd, POLLOUT, 0};
-      (void)poll(&out, 1, -1);
-      continue;
-    }
-    if (written < 0) return false;
-    text.remove_prefix(static_cast<std::size_t>(written));
-  }
-  return true;
-}
 
 std::string output_failure() {
   return format_log_line(LogLevel::kError,
@@ -67,6 +54,21 @@ std::size_t width(std::string_view text) {
 }
 
 }  // namespace
+
+bool write_all(int fd, std::string_view text, bool waits) {
+  while (!text.empty()) {
+    const ssize_t written = write(fd, text.data(), text.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && errno == EAGAIN && waits) {
+      pollfd out{fd, POLLOUT, 0};
+      (void)poll(&out, 1, -1);
+      continue;
+    }
+    if (written < 0) return false;
+    text.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return true;
+}
 
 bool print(std::string_view text) {
   std::string escaped;
@@ -102,6 +104,7 @@ void write_message(std::string line) {
 void show_progress(std::uint64_t done, std::uint64_t expected) {
   static std::atomic<bool> shown = false;
   if ((!shown && expected == 0) || !errors_to_terminal() || log_settings().json) return;
+  if (value_progress_shown) return;
   shown = expected > 0;
   write_message(expected == 0 ? "\x1b[K"
                               : fmt::format("receiving: {} of {} kB ({}%)\x1b[K\r", done / 1000,
@@ -113,6 +116,21 @@ void show_catch_up(const Delivery& delivery) {
     show_progress(progress->done, progress->expected);
   if (is_one_of<StateChanged, CaughtUp, LinkChanged, SubscriptionsListed>(delivery))
     show_progress(0, 0);
+}
+
+ValueProgress::~ValueProgress() {
+  if (value_progress_shown.exchange(false)) write_message("\x1b[K");
+}
+
+void ValueProgress::show(std::uint64_t done) {
+  const auto now = std::chrono::steady_clock::now();
+  if (now < next_at_) return;
+  next_at_ = now + kProgressInterval;
+  if (!errors_to_terminal() || log_settings().json) return;
+  value_progress_shown = true;
+  const std::string share =
+      size_ > 0 ? fmt::format(" of {} ({}%)", size_text(size_), 100 * done / size_) : "";
+  write_message(fmt::format("{}: {}{}\x1b[K\r", verb_, size_text(done), share));
 }
 
 struct MessageThread::Waiting {

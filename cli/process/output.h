@@ -7,6 +7,7 @@
 // Data that goes to a file or pipe is written unchanged.
 
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -27,6 +28,9 @@ inline constexpr int kExitDone = 0;
 inline constexpr int kExitFailure = 1;
 inline constexpr int kExitUsage = 2;
 
+// With `waits`, it also waits for a non-blocking descriptor. Sets errno if it returns false.
+bool write_all(int fd, std::string_view text, bool waits);
+
 // Data. False: the reader is gone, or the file can't be written; the latter was said.
 bool print(std::string_view text);
 bool print_line(std::string_view line);
@@ -46,6 +50,23 @@ void write_message(std::string line);
 void show_progress(std::uint64_t done, std::uint64_t expected);
 // The same for an agent's catch-up, given each of its deliveries.
 void show_catch_up(const Delivery& delivery);
+
+// The progress line of a large value, which replaces that of show_progress() while it exists.
+class ValueProgress {
+ public:
+  // `size` is 0 if it is unknown.
+  ValueProgress(std::string_view verb, std::uint64_t size) : verb_(verb), size_(size) {}
+  ~ValueProgress();
+  ValueProgress(const ValueProgress&) = delete;
+  ValueProgress& operator=(const ValueProgress&) = delete;
+
+  void show(std::uint64_t done);
+
+ private:
+  const std::string_view verb_;
+  const std::uint64_t size_;
+  std::chrono::steady_clock::time_point next_at_;
+};
 
 // While one lives, threads of its own write what is said, so that nobody who says something waits
 // for a reader: a daemon has to take signals, and answer, whoever reads its log. Standard error and

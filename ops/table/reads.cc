@@ -184,6 +184,9 @@ std::vector<Operation> read_rows() {
                       {"keys", kKeys, "", "Several keys, instead of one"},
                       field_parameter(),
                       {"at", kCursor, "--at REVISION", "Read the value as it was at this revision"},
+                      Parameter{"file", kString, "--output FILE",
+                                "Save the value in this file; an interrupted download continues"}
+                          .cli_only(),
                       at_least,
                       timeout},
        .example = R"({"key":"plan"})",
