@@ -85,7 +85,11 @@ scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, run }) => 
     .addConditionalEdges("model", ({ messages }) => (messages.length > 120 ? END : "tool"));
   const graph = () => builder.compile({ checkpointer: open() });
   const result = await graph().invoke({ messages: [] }, { ...CONFIG, recursionLimit: 200 });
-  assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes < 5 * 2 ** 20);
+  let stored = 0;
+  for await (const { value, base64 = "" } of open().connection.scan("*"))
+    stored += value?.length ?? Buffer.byteLength(base64, "base64");
+  assert(stored < 5 * 2 ** 20);
+  assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes < 2 ** 19);
   const { messages } = (await graph().getState(CONFIG)).values;
   const contents = (all) => all.map((message) => message.content ?? message);
   assert.deepEqual(contents(messages), contents(result.messages));
@@ -374,12 +378,22 @@ scenario(
     const saver = open();
     await put(saver, "1", noise(1));
     const tooLarge = put(open({ timeout: "6s" }), "2", noise(2, 4 * 2 ** 20));
-    await assert.rejects(tooLarge, /state_bytes_max/);
+    await assert.rejects(tooLarge, /detached_bytes_max/);
     assert.deepEqual(await latest(saver), noise(1));
     assert(keys().length < 60);
     await put(saver, "2", noise(2));
   },
-  (server) => server.start('[limits]\nstate_bytes_max = "2MiB"\n', "--timeout", "2s"),
+  (server) => server.start('[limits]\ndetached_bytes_max = "2MiB"\n', "--timeout", "2s"),
+);
+
+scenario(
+  "under a policy that merges, values stay in memory",
+  async ({ open, run }) => {
+    await put(open(), "1", noise(1, 1_000_000));
+    assert.deepEqual(await latest(open()), noise(1, 1_000_000));
+    assert(JSON.parse(run("status", "--json")).swarms[0].state_bytes > 1_000_000);
+  },
+  (server) => server.start('[[policy]]\nprefix = ""\nstrategy = "merge"\n'),
 );
 
 /** Makes one commit fail, after so many others. */

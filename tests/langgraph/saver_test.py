@@ -24,6 +24,7 @@ import waggle
 from program import PATIENCE, Case, main
 from proxy import NEAR, Proxy
 from waggle.langgraph import DamagedCheckpoint, WaggleSaver
+from waggle.values import value_of
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CONFIG = {"configurable": {"thread_id": "t", "checkpoint_ns": ""}}
@@ -111,6 +112,11 @@ class SaverCase(Case):
     def state_bytes(self):
         return self.json("status")["swarms"][0]["state_bytes"]
 
+    def stored_bytes(self):
+        """Of all chunks and records, whether they are detached or not."""
+        return sum(len(value_of(one))
+                   for one in self.saver._connection.scan("langgraph/data/*/*/*"))
+
 
 class GraphTest(SaverCase):
     def test_the_manual_prints_what_its_comments_say(self):
@@ -130,7 +136,8 @@ class GraphTest(SaverCase):
             "model", lambda state: END if len(state["messages"]) > 120 else "tool")
         result = builder.compile(self.saver).invoke({"messages": []},
                                                     {**CONFIG, "recursion_limit": 200})
-        self.assertLess(self.state_bytes(), 5 * 2**20)
+        self.assertLess(self.stored_bytes(), 5 * 2**20)
+        self.assertLess(self.state_bytes(), 2**19)
         history = [*builder.compile(self.opened()).get_state_history(CONFIG)]
         self.assertEqual(len(history), 123)
         for step, state in enumerate(reversed(history[:-1])):
@@ -655,22 +662,37 @@ class CleanUpTest(SaverCase):
         self.assertEqual([one.checkpoint["id"] for one in self.saver.list(CONFIG)], ["4", "3", "2"])
 
 
+class MergingPolicyTest(SaverCase):
+    config = '[[policy]]\nprefix = ""\nstrategy = "merge"\n'
+
+    def test_values_stay_in_memory(self):
+        config = {"configurable": {"thread_id": "t" * 500}}
+        put(self.saver, "1" * 500, noise(1, 1_000_000), config=config)
+        self.assertEqual(self.saver.get(config)["channel_values"]["c"], noise(1, 1_000_000))
+        self.assertGreater(self.state_bytes(), 1_000_000)
+
+
 class FaultTest(SaverCase):
-    config = '[limits]\nstate_bytes_max = "2MiB"\n'
+    config = '[limits]\nstate_bytes_max = "2MiB"\ndetached_bytes_max = "2MiB"\n'
 
     def test_a_full_swarm_refuses_a_checkpoint_whole_and_still_frees_threads(self):
         filler = self.directory / "filler"
-        filler.write_bytes(noise(3, 1_040_000))
         for free in (self.saver.prune, self.saver.delete_thread):
+            put(self.saver, "0", noise(0))
             put(self.saver, "1", noise(1))
-            with self.assertRaisesRegex(waggle.Overloaded, "state_bytes_max"):
+            with self.assertRaisesRegex(waggle.Overloaded, "detached_bytes_max"):
                 put(self.opened(timeout=3), "2", noise(2, 4 * 2**20))
             self.assertEqual(latest(self.saver), noise(1))
-            self.assertLess(self.state_bytes(), 500_000)
-            self.out("state", "put", "full", "--file", filler)
-            self.out("state", "put", "fuller", "--file", filler)
+            self.assertLess(self.stored_bytes(), 500_000)
+            filler.write_bytes(noise(3, 2**20 - self.stored_bytes() // 2 - 1))
+            for key in "ab":
+                self.out("state", "put", key, "--file", filler, "--detach")
+            filler.write_bytes(noise(3, 1_048_000))
+            for key in "cd":  # so both limits are reached
+                self.out("state", "put", key, "--file", filler)
             free("t")
-            for key in ("full", "fuller"):
+            self.assertLess(self.stored_bytes(), 150_000)
+            for key in "abcd":
                 self.out("state", "rm", key)
             put(self.saver, "1", noise(1))
 

@@ -52,11 +52,21 @@ class StoreTest(Case):
         self.store.put(NOTES, "tea", {})
         self.assertNotIn("metadata", self.record())
 
+    def test_large_items_are_detached_unless_their_policy_merges(self):
+        for merges in (False, True):
+            if merges:
+                self.serve("--memory", config='[[policy]]\nprefix = ""\nstrategy = "merge"\n')
+            store, value = self.opened(), {"text": "x" * 100_000}
+            store.batch([PutOp(NOTES, "large", value, ttl=60), PutOp(NOTES, "small", {"n": 1})])
+            self.assertEqual(store.get(NOTES, "large").value, value)  # this renews it
+            self.assertEqual([item.value for item in store.search(NOTES)], [value, {"n": 1}])
+            self.assertEqual(self.json("status")["swarms"][0]["state_bytes"] > 100_000, merges)
+
     def test_reads_succeed_in_a_full_swarm_without_renewing(self):
         self.serve("--memory", config='[limits]\nstate_bytes_max = "1MiB"\n')
         store = self.opened()
         for key in "ab":
-            store.put(NOTES, key, {"text": "x" * 600_000}, ttl=10)
+            store.put(NOTES, key, {"text": "x" * 400_000}, ttl=10)
         self.assertEqual([item.key for item in self.opened(timeout=3).search(NOTES)], ["a", "b"])
 
     def test_the_reads_of_a_batch_do_not_see_its_writes(self):

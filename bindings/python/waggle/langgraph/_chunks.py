@@ -14,7 +14,9 @@ from .._extension import _native
 from ..errors import WaggleError
 
 _HASH_BYTES = 16
-_INLINE_BYTES_MAX = 1024
+# Each chunk's key costs the coordinator memory, but bytes cost only disk space.
+_INLINE_BYTES_MAX = 4096
+_WHOLE_BYTES_MAX = 32 * 1024  # a value up to this size is a single chunk
 
 Typed: TypeAlias = tuple[str, bytes]  # a serialized value
 Fetch: TypeAlias = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
@@ -39,7 +41,8 @@ def split(value: Typed, chunks: dict[bytes, memoryview]) -> Reference:
     """Adds the value's chunks to `chunks`."""
     data, depth = bytes(value[1]), 0
     while len(data) > _INLINE_BYTES_MAX:
-        view, ends = memoryview(data), _native.chunk_ends(data)
+        view = memoryview(data)
+        ends = _native.chunk_ends(data) if len(data) > _WHOLE_BYTES_MAX else [len(data)]
         pieces = [view[start:end] for start, end in zip([0, *ends], ends)]
         hashes = list(map(chunk_hash, pieces))
         chunks.update(zip(hashes, pieces))

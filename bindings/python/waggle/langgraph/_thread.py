@@ -234,8 +234,9 @@ class Thread:
             known.last_checkpoint = None if is_large else (draft.key, draft.record)
 
     def _advance(self, known: Known, entries: list[dict[str, Any]]) -> None:
-        known.version = self._commit([self._touch(known.version), *entries],
-                                     {self.generation_key: known.generation})["revision"]
+        known.version = self.connection.detaching(lambda metadata: self._commit(
+            [self._touch(known.version), *({**one, "metadata": metadata} for one in entries)],
+            {self.generation_key: known.generation}))["revision"]
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""

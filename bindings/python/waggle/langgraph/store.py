@@ -23,6 +23,8 @@ from ._matching import cosine_similarity, matches_filter, matches_path
 
 _LABELS_IN_KEY = 6  # deeper ones are only part of the namespace's digest
 _ITEMS = f"*={32 * '?'}/*"  # matches the keys of items below a folder
+_ATTACHED_LENGTH_MAX = 1024  # a longer item is detached
+_ITEM_BYTES_MAX = 1_048_000  # also sealed, it stays within 1 MiB; above that, a read gives a stub
 _REFRESH_PAUSE_SECONDS = 30
 
 _Vectors = dict[str, list[float]]  # by text
@@ -43,6 +45,8 @@ class _Put:
             with contextlib.suppress(WaggleError):  # this put repairs it
                 created = _parse(stored)["created_at"]
         text = f'{self._text[:-1]},"created_at":{json.dumps(created)},"updated_at":"{now}"}}'
+        if (size := len(text.encode())) > _ITEM_BYTES_MAX:
+            raise Rejected(f"item '{self.key}' has {size} bytes; the limit is {_ITEM_BYTES_MAX}")
         return _put_arguments(stored, text, self._minutes)
 
 
@@ -162,14 +166,20 @@ class WaggleStore(BaseStore):
             now = datetime.now(UTC).isoformat()
             entries = [put.arguments(stored, now) for put, stored in zip(puts, records)]
             with contextlib.suppress(Conflict):
-                if len(entries) == 1:  # it may be larger than a group
-                    self._connection.put(**entries[0])
-                else:
-                    self._connection.group([{"op": "put", **entry} for entry in entries])
-                return
+                return self._commit(entries)
             if half := len(puts) // 2:
                 self._put(puts[:half])
                 puts = puts[half:]
+
+    def _commit(self, entries: list[dict[str, Any]]) -> None:
+        def write(metadata: dict[str, str] | None) -> Reply:
+            puts = [{**one, "metadata": metadata} if len(one["value"]) > _ATTACHED_LENGTH_MAX
+                    else one for one in entries]
+            if len(puts) == 1:  # it may be larger than a group
+                return self._connection.put(**puts[0])
+            return self._connection.group([{"op": "put", **one} for one in puts])
+
+        self._connection.detaching(write)
 
     def _refresh(self, stored: Reply, item: dict[str, Any]) -> None:
         """A read succeeds even if the item has changed since, or cannot be written."""
@@ -177,7 +187,7 @@ class WaggleStore(BaseStore):
             return
         try:
             with contextlib.suppress(Conflict, Denied):
-                self._connection.put(**_put_arguments(stored, stored["value"], item["ttl"]))
+                self._commit([_put_arguments(stored, stored["value"], item["ttl"])])
         except (Timeout, Unavailable):  # each further one would take the whole timeout too
             self._refreshes_resume = time.monotonic() + _REFRESH_PAUSE_SECONDS
 

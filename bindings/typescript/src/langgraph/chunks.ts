@@ -5,7 +5,9 @@ import { createHash } from "node:crypto";
 import { WaggleError } from "waggle-swarm";
 
 const HASH_BYTES = 16;
-const INLINE_BYTES_MAX = 1024;
+// Each chunk's key costs the coordinator memory, but bytes cost only disk space.
+const INLINE_BYTES_MAX = 4096;
+const WHOLE_BYTES_MAX = 32 * 1024; // a value up to this size is a single chunk
 // The boundaries are those of bindings/python/native/chunking.cc.
 const CHUNK_BYTES_MIN = 1024;
 const CHUNK_BYTES_MAX = 16_384;
@@ -41,6 +43,7 @@ for (let at = 0, state = 1; at < GEAR.length; at++) {
 }
 
 function chunkEnd(data: Uint8Array, start: number): number {
+  if (data.length <= WHOLE_BYTES_MAX) return data.length;
   const limit = Math.min(start + CHUNK_BYTES_MAX, data.length);
   for (let at = start + CHUNK_BYTES_MIN, hash = 0; at < limit;) {
     hash = ((hash << 1) + GEAR[data[at++]!]!) | 0;

@@ -4,8 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { type Arguments, type CallOptions, Client, type ClientOptions, Denied } from "waggle-swarm";
 import { type KeyRecord, NotFound, type OperationName, Rejected, type Replies } from "waggle-swarm";
-import { Timeout } from "waggle-swarm";
+import { type JsonObject, Timeout } from "waggle-swarm";
 
+const DETACH = { metadata: { "~detach": "true" } }; // an older server refuses the flag `detach`
 const KEYS_PER_READ = 256;
 const PREFIX_BYTES_MAX = 128;
 const REPEATABLE = new Set(["get", "list", "claim", "claim_renew", "claim_release"]);
@@ -70,6 +71,7 @@ export class RepeatingClient extends Client {
 export class Connection {
   readonly client: Client;
   readonly prefix: string;
+  private canDetach = true;
 
   constructor(options: ClientOptions, prefix = "langgraph/") {
     if (/^~|[*?]|^\/*$/.test(prefix) || Buffer.byteLength(prefix) > PREFIX_BYTES_MAX)
@@ -79,6 +81,18 @@ export class Connection {
       );
     this.prefix = prefix.replace(/\/?$/, "/");
     this.client = new RepeatingClient(options);
+  }
+
+  /** Gives `write` the puts with detached values, or as they are once a policy refuses that. */
+  async detaching<T>(puts: JsonObject[], write: (puts: JsonObject[]) => Promise<T>): Promise<T> {
+    try {
+      if (this.canDetach) return await write(puts.map((put) => ({ ...put, ...DETACH })));
+    } catch (error) {
+      if (!(error instanceof Rejected && /cannot hold a detached value/.test(error.message)))
+        throw error;
+      this.canDetach = false;
+    }
+    return write(puts);
   }
 
   /** A record for each key. */

@@ -274,7 +274,9 @@ export class Thread {
 
   private async advance(known: Known, entries: JsonObject[]): Promise<void> {
     const dependsOn = { [this.generationKey]: known.generation };
-    known.version = await this.commit([this.touch(known.version), ...entries], dependsOn);
+    known.version = await this.connection.detaching(entries, (puts) =>
+      this.commit([this.touch(known.version), ...puts], dependsOn),
+    );
   }
 
   /** Each commit changes the thread's key, so a claim on that key fences them all. */
