@@ -7,6 +7,7 @@ import json
 import statistics
 import subprocess
 import tempfile
+import time
 from pathlib import Path
 
 from langgraph_setup import Child, coordinator, installed, node_command, started
@@ -18,10 +19,43 @@ ACTIONS = {"delta": "read a DeltaChannel of 300 steps", "puts": "batch of 2,000 
 TABLES = ("checkpoints", "checkpoint_blobs", "checkpoint_writes")
 
 
-def state_bytes(build: Path, endpoint: str) -> int:
+def gauge(build: Path, endpoint: str, name: str) -> int:
     status = subprocess.check_output([build / "cli/waggle", "status", "--json", "--coordinator",
                                       endpoint])
-    return sum(swarm["state_bytes"] for swarm in json.loads(status)["swarms"])
+    return sum(swarm[name] for swarm in json.loads(status)["swarms"])
+
+
+def disk_bytes(data: Path) -> int:
+    total = 0
+    for file in data.rglob("*"):
+        with contextlib.suppress(OSError):  # a compaction has just removed it
+            total += file.stat().st_size if file.is_file() else 0
+    return total
+
+
+def resident_bytes(process: int) -> int:
+    return 1024 * int(Path(f"/proc/{process}/status").read_text().split("VmRSS:")[1].split()[0])
+
+
+def print_chats(build: Path, python: str, chats: int) -> None:
+    """The second half shows what a further chat costs, without the store's fixed buffers."""
+    with (tempfile.TemporaryDirectory() as directory,
+          coordinator(build, Path(directory, "store")) as (waggle, ready),
+          started(build, python, Path(__file__).with_name("chats.py"), ready["endpoint"]) as saver):
+        saver.read()
+        memory, start = [resident_bytes(waggle.process.pid)], time.monotonic()
+        for count in (chats // 2, chats):
+            saver.write(str(count))
+            saver.read()
+            memory.append(resident_bytes(waggle.process.pid))
+        print(f"{chats:,} five-turn chats in {time.monotonic() - start:.0f} s, with "
+              f"{gauge(build, ready['endpoint'], 'keys') / chats:.0f} keys each. kB a chat:")
+        totals = {"coordinator's memory (target: 30)": memory[2] - memory[0],
+                  "  in the second half": 2 * (memory[2] - memory[1]),
+                  "state": gauge(build, ready["endpoint"], "state_bytes"),
+                  "data directory": disk_bytes(Path(directory))}
+        for name, total in totals.items():
+            print(f"  {name:36}{total / chats / 1000:8.1f}", flush=True)
 
 
 def cpu_seconds(server: int) -> dict[Path, float]:
@@ -69,11 +103,18 @@ def main() -> None:
     parser.add_argument("--runs", type=int, default=5, help="for each saver (default: 5)")
     parser.add_argument("--python", help="an interpreter with LangGraph 1.2 and "
                         "langgraph-checkpoint-postgres; without them, some cells are left out")
+    parser.add_argument("--chats", type=int, default=2000,
+                        help="five-turn chats whose memory to measure (default: 2000)")
+    parser.add_argument("--only-chats", action="store_true", help="skip the comparisons")
     options = parser.parse_args()
     build, runs = options.build, max(options.runs, 1)
+    python = options.python or installed(build, "python")
+    if python:
+        print_chats(build, python, max(options.chats, 2))
+    if options.only_chats:
+        return
     project = Path(str(installed(build, "typescript")))
     script = node_command(project / "transcript.mjs")
-    python = options.python or installed(build, "python")
     with contextlib.ExitStack() as stack:
         data = Path(stack.enter_context(tempfile.TemporaryDirectory()), "store")
         waggle, ready = stack.enter_context(coordinator(build, data))
@@ -89,11 +130,10 @@ def main() -> None:
                 runner.write(f"thread-{run}")
                 seconds[kind].append(float(runner.read()))
         sizes = "+".join(f"pg_total_relation_size('{table}')" for table in TABLES)
-        stored = {"waggle": state_bytes(build, ready["endpoint"]),
-                  "postgres": int(postgres.sql(f"SELECT {sizes}"))}
-        on_disk = sum(file.stat().st_size for file in data.rglob("*") if file.is_file())
+        stored = {"waggle": disk_bytes(data), "postgres": int(postgres.sql(f"SELECT {sizes}"))}
+        state = gauge(build, ready["endpoint"], "state_bytes")
         postmaster = int((postgres.primary.data / "postmaster.pid").read_text().split()[0])
-        print(f"{'CPU ms, client + server':46}{'waggle':>16}{'postgres':>16}{'ratio':>7}")
+        print(f"\n{'CPU ms, client + server':46}{'waggle':>16}{'postgres':>16}{'ratio':>7}")
         print_costs(build, "TypeScript", node_command(project / "costs.mjs"),
                     {"waggle": (ready["http"], waggle.process.pid),
                      "postgres": (database, postmaster)})
@@ -105,8 +145,8 @@ def main() -> None:
     for kind, times in seconds.items():
         size = f"{stored[kind] / (runs + 1) / 2**20:.1f}" if kind in stored else "-"
         print(f"{kind:10}{STEPS / statistics.median(times[1:]):10.0f}{size:>12}")
-    print(f"Waggle's data directory, with its history and write-ahead log: "
-          f"{on_disk / (runs + 1) / 2**20:.1f} MiB a run")
+    print("Waggle's size is its data directory, with the history and the write-ahead log. Its "
+          f"state in memory: {state / (runs + 1) / 2**20:.2f} MiB a run")
 
 
 if __name__ == "__main__":
