@@ -25,6 +25,7 @@
 //   limits     nobody is told that it sent too much but who did; see limit_checker.h
 //   recovery   a coordinator that starts finds exactly what its disk held for certain
 //   stored     what lies on a disk could be saved as a snapshot; see store_audit.h
+//   values     detached values are stored, read and released; see value_truth.h, value_checker.h
 //   equal      after healing all hold the same
 //   progress   after healing nothing is left to do within a bound
 //

@@ -41,6 +41,13 @@ void SimClient::claim(ClaimRequest request, Claimed done) {
   begin(Errand::kClaim);
 }
 
+void SimClient::upload(Key key, std::uint64_t token, std::string bytes, Uploaded done) {
+  upload_ = {{}, {}, std::move(key), token, {}, std::move(bytes)};
+  uploaded_ = std::move(done);
+  request_ = random_.id<RequestId>();
+  begin(Errand::kUpload);
+}
+
 void SimClient::leave_session() {
   left_ = std::exchange(session_, {});
 }
@@ -90,6 +97,11 @@ void SimClient::go_on() {
       claim_.session = session_;
       send_(make_message(ClaimRequest(claim_)));
       break;
+    case Errand::kUpload:
+      send_(
+          make_message(UploadRequest{session_, request_, upload_.key, upload_.token, upload_.before,
+                                     upload_.bytes.substr(upload_.before.size, kValueChunkBytes)}));
+      break;
     case Errand::kWrite:
       send_(make_message(Submit{session_, epoch_, {}, {*mutation_}}));
   }
@@ -101,6 +113,21 @@ void SimClient::on_answer(const QueryResult& answer) {
   if (answer.request != request_ || (!absent && answer.code != Code::kCommitted)) return;
   give_up();
   read_(absent ? nullptr : answer.changes.at(0).record);
+}
+
+void SimClient::on_upload_answer(const Message& message) {
+  if (request_of(message) != request_) return;
+  if (const auto* result = get_if<UploadResult>(&message)) {
+    upload_.before = result->received;
+    request_ = random_.id<RequestId>();
+    if (upload_.before.size < upload_.bytes.size()) return go_on();
+    give_up();
+    uploaded_({});
+  } else if (const auto* error = get_if<ErrorReply>(&message);
+             error && error->code != Code::kOverloaded && error->code != Code::kUnavailable) {
+    give_up();
+    uploaded_(failed(error->code, error->text));
+  }
 }
 
 void SimClient::arrive(const Message& message) {
@@ -125,6 +152,7 @@ void SimClient::arrive(const Message& message) {
     return;
   }
   if (!busy_) return;
+  if (errand_ == Errand::kUpload) return on_upload_answer(message);
   if (const auto* compacted = get_if<CompactResult>(&message)) {
     if (errand_ == Errand::kCompact && compacted->request == request_) give_up();
     return;

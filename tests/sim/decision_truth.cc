@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "tests/sim/value_truth.h"
+
 namespace waggle::sim {
 
 namespace {
@@ -122,7 +124,7 @@ void DecisionTruth::take_outcome(const Proposal& closed, const Record& record, c
   bool whole = writes->second.writes.size() == proposed.size();
   for (const ProposedWrite& write : proposed) {
     const auto one = writes->second.writes.find(write.key);
-    whole = whole && one != writes->second.writes.end() && one->second == write.value;
+    whole = whole && one != writes->second.writes.end() && is_same_value(one->second, write.value);
   }
   if (!whole) found("decisions", fmt::format("{} did not write what was proposed", closed.id));
 }

@@ -121,6 +121,7 @@ void History::take(const Batch& batch) {
       found_("revisions", fmt::format("the stored head is {}, the commits lead to {}",
                                       swarm->head.value(), head_.value()));
   }
+  values_.take(batch, records_, waiting(), found_);
 }
 
 std::map<Revision, Writer> History::clears_of(const Batch& batch) const {
@@ -293,7 +294,8 @@ void History::take_parked(Deed& deed, const Outcome& outcome) {
       author.own_through = later->mutation->context.own_through;
       if (author.own({deed.agent, deed.mutation->incarnation, deed.mutation->seq})) return true;
     }
-    return put != nullptr ? side.value == Register{put->content, put->bytes} : !side.value;
+    return put != nullptr ? side.value && is_same_value(*side.value, {put->content, put->bytes})
+                          : !side.value;
   };
   if (parked.key != entry.key || std::none_of(parked.sides.begin(), parked.sides.end(), is_it))
     found_("parked", fmt::format("{} is parked as conflict {}, and is no side of it", deed.id,
@@ -363,7 +365,8 @@ void History::check_effect(const RecordRow& row, const Record* before) {
   const auto* put = std::get_if<PutOp>(&entry->op);
   if (put != nullptr && put->type == ValueType::kRegister) {
     // A vote is kept in one form, and looked at by itself.
-    const bool same = record.live() && *record.value == Value{Register{put->content, put->bytes}};
+    const Register* const stored = register_in(&record);
+    const bool same = stored != nullptr && is_same_value(*stored, {put->content, put->bytes});
     if (!same && !is_decision_key(row.key.value())) found_("effects", what + ": not what was put");
   } else if (std::holds_alternative<DeleteOp>(entry->op)) {
     if (record.live()) found_("effects", what + ": deleted, and still there");
@@ -485,13 +488,11 @@ void History::check_settled(const RecordRow& row, const Record* before, const De
     found_("parked", what + ": settles a conflict that nobody knows");
     return;
   }
-  std::optional<Value> expected = before != nullptr ? before->value : std::nullopt;
+  std::optional<Register> expected = register_of(before);
   if (settle->how == Settle::kValue) expected = settle->value;
-  if (settle->how == Settle::kSide) {
-    const std::optional<Register>& side = conflict->second.parked.sides.at(settle->side).value;
-    expected = side ? std::optional<Value>(*side) : std::nullopt;
-  }
-  if (row.record->value != expected) found_("effects", what + ": not what was settled");
+  if (settle->how == Settle::kSide) expected = conflict->second.parked.sides.at(settle->side).value;
+  if (!is_same_value(register_of(row.record.get()), expected))
+    found_("effects", what + ": not what was settled");
 }
 
 Revision History::seen_through(const Deed& deed, const Key& key) const {

@@ -12,6 +12,7 @@
 //                 expired; the other types as typed_effects.h says; of a document that merges what
 //                 others changed meanwhile stays
 //   stamps        see stamp_truth.h
+//   values        see value_truth.h
 //   parked        a write that is answered as parked is a side of a conflict that waits or waited
 //
 // A clear has no record: its batch forgets every key and holds its outcome, which names its
@@ -43,6 +44,7 @@
 #include "tests/sim/task_truth.h"
 #include "tests/sim/timeline.h"
 #include "tests/sim/typed_effects.h"
+#include "tests/sim/value_truth.h"
 
 namespace waggle::sim {
 
@@ -162,6 +164,7 @@ class History {
   DecisionTruth decisions_;
   TaskTruth tasks_;
   StampTruth stamps_;
+  ValueTruth values_;
 };
 
 }  // namespace waggle::sim

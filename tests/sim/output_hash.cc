@@ -20,6 +20,7 @@ void append_row_fields(const AnyRow& row, std::string& bytes) {
   if constexpr (requires { row.seq; }) bytes += std::to_string(row.seq.value());
   if constexpr (requires { row.version; }) bytes += std::to_string(row.version.value());
   if constexpr (requires { row.index; }) bytes += std::to_string(row.index);
+  if constexpr (requires { row.place; }) bytes += row.bytes;
   if constexpr (requires { row.gone; }) bytes += row.gone ? '-' : '+';
   if constexpr (requires { row.receipt; }) bytes += encode_stored(row.receipt);
   if constexpr (requires { row.outcomes; })

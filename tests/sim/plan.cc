@@ -94,6 +94,8 @@ Plan Plan::drawn(std::uint64_t seed) {
   if (plan.partial && more.chance(1, 4)) plan.interval = draw_interval();
   // Not drawn, so that the seeds that CMakeLists.txt names keep their histories.
   plan.chains_takes = seed % 4 == 1 || seed % 8 == 3;
+  plan.detached = seed % 3 == 1;
+  plan.large_values = seed % 15 == 1 && !plan.tight_limits;
   if (seed % 4 == 1) {
     plan.job_millis = more.chance(1, 2) ? more.between(1, 20) : more.between(100, 600);
     plan.inline_work_bytes = more.chance(1, 2) ? 0 : more.below(100);

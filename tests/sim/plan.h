@@ -101,6 +101,9 @@ struct Plan {
   bool clears = false;      // now and then the whole swarm is cleared
   bool hidden = false;      // keys that every other agent may not read
 
+  bool detached = false;      // registers that are detached, and tasks with long bodies and results
+  bool large_values = false;  // a few puts of more than 1 MiB, which are uploaded
+
   bool partial = false;                     // two of three agents are partial replicas
   std::optional<IntervalOptions> interval;  // of every other agent, full or partial
 

@@ -8,6 +8,7 @@
 #include "consensus/proposal.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/task_queue.h"
+#include "protocol/calls/reads.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
 #include "protocol/messages/queries.h"
@@ -80,6 +81,31 @@ void lose_conflicts(Batch& batch) {
     const auto* conflict = std::get_if<ConflictRow>(&row);
     return conflict != nullptr && conflict->conflict;
   });
+}
+
+template <typename Lost>
+void lose_rows(Batch& batch) {
+  std::erase_if(batch.rows, [](const Row& row) { return std::holds_alternative<Lost>(row); });
+}
+
+void release_what_is_stored(Batch& batch) {
+  ReleaseRow release;
+  for (const Row& row : batch.rows)
+    if (const auto* chunk = std::get_if<ChunkRow>(&row))
+      release.values.push_back({chunk->place.key, chunk->place.id});
+  if (!release.values.empty()) batch.rows.emplace_back(std::move(release));
+}
+
+std::vector<Delivery> damage_loaded_values(const std::string& /*machine*/, Delivery delivery) {
+  auto* const read = get_if<ReadDone>(&delivery);
+  if (read == nullptr || !read->loaded) return {delivery};
+  for (Change& change : read->changes) {
+    if (register_in(change.record.get()) == nullptr) continue;
+    auto record = std::make_shared<Record>(*change.record);
+    std::get<Register>(*record->value).bytes += '!';
+    change.record = std::move(record);
+  }
+  return {delivery};
 }
 
 // No start looks at this number: the record has it too.
@@ -580,6 +606,14 @@ const std::vector<PlantedBug>& planted_bugs() {
           "recovered head");
     plant("an earlier version of a key lies under another number", "stored",
           {.store = misplace_earlier_versions}, "but is stored under");
+    plant("the bytes of a detached value are not stored", "values", {.store = lose_rows<ChunkRow>},
+          "has no bytes");
+    plant("a detached value is released while it is in use", "values",
+          {.store = release_what_is_stored}, "was released");
+    plant("a replaced value is never released", "values", {.store = lose_rows<ReleaseRow>},
+          "was not released");
+    plant("a read gets other bytes than were put", "values", {.deliver = damage_loaded_values},
+          "read other bytes");
     plant("an update changes what no digest covers", "equal",
           {.send = change_messages<StateUpdate>(change_metadata)});
     plant("a catch-up never completes", "progress",

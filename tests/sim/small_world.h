@@ -114,6 +114,7 @@ class SmallWorld {
   [[nodiscard]] const Agent& agent(std::size_t n) const { return *agents_[n]; }
   [[nodiscard]] const Coordinator& coordinator() const { return *coordinator_; }
   [[nodiscard]] SimStore& store() { return machines_[kDevices].store(); }
+  [[nodiscard]] SimStore& store_of(std::size_t n) { return machines_[n].store(); }
   [[nodiscard]] SimNetwork& network() { return network_; }
 
   std::function<void(const Batch&)> on_commit;

@@ -7,6 +7,7 @@
 #include "capnp/records.h"
 #include "memory/rows/row_audit.h"
 #include "memory/rows/store_keys.h"
+#include "protocol/detached.h"
 
 namespace waggle::sim {
 namespace {
@@ -30,6 +31,19 @@ class Audit {
   RowAudit audit_;
   std::string wrong_;
 };
+
+void add_values(const RowTable& disk, const CoordinatorState& state, Audit& audit) {
+  const auto add = [&](const SwarmId& swarm, const Key& key, const Register* value) {
+    for (const Stub& stub : stubs_in(key.value(), value))
+      for (ValuePlace place{swarm, key, stub.id}; place.index < stub.chunks(); ++place.index)
+        if (const Result<std::string> bytes = disk.read_chunk(place))
+          audit.add("detached", keys::chunk(place), *bytes);
+  };
+  for (const RecordRow& row : state.records) add(row.swarm, row.key, register_in(row.record.get()));
+  for (const ConflictRow& row : state.conflicts)
+    for (const ConflictSide& side : row.conflict->sides)
+      if (side.value) add(row.swarm, row.conflict->key, &*side.value);
+}
 
 }  // namespace
 
@@ -56,6 +70,7 @@ std::string wrong_on_disk(const RowTable& disk) {
     for (const ReceiptRow& row : disk.receipts({swarm.swarm, {}, {}, SIZE_MAX}))
       audit.add("receipts", keys::receipt(row.swarm, {row.receipt.key, row.at, row.index}),
                 encode_stored(row.receipt));
+  add_values(disk, *state, audit);
 
   const AgentState agent = disk.load_agent();
   if (agent.identity.token != Token{}) {

@@ -282,6 +282,9 @@ std::string describe(const Delivery& delivery) {
             return fmt::format("ephemeral at {}:{}", d.at.value(), text_of(d.changes));
           },
           [](const Progress& d) { return fmt::format("progress {} of {}", d.done, d.expected); },
+          [](const UploadWanted& d) {
+            return "upload wanted for " + d.values.front().first.value();
+          },
           [](const RefusedListed&) { return std::string("refused writes"); },
           [](const StatusDone&) { return std::string("status"); }},
       delivery);

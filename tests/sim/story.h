@@ -26,14 +26,13 @@ namespace waggle::sim {
 // `recovery`, `stored` and `equal` are in world.cc, `progress` is in random_world.cc, `linear` in
 // swappers.h.
 inline constexpr std::string_view kCheckers[] = {
-    "visible",  "revisions", "once",      "effects",   "sets",   "recovery",  "readers",
-    "groups",   "views",     "outcomes",  "answers",   "lost",   "rounds",    "equal",
-    "progress", "counters",  "extremes",  "unions",    "flags",  "siblings",  "edits",
-    "fields",   "parked",    "ephemeral", "overruled", "claims", "decisions", "tasks",
-    "order",    "stamps",    "links",     "limits",    "linear", "stored",
+    "visible", "revisions", "once", "effects", "sets", "recovery", "readers", "groups", "views",
+    "outcomes", "answers", "lost", "rounds", "equal", "progress", "counters", "extremes", "unions",
+    "flags", "siblings", "edits", "fields", "parked", "ephemeral", "overruled", "claims",
+    "decisions", "tasks", "order", "stamps", "links", "limits", "linear", "stored", "values",
     // apps/applications.h
-    "intervals", "trees", "presence", "realtime",
-    "call_order", "own_writes", "causal", "follows_reads", "holders"};
+    "intervals", "trees", "presence", "realtime", "call_order", "own_writes", "causal",
+    "follows_reads", "holders"};
 
 // The name of one of them: another one does not compile, so no checker can be forgotten in the list
 // from which the planted bugs are asked for.

@@ -9,6 +9,7 @@
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/claim_end.h"
+#include "tests/sim/value_truth.h"
 
 namespace waggle::sim {
 namespace {
@@ -84,7 +85,8 @@ void TaskTruth::take_done(const Task& task, const Record& record, const Mutation
   for (const ProposedWrite& write : report->writes) {
     if (!wrote) break;
     const auto one = effect->second.writes.find(write.key);
-    written += one != effect->second.writes.end() && one->second == write.value ? 1 : 0;
+    written +=
+        one != effect->second.writes.end() && is_same_value(one->second, write.value) ? 1 : 0;
   }
   if (written != report->writes.size() || (wrote && written != effect->second.writes.size()))
     found("tasks", fmt::format("{} is done, and did not write what was reported", task.id));

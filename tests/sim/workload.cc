@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "features/tasks/task.h"
 #include "protocol/calls/rounds.h"
+#include "protocol/detached.h"
 #include "protocol/tree_keys.h"
 #include "resolver/update.h"
 #include "tests/sim/checkers.h"
@@ -59,7 +60,14 @@ AgentLimits limits_of_the_world(const Plan& plan) {
   return limits;
 }
 
-Policies policies_of_the_world() {
+std::string queued_value(std::uint64_t id) {
+  std::string bytes(limits::kValueBytes + 1 + id % 3 * (kValueChunkBytes - 1), '.');
+  for (std::size_t at = 0; at < bytes.size(); at += 10'000)
+    bytes[at] = static_cast<char>(id + at / 10'000);
+  return bytes;
+}
+
+Policies policies_of_the_world(const Plan& plan) {
   Policies policies;
   Policy keep;
   keep.prefix = "k/";
@@ -108,6 +116,15 @@ Policies policies_of_the_world() {
                                             under("person/", Strategy::kManual, Strategy::kKeep),
                                             json, lines, sets, aged, near, brief, law, here, soon})
     WAGGLE_CHECK(policies.add(std::move(policy)).has_value());
+  if (!plan.detached) return policies;
+  for (const char* key :
+       {"r/3", "k/1", "fww/1", "person/1", "aged/1", "near/1", "brief/1", "swap/1"}) {
+    Policy policy = policies.of(key);
+    policy.prefix = key;
+    policy.amend_millis = 0;
+    policy.detach = true;
+    WAGGLE_CHECK(policies.add(std::move(policy)).has_value());
+  }
   return policies;
 }
 
@@ -360,9 +377,10 @@ ClaimCommand Workload::claim(const Agent& agent) {
   return command;
 }
 
-std::string Workload::task_document(const std::vector<Change>& seen) {
+std::string Workload::task_document(const std::string& id, const std::vector<Change>& seen) {
   std::string text = fmt::format(R"({{"title":"{}","retries":{},"backoff_ms":{})",
                                  value().substr(0, 20), random_.below(3), random_.below(2'000));
+  if (plan_.detached) text += R"(,"body":)" + task_member(id, "body");
   constexpr const char* kNeeds[] = {"", R"(,"needs":["x"])", R"(,"needs":["x","y"])"};
   text += kNeeds[random_.below(3)];
   text += fmt::format(R"(,"priority":{})", random_.between(-2, 2));
@@ -396,7 +414,8 @@ Command Workload::work_on(const std::string& key) {
   std::string report = random_.chance(1, 3) ? R"({"state":"failed","retry":false})"
                                             : R"({"state":"failed","why":"so"})";
   if (random_.chance(2, 3)) {
-    report = fmt::format(R"({{"state":"done","result":{})", ++values_);
+    report = R"({"state":"done","result":)" +
+             (plan_.detached ? task_member(task_id_of(key), "result") : fmt::to_string(++values_));
     if (random_.chance(2, 3)) {
       report +=
           fmt::format(R"(,"writes":[{{"key":"done/{}","value":"{}"}})", task_id_of(key), ++values_);
@@ -444,7 +463,7 @@ Command Workload::task(const Agent& agent) {
     return write;
   }
   const std::string id = fmt::format("t{}", random_.chance(1, 10) ? 1 : ++values_);
-  write.entries.push_back(entry(task_key(id), PutOp{ContentType::kJson, task_document(seen)}));
+  write.entries.push_back(entry(task_key(id), PutOp{ContentType::kJson, task_document(id, seen)}));
   return write;
 }
 
@@ -460,8 +479,36 @@ WriteCommand Workload::of_two_keys(const AgentId& id) {
   return command;
 }
 
+// A read, a put that asks to be detached, or a put of a large value that waits for its upload.
+Command Workload::detached_call(const Agent& agent) {
+  constexpr std::uint64_t kLargeValuesMax = 5;
+  const Key key = register_key();
+  if (random_.chance(1, 2)) {
+    ReadCommand read;
+    if (random_.chance(1, 3)) {
+      read.glob = random_.chance(1, 2) ? "r/*" : fmt::format("{}*", kTaskKeys);
+    } else {
+      read.keys.push_back(key);
+    }
+    read.timeout_millis = random_.between(0, 5'000);
+    return read;
+  }
+  WriteCommand write{{}, {put_on(agent, key)}};
+  if (plan_.large_values && large_values_ < kLargeValuesMax && random_.chance(1, 3)) {
+    Stub stub{.id = ++large_values_, .queued = true};
+    const std::string bytes = queued_value(stub.id);
+    for (std::size_t at = 0; at < bytes.size(); at += kValueChunkBytes)
+      stub.extend(std::string_view(bytes).substr(at, kValueChunkBytes));
+    write.entries.front().op = PutOp{ContentType::kDetached, to_register(stub).bytes};
+  } else {
+    write.entries.front().metadata[kDetachMetadata] = kDetachWanted;
+  }
+  return write;
+}
+
 Command Workload::next(const Agent& agent, const AgentId& id, bool observes) {
   if (plan_.smallest) return of_two_keys(id);
+  if (plan_.detached && random_.chance(1, 5)) return detached_call(agent);
   if (plan_.ephemeral && random_.chance(1, 4)) return ephemeral(id);
   if (plan_.claims && random_.chance(1, 6)) return claim(agent);
   if (plan_.tasks && random_.chance(1, 4)) return task(agent);

@@ -25,8 +25,11 @@ namespace waggle::sim {
 // `k/` keeps, `q/` needs a quorum; `fww/`, `json/` (merges, else parks), `lines/` (merges, else the
 // later one), `person/` (parks), `aged/` (parks for a while) and `near/` (the later one, else
 // parks) are registers under the strategies, `brief/` lives for a while; `here/` and, for a
-// while, `soon/` are ephemeral; everything else is the default.
-[[nodiscard]] Policies policies_of_the_world();
+// while, `soon/` are ephemeral; everything else is the default. With Plan::detached, one key of
+// each family that does not merge is detached.
+[[nodiscard]] Policies policies_of_the_world(const Plan& plan);
+// The large value that an agent has queued under that id.
+[[nodiscard]] std::string queued_value(std::uint64_t id);
 // Everybody may everything, but for reading `#`, which is for the agents with an even number.
 [[nodiscard]] AccessRulesPtr access_of_the_world();
 [[nodiscard]] AgentLimits limits_of_the_world(const Plan& plan);
@@ -52,10 +55,11 @@ class Workload {
   [[nodiscard]] Entry decision(const Agent& agent, const AgentId& id);
   [[nodiscard]] std::string proposal();
   [[nodiscard]] Command task(const Agent& agent);
-  [[nodiscard]] std::string task_document(const std::vector<Change>& seen);
+  [[nodiscard]] std::string task_document(const std::string& id, const std::vector<Change>& seen);
   [[nodiscard]] WriteCommand cancellation(const Key& task);
   [[nodiscard]] Command work_on(const std::string& key);
   [[nodiscard]] WriteCommand write(const Agent& agent, const AgentId& id);
+  [[nodiscard]] Command detached_call(const Agent& agent);
   [[nodiscard]] Key register_key();
   // Often one where several must agree: by chance they hardly ever would.
   [[nodiscard]] Key key_of_round();
@@ -67,6 +71,7 @@ class Workload {
   Prng& random_;
   const Plan& plan_;
   std::uint64_t values_ = 0;
+  std::uint64_t large_values_ = 0;
 };
 
 }  // namespace waggle::sim

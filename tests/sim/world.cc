@@ -9,10 +9,12 @@
 #include "base/check.h"
 #include "protocol/all_sends.h"
 #include "protocol/calls/waits.h"
+#include "protocol/detached.h"
 #include "protocol/messages/session.h"
 #include "tests/sim/output_hash.h"
 #include "tests/sim/partial_replicas.h"
 #include "tests/sim/store_audit.h"
+#include "tests/sim/value_checker.h"
 #include "tests/sim/workload.h"
 
 namespace waggle::sim {
@@ -33,6 +35,7 @@ World::World(const Plan& plan, bool told, std::unique_ptr<Saboteur> saboteur)
       saboteur_(std::move(saboteur)) {
   truth_.history = std::make_unique<History>(empty_history());
   checkers_ = all_checkers(truth_);
+  if (plan_.detached) checkers_.push_back(std::make_unique<ValueChecker>(truth_));
   network_ = std::make_unique<SimNetwork>(
       timeline_, random_, story_, plan_,
       [this](Event event) { coordinator_machine_->arrive(std::move(event)); },
@@ -48,6 +51,11 @@ World::World(const Plan& plan, bool told, std::unique_ptr<Saboteur> saboteur)
         if (peer == writer_peer_ || peer == compactor_peer_) {
           if (const auto* received = std::get_if<Received>(&event))
             (peer == writer_peer_ ? writer_ : compactor_)->arrive(*received->message);
+          return;
+        }
+        if (uploader_ && peer == uploader_peer_) {
+          if (const auto* received = std::get_if<Received>(&event))
+            uploader_->arrive(*received->message);
           return;
         }
         if (peer == twin_peer_) {
@@ -116,6 +124,13 @@ World::World(const Plan& plan, bool told, std::unique_ptr<Saboteur> saboteur)
       timeline_, random_,
       [this](MessagePtr message) { network_->send_up(compactor_peer_, std::move(message)); },
       "~client-compactor");
+  if (plan_.large_values) {
+    uploader_peer_ = network_->add_peer("uploader");
+    uploader_ = std::make_unique<SimClient>(
+        timeline_, random_,
+        [this](MessagePtr message) { network_->send_up(uploader_peer_, std::move(message)); },
+        "~client-uploader");
+  }
   if (plan_.swaps) {
     swappers_ = std::make_unique<Swappers>(
         truth_, plan_.seed,
@@ -157,7 +172,7 @@ void World::start_coordinator() {
                                        truth_.history->waiting().size()));
   CoordinatorOptions options;
   options.seed = random_.next();
-  options.policies = policies_of_the_world();
+  options.policies = policies_of_the_world(plan_);
   options.beat.interval_millis = plan_.beat_millis;
   options.round_timeout_millis = 3'000;
   options.tombstones_max = plan_.tombstones_max;
@@ -200,6 +215,7 @@ void World::count_choices(const Batch& batch, Revision head) {
     const auto* record = std::get_if<RecordRow>(&row);
     if (record == nullptr || record->record->version <= head) continue;
     const Metadata& metadata = record->record->metadata;
+    if (!stubs_in({record->key, record->record}).empty()) story_.count("records with stubs");
     if (metadata.contains("amends")) story_.count("rounds amended");
     if (metadata.contains("settled")) story_.count("conflicts settled with a value");
     if (metadata.contains("merged_from")) story_.count("writes merged");
@@ -417,6 +433,7 @@ void World::on_delivery(std::size_t n, const Delivery& delivery) {
   if (const auto* queued = get_if<WriteQueued>(&delivery)) numbered(*queued);
   if (const auto* settled = get_if<WriteSettled>(&delivery)) numbered(*settled);
   if (holds_alternative<WritesLost>(delivery)) story_.count("restores told to writers");
+  if (const auto* wanted = get_if<UploadWanted>(&delivery)) upload(n, *wanted);
   const auto* link = get_if<LinkChanged>(&delivery);
   if (link != nullptr && link->link == Link::kEnded && link->code == Code::kDenied)
     start_again_later(n);
@@ -424,6 +441,16 @@ void World::on_delivery(std::size_t n, const Delivery& delivery) {
   const AgentSeen told = seen(n);
   for (const auto& checker : checkers_) checker->on_delivery(told, delivery);
   if (keeps_heard_) agents_[n]->heard.push_back(delivery);
+}
+
+void World::upload(std::size_t n, const UploadWanted& wanted) {
+  if (!uploader_->idle()) return;  // the agent asks again
+  const auto& [key, stub] = wanted.values.front();
+  uploader_->upload(
+      key, stub.id, queued_value(stub.id), [this, n, write = wanted.write](const Status& sent) {
+        story_.count(sent ? "large values uploaded" : "uploads refused");
+        if (!sent) agents_[n]->machine->post(Command(UploadFailedCommand{write, sent.error()}));
+      });
 }
 
 // What an application sees changes with what it asks and is told; that it changes by nothing else

@@ -137,6 +137,8 @@ class World {
   void send_of_coordinator(const Send& send);
   void send_of_agent(std::size_t n, const Send& send);
   void on_delivery(std::size_t n, const Delivery& delivery);
+  // Does what runtime/agent_values.h does for an agent.
+  void upload(std::size_t n, const UploadWanted& wanted);
   void on_agent_turn(std::size_t n);
   void on_twin(const Event& event);
   // Its session was ended by another process of its id: somebody sees to it.
@@ -168,6 +170,8 @@ class World {
   std::size_t compactor_peer_ = 0;
   std::unique_ptr<SimClient> writer_;
   std::unique_ptr<SimClient> compactor_;
+  std::size_t uploader_peer_ = 0;
+  std::unique_ptr<SimClient> uploader_;  // null without large values
   std::size_t flooder_peer_ = 0;
   std::unique_ptr<Flooder> flooder_;    // null: nobody floods
   std::unique_ptr<Swappers> swappers_;  // null: nobody swaps
