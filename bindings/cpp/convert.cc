@@ -1,6 +1,7 @@
 #include "bindings/cpp/convert.h"
 
 #include <algorithm>
+#include <ostream>
 #include <utility>
 #include <variant>
 
@@ -10,6 +11,7 @@
 #include "base/time.h"
 #include "bindings/cpp/offers.h"
 #include "crdt/extensions.h"
+#include "crdt/stub.h"
 #include "features/tree/conflicts.h"
 #include "protocol/actor.h"
 #include "protocol/sealed.h"
@@ -29,6 +31,7 @@ static_assert(static_cast<int>(ItemType::kSet) == static_cast<int>(ValueType::kO
 static_assert(static_cast<int>(ItemType::kMax) == static_cast<int>(ValueType::kMax));
 static_assert(static_cast<int>(ItemType::kText) == static_cast<int>(ValueType::kText));
 static_assert(static_cast<int>(ContentKind::kSealed) == static_cast<int>(ContentType::kSealed));
+static_assert(static_cast<int>(ContentKind::kDetached) == static_cast<int>(ContentType::kDetached));
 static_assert(static_cast<int>(SyncOutcome::kPartial) == static_cast<int>(RoundOutcome::kPartial));
 static_assert(static_cast<int>(SyncPriority::kCritical) == static_cast<int>(Priority::kCritical));
 
@@ -54,6 +57,8 @@ struct FillItem {
     item.content = static_cast<ContentKind>(value.content);
     if (value.content == ContentType::kSealed) {
       item.sealed = to_text(note_of(value));
+    } else if (value.content == ContentType::kDetached) {
+      item.stub = to_stub(value);
     } else {
       item.bytes = value.bytes;
     }
@@ -136,6 +141,13 @@ Cursor to_cursor(const StateVersion& version) {
   return {Epoch(version.epoch), Revision(version.revision)};
 }
 
+std::optional<ValueStub> to_stub(const Register& value) {
+  const std::optional<Stub> stub = stub_of(&value);
+  if (!stub) return std::nullopt;
+  return ValueStub{static_cast<ContentKind>(stub->content), stub->size, to_hex(stub->hash),
+                   value.bytes};
+}
+
 StateItem to_item(const Key& key, const Record* record) {
   StateItem item;
   item.key = key.value();
@@ -158,6 +170,31 @@ std::vector<StateItem> to_items(const std::vector<Change>& changes) {
   items.reserve(changes.size());
   for (const Change& change : changes) items.push_back(to_item(change.key, change.record.get()));
   return items;
+}
+
+Result<StateItem> copy_value(StateItem item, std::ostream& out, bool has_group_keys,
+                             const ReadValue& read) {
+  const auto refused = [&](Code code, std::string_view why) {
+    return failed(code, fmt::format("cannot stream '{}': {}", item.key, why));
+  };
+  if (!item.exists) return refused(Code::kNotFound, "there is no such key");
+  if (item.type != ItemType::kRegister) return refused(Code::kRejected, "it is not a register");
+  if (item.content == ContentKind::kSealed) return refused(Code::kDenied, item.sealed);
+  if (item.stub && item.stub->content == ContentKind::kSealed && !has_group_keys)
+    return refused(Code::kDenied, "it is sealed, and its group key is missing");
+  const auto write = [&](std::string_view bytes) -> Status {
+    if (out.write(bytes.data(), std::ssize(bytes)).flush()) return {};
+    return refused(Code::kInternal, "writing to the stream failed");
+  };
+  if (!item.stub) {
+    if (Status written = write(std::exchange(item.bytes, {})); !written)
+      return std::unexpected(std::move(written.error()));
+    return item;
+  }
+  const Result<ContentType> content = read(*decode_stub(item.stub->encoded), write);
+  if (!content) return std::unexpected(content.error());
+  item.content = static_cast<ContentKind>(*content);
+  return item;
 }
 
 WriteResult to_result(const Outcome& outcome) {

@@ -4,6 +4,8 @@
 
 #include <chrono>
 #include <functional>
+#include <iosfwd>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,6 +24,9 @@
 #include "protocol/record.h"
 
 namespace waggle {
+
+struct Stub;
+struct ValueSource;
 
 [[nodiscard]] Failure to_failure(Error error);
 [[nodiscard]] inline std::unexpected<Failure> failure(StatusCode code, std::string text) {
@@ -48,6 +53,8 @@ template <typename T>
 
 [[nodiscard]] StateVersion to_version(const Cursor& cursor);
 [[nodiscard]] Cursor to_cursor(const StateVersion& version);
+// Returns nothing for an ordinary register.
+[[nodiscard]] std::optional<ValueStub> to_stub(const Register& value);
 [[nodiscard]] StateItem to_item(const Key& key, const Record* record);
 [[nodiscard]] std::vector<StateItem> to_items(const std::vector<Change>& changes);
 [[nodiscard]] WriteResult to_result(const Outcome& outcome);
@@ -62,14 +69,23 @@ template <typename T>
 [[nodiscard]] Expected<SyncResult> to_result(const SyncReport& report);
 
 struct WriteGroup::Parts {
-  std::vector<Entry> entries;  // the elements of sets as they were given
-  std::string misuse;          // what was called wrongly, first
+  std::vector<Entry> entries;            // the elements of sets as they were given
+  std::string misuse;                    // what was called wrongly, first
+  std::map<Key, std::istream*> streams;  // the values of these keys' puts
   void misused(std::string text) {
     if (misuse.empty()) misuse = std::move(text);
   }
 };
-// Ready to be written. Errors: of check_entries(), or what was called wrongly.
-[[nodiscard]] Result<std::vector<Entry>> entries_of(const WriteGroup& group);
+using StoreValue = std::function<Result<Register>(const Key&, ValueSource)>;
+// Ready to be written, once `store` has taken its streams and large values. Errors: of `store` and
+// check_entries(), or what was called wrongly.
+[[nodiscard]] Result<std::vector<Entry>> entries_of(const WriteGroup& group,
+                                                    const StoreValue& store);
+using ReadValue =
+    std::function<Result<ContentType>(const Stub&, const std::function<Status(std::string_view)>&)>;
+// Writes the item's value to `out`, and returns the rest of the item.
+[[nodiscard]] Result<StateItem> copy_value(StateItem item, std::ostream& out, bool has_group_keys,
+                                           const ReadValue& read);
 [[nodiscard]] std::vector<Key> to_keys(const std::vector<std::string>& keys);
 
 // A time that a caller gave, "for ever" among them, as one that others can be added to: 0 to a

@@ -23,11 +23,15 @@ namespace {
 
 std::optional<RegisterValue> to_value(const std::optional<Register>& value) {
   if (!value) return std::nullopt;
+  if (value->content == ContentType::kDetached)
+    return RegisterValue{ContentKind::kDetached, {}, to_stub(*value)};
   return RegisterValue{static_cast<ContentKind>(value->content), value->bytes};
 }
 std::optional<Register> to_register(const std::optional<RegisterValue>& value) {
   if (!value) return std::nullopt;
-  return Register{static_cast<ContentType>(value->content), value->bytes};
+  const bool is_stub = value->content == ContentKind::kDetached && value->stub;
+  return Register{static_cast<ContentType>(value->content),
+                  is_stub ? value->stub->encoded : value->bytes};
 }
 
 WaitingConflict to_waiting(const ParkedConflict& parked) {

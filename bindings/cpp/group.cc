@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <istream>
 #include <utility>
 
 #include <waggle/group.h>
@@ -7,8 +8,10 @@
 #include "base/json/json_document.h"
 #include "bindings/cpp/convert.h"
 #include "ops/builders.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
 #include "protocol/time_to_live.h"
+#include "runtime/value_stream.h"
 
 namespace waggle {
 namespace {
@@ -57,6 +60,54 @@ void sort_elements(Op& op) {
   if (elements != nullptr) *elements = cli::sorted_unique(std::move(*elements));
 }
 
+Result<std::string> read_chunk(std::istream& in) {
+  std::string chunk(kValueChunkBytes, '\0');
+  try {
+    in.read(chunk.data(), std::ssize(chunk));
+  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the state is checked below
+  }
+  if (in.fail() && (in.bad() || !in.eof()))
+    return failed(Code::kRejected, "reading the value from its stream failed");
+  chunk.resize(static_cast<std::size_t>(in.gcount()));
+  return chunk;
+}
+
+Result<Register> store_stream(const Key& key, ContentType content, std::istream& in,
+                              const StoreValue& store) {
+  if (!in) return failed(Code::kRejected, "the stream is not open, or was already read");
+  ValueSource source{content, [&in] { return read_chunk(in); }};
+  if (const std::streampos start = in.rdbuf()->pubseekoff(0, std::ios::cur, std::ios::in);
+      start != std::streampos(-1))
+    source.rewind = [&in, start] {
+      in.clear();
+      in.seekg(start);  // a failure shows in the next read
+      return Status();
+    };
+  Result<Register> stored = store(key, std::move(source));
+  if (!stored || stored->content != ContentType::kJson) return stored;
+  Result<std::string> canonical = canonical_json(key.value(), stored->bytes);
+  if (!canonical) return std::unexpected(std::move(canonical.error()));
+  return Register{content, *std::move(canonical)};
+}
+
+// Replaces a stream or a large value with what `store` returns for it.
+Status store_put(Entry& entry, const WriteGroup::Parts& group, const StoreValue& store) {
+  const auto stream = group.streams.find(entry.key);
+  const bool is_stream = stream != group.streams.end();
+  if (!is_stream && !is_large_put(entry.op)) return {};
+  auto* const put = std::get_if<PutOp>(&entry.op);
+  if (put == nullptr || put->type != ValueType::kRegister)
+    return failed(Code::kRejected, "put_stream() excludes field() and beside()");
+  if (InCallback::here())
+    return failed(Code::kRejected,
+                  may_block("a put of a stream or of more than 1 MiB").error().text);
+  Result<Register> stored =
+      is_stream ? store_stream(entry.key, put->content, *stream->second, store)
+                : store(entry.key, source_of({put->content, std::move(put->bytes)}));
+  if (stored) *put = {stored->content, std::move(stored->bytes)};
+  return to_status(stored);
+}
+
 }  // namespace
 
 WriteGroup::WriteGroup() : parts_(std::make_unique<Parts>()) {}
@@ -83,6 +134,11 @@ WriteGroup& WriteGroup::put_json(std::string_view key, std::string_view json) {
 }
 WriteGroup& WriteGroup::put_bytes(std::string_view key, std::string_view bytes) {
   return append(*this, key, PutOp{ContentType::kBytes, std::string(bytes)});
+}
+WriteGroup& WriteGroup::put_stream(std::string_view key, std::istream& in, ContentKind content) {
+  if (content > ContentKind::kBytes) parts_->misused("put_stream() takes text, JSON or bytes");
+  parts_->streams[Key(key)] = &in;
+  return append(*this, key, PutOp{static_cast<ContentType>(content), {}});
 }
 WriteGroup& WriteGroup::incr(std::string_view key, std::int64_t amount, ItemType type) {
   return append(*this, key, IncrOp{amount, to_type(type)});
@@ -222,15 +278,22 @@ WriteGroup& WriteGroup::ttl(std::chrono::milliseconds time) {
     entry->metadata[std::string(kTtlMetadata)] = std::to_string(time.count());
   return *this;
 }
+WriteGroup& WriteGroup::detach() {
+  return metadata(kDetachMetadata, kDetachWanted);
+}
 
 bool WriteGroup::empty() const {
   return parts_->entries.empty();
 }
 
-Result<std::vector<Entry>> entries_of(const WriteGroup& group) {
+Result<std::vector<Entry>> entries_of(const WriteGroup& group, const StoreValue& store) {
   if (!group.parts().misuse.empty()) return failed(Code::kRejected, group.parts().misuse);
   std::vector<Entry> entries = group.parts().entries;
-  for (Entry& entry : entries) sort_elements(entry.op);
+  for (Entry& entry : entries) {
+    sort_elements(entry.op);
+    if (Status stored = store_put(entry, group.parts(), store); !stored)
+      return std::unexpected(std::move(stored.error()));
+  }
   if (Status shape = check_entries(entries); !shape)
     return std::unexpected(std::move(shape.error()));
   return entries;

@@ -2,6 +2,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <sstream>
 #include <string>
 #include <thread>
 #include <utility>
@@ -142,6 +143,7 @@ Result<CoordinatorRuntimeOptions> to_options(const SynchronizerConfig& config) {
     policy.min_voters = rule.min_voters;
     policy.claim_grace_millis = rule.claim_grace.count();
     policy.sealed = rule.sealed;
+    policy.detach = rule.detach;
     if (Status set = set_validation(rule, policy); !set) return std::unexpected(set.error());
     if (policy.uses(Strategy::kCustom) && !policy.merger.empty() &&
         options.core.policies.merger(policy.merger) == nullptr)
@@ -391,6 +393,18 @@ Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const
   return to_item(result->changes.front().key, result->changes.front().record.get());
 }
 
+Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, const std::string& key,
+                                                  std::ostream& out) {
+  Expected<StateItem> item = get_state(swarm, key);
+  if (!item) return item;
+  return parts_->with_client<StateItem>(swarm, "get_stream()", [&](RequestClient& client) {
+    return copy_value(*std::move(item), out, /*has_group_keys=*/false,
+                      [&](const Stub& stub, const ValueSink& sink) {
+                        return client.read_value(Key(key), stub, sink, kAnswerMillis);
+                      });
+  });
+}
+
 Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,
                                                  const std::string& pattern) {
   return parts_->with_client<ItemList>(
@@ -433,14 +447,16 @@ bool speaks_of_what_stands(const Entry& entry) {
 }  // namespace
 
 Expected<WriteResult> StateSynchronizer::write(const std::string& swarm, const WriteGroup& group) {
-  Result<std::vector<Entry>> entries = entries_of(group);
-  if (!entries) return failure_of(entries);
-  for (const Entry& entry : *entries)
+  for (const Entry& entry : group.parts().entries)
     if (std::holds_alternative<ExpectUnchanged>(entry.expect))
       return failure(StatusCode::kRejected,
                      "if_unchanged() needs an agent's replica; "
                      "give if_version()");
   return parts_->write(swarm, "write()", [&](RequestClient& client) -> Result<Outcome> {
+    Result<std::vector<Entry>> entries = entries_of(group, [&](const Key& key, ValueSource source) {
+      return client.store_value(key, std::move(source), kAnswerMillis);
+    });
+    if (!entries) return std::unexpected(std::move(entries.error()));
     if (const auto entry = std::ranges::find_if(*entries, speaks_of_what_stands);
         entry != entries->end()) {
       const auto newest = client.query(GetQuery{{entry->key}, {}}, kAnswerMillis);
@@ -534,7 +550,11 @@ std::unique_ptr<MemoryProvider> StateSynchronizer::memory(const std::string& swa
       blame({StatusCode::kDenied, fmt::format("'{}' can't be read here: {}", key, item->sealed)});
       return std::nullopt;
     }
-    return as_text(*item);
+    if (!item->stub) return as_text(*item);
+    std::ostringstream whole;
+    const Expected<StateItem> read = get_stream(swarm, key, whole);
+    if (!read) blame(read.error());
+    return read ? std::optional(std::move(whole).str()) : std::nullopt;
   };
   window.list_keys = [this, swarm, blame](const std::string& pattern) {
     std::vector<std::string> keys;

@@ -45,6 +45,7 @@ using std::chrono::steady_clock;
 // What an answer that needs no network may take on a busy machine.
 constexpr milliseconds kOwnTime = std::chrono::seconds(30);
 constexpr milliseconds kGoodbyeTime = std::chrono::seconds(1);
+constexpr milliseconds kUploadSilence = std::chrono::seconds(10);
 
 AgentDesk::Deadline after(milliseconds time) {
   return steady_clock::now() + bounded(time);
@@ -63,7 +64,7 @@ Result<std::vector<Entry>> entries_made(
   const InCallback in_callback;
   try {
     const Expected<WriteGroup> group = make(item);
-    if (group) return entries_of(*group);
+    if (group) return entries_of(*group, /*store=*/nullptr);  // unused in a callback
     return failed(static_cast<Code>(group.error().code), group.error().text);
   } catch (const std::exception& thrown) {
     return failed(Code::kRejected, std::string("the update callback threw: ") + thrown.what());
@@ -91,13 +92,19 @@ SwarmHost::~SwarmHost() = default;
 struct SwarmAgent::Parts {
   std::shared_ptr<AgentDesk> desk;
   std::string id;
-  bool batches = false;                      // in interval mode
+  bool batches = false;  // in interval mode
+  bool has_group_keys = false;
   std::shared_ptr<ProposalAnswers> answers;  // null: nobody wants to be asked
   std::unique_ptr<AgentRuntime> runtime;     // the last: callbacks may run until it is gone
 
   // If the command queue is full, the writes leave with the next scheduled sync.
   void send_waiting_writes() const {
     if (batches) (void)runtime->post(CatchUpCommand{});
+  }
+  [[nodiscard]] StoreValue value_store() const {
+    return [this](const Key& key, ValueSource source) {
+      return runtime->store_value(key, std::move(source), kUploadSilence.count());
+    };
   }
   // Posts a command and waits for its answer.
   [[nodiscard]] Expected<Delivery> ask(Command command, milliseconds time, std::string_view what,
@@ -232,6 +239,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
   parts->batches = config.interval.has_value();
+  parts->has_group_keys = !config.group_keys.empty();
   if (config.interval) options.interval = to_interval_options(*config.interval);
   std::shared_ptr<Leaders> leaders;
   if (events.on_leader) {
@@ -345,7 +353,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
 // ---- writing -----------------------------------------------------------------------------------
 
 Expected<WriteTicket> SwarmAgent::write(const WriteGroup& group) {
-  Result<std::vector<Entry>> entries = entries_of(group);
+  Result<std::vector<Entry>> entries = entries_of(group, parts_->value_store());
   if (!entries) return failure_of(entries);
   return parts_->post_write(WriteCommand{{}, std::move(*entries)});
 }
@@ -448,6 +456,10 @@ Expected<WriteTicket> SwarmAgent::put_json(std::string_view key, std::string_vie
 Expected<WriteTicket> SwarmAgent::put_bytes(std::string_view key, std::string_view bytes) {
   return write(WriteGroup().put_bytes(key, bytes));
 }
+Expected<WriteTicket> SwarmAgent::put_stream(std::string_view key, std::istream& in,
+                                             ContentKind content) {
+  return write(WriteGroup().put_stream(key, in, content));
+}
 Expected<WriteTicket> SwarmAgent::incr(std::string_view key, std::int64_t amount) {
   return write(WriteGroup().incr(key, amount));
 }
@@ -468,7 +480,7 @@ Expected<WriteResult> SwarmAgent::wait(WriteTicket ticket, milliseconds timeout)
 
 Expected<WriteResult> SwarmAgent::commit(const WriteGroup& group, milliseconds timeout) {
   if (Expected<void> may = may_block("commit()"); !may) return std::unexpected(may.error());
-  Result<std::vector<Entry>> entries = entries_of(group);
+  Result<std::vector<Entry>> entries = entries_of(group, parts_->value_store());
   if (!entries) return failure_of(entries);
   const RequestId request = parts_->runtime->next_request();
   // However many others are answered before this thread runs again.
@@ -501,6 +513,18 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
   StateItem item = to_item(done->changes.front().key, done->changes.front().record.get());
   item.pending = done->pending;
   return item;
+}
+
+Expected<StateItem> SwarmAgent::get_stream(std::string_view key, std::ostream& out,
+                                           std::uint64_t at_least, milliseconds timeout) {
+  Expected<StateItem> item = get(key, at_least, timeout);
+  if (!item) return item;
+  Result<StateItem> copied = copy_value(
+      *std::move(item), out, parts_->has_group_keys, [&](const Stub& stub, const ValueSink& sink) {
+        return parts_->runtime->read_value(Key(key), stub, sink, bounded(timeout).count());
+      });
+  if (!copied) return failure_of(copied);
+  return *std::move(copied);
 }
 
 Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_least,

@@ -21,6 +21,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <map>
 #include <memory>
 #include <optional>
@@ -318,6 +319,11 @@ class SwarmAgent {
   Expected<WriteTicket> put(std::string_view key, std::string_view text);
   Expected<WriteTicket> put_json(std::string_view key, std::string_view json);
   Expected<WriteTicket> put_bytes(std::string_view key, std::string_view bytes);
+  // Writes the rest of a stream, up to 1 GiB. This blocks, like any write of more than 1 MiB, until
+  // the value is queued in `data`, or uploaded if there is none. If the stream can seek, a call
+  // that is repeated after a failure resumes the upload.
+  Expected<WriteTicket> put_stream(std::string_view key, std::istream& in,
+                                   ContentKind content = ContentKind::kBytes);
   Expected<WriteTicket> incr(std::string_view key, std::int64_t amount = 1);
   Expected<WriteTicket> add(std::string_view key, std::string_view element);
   Expected<WriteTicket> remove(std::string_view key, std::string_view element);
@@ -350,6 +356,12 @@ class SwarmAgent {
   // the first state arrives, it waits unless this agent wrote the key. Failures: kTimeout.
   [[nodiscard]] Expected<StateItem> get(
       std::string_view key, std::uint64_t at_least = 0,
+      std::chrono::milliseconds timeout = std::chrono::seconds(10));
+  // Writes a register's value to `out`, and returns its item without `bytes`. This is how to read a
+  // value of more than 1 MiB, for which get() returns a stub. The timeout limits each silence.
+  // Failures: kNotFound for an absent key; kUnavailable offline. `out` may then hold a part.
+  [[nodiscard]] Expected<StateItem> get_stream(
+      std::string_view key, std::ostream& out, std::uint64_t at_least = 0,
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
   // Sorted by key. In the pattern `*` stands for any text, `?` for one byte. Of a list only the sum
   // of `pending` is known.

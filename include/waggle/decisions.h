@@ -32,6 +32,7 @@ struct CustomMerger {
 struct RegisterValue {
   ContentKind content = ContentKind::kText;
   std::string bytes;
+  std::optional<ValueStub> stub = {};  // with content kDetached
   friend bool operator==(const RegisterValue&, const RegisterValue&) = default;
 };
 struct CompetingSide {

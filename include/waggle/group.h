@@ -9,11 +9,13 @@
 // Each operation names the type that it is for where several types share it, so that a write never
 // changes the type of a key by accident. What each type means: docs/features/types.md.
 //
-// At most 256 keys and 512 KiB, each key once; a single put may carry 1 MiB. What breaks a limit is
-// refused when the group is written. A plain value; not thread-safe.
+// At most 256 keys and 512 KiB, each key once; a single put may carry 1 GiB, and a value of more
+// than 1 MiB does not count toward the group's size. What breaks a limit is refused when the group
+// is written. A plain value; not thread-safe.
 
 #include <chrono>
 #include <cstdint>
+#include <iosfwd>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -36,6 +38,9 @@ class WriteGroup {
   WriteGroup& put(std::string_view key, std::string_view text);
   WriteGroup& put_json(std::string_view key, std::string_view json);
   WriteGroup& put_bytes(std::string_view key, std::string_view bytes);
+  // The rest of a stream. The group borrows it, and reads it when the group is written.
+  WriteGroup& put_stream(std::string_view key, std::istream& in,
+                         ContentKind content = ContentKind::kBytes);
   // Counters; increments of all agents add up, each exactly once. Types: kCounter, kGrowCounter
   // (0 or more), kResettableCounter, kBoundedCounter.
   WriteGroup& incr(std::string_view key, std::int64_t amount = 1,
@@ -99,6 +104,9 @@ class WriteGroup {
   // Deletes the key of the preceding entry after this time. A later write replaces or removes the
   // time to live.
   WriteGroup& ttl(std::chrono::milliseconds time);
+  // Keeps the value of the preceding put on the coordinator's disk only. Agents fetch it when they
+  // read it, and changes carry its stub.
+  WriteGroup& detach();
 
   [[nodiscard]] bool empty() const;
 

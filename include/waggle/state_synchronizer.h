@@ -14,6 +14,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <iosfwd>
 #include <memory>
 #include <optional>
 #include <string>
@@ -76,6 +77,8 @@ struct KeyRule {
   bool check_formats = false;
   // With kQuorum: a round decides nothing while its roster has fewer voters.
   std::uint32_t min_voters = 0;
+  // Keeps registers of any size on disk only, as WriteGroup::detach() does. They are not merged.
+  bool detach = false;
 };
 
 // Agents that vote with one weight, under a name that proposals use (ProposalDraft::roles).
@@ -212,6 +215,9 @@ class StateSynchronizer {
   // Failures: kStale when `at_least` is above the head.
   [[nodiscard]] Expected<StateItem> get_state(const std::string& swarm, const std::string& key,
                                               std::uint64_t at_least = 0);
+  // As SwarmAgent::get_stream(). To write a stream, use WriteGroup::put_stream().
+  [[nodiscard]] Expected<StateItem> get_stream(const std::string& swarm, const std::string& key,
+                                               std::ostream& out);
   [[nodiscard]] Expected<ItemList> list_state(const std::string& swarm,
                                               const std::string& pattern = "*");
   [[nodiscard]] Expected<StateVersion> get_state_version(const std::string& swarm);

@@ -93,7 +93,17 @@ enum class ContentKind : std::uint8_t {
   kText = 1,
   kJson = 2,
   kBytes = 3,
-  kSealed = 4,  // encrypted by its writer, and not opened here
+  kSealed = 4,    // encrypted by its writer, and not opened here
+  kDetached = 5,  // only a ValueStub is here, and no bytes
+};
+
+// Stands for a detached value in a change, and for a value of more than 1 MiB everywhere.
+struct ValueStub {
+  ContentKind content = ContentKind::kBytes;  // of the value itself
+  std::uint64_t size = 0;                     // in bytes; of a sealed value, as it is stored
+  std::string hash;                           // 32 hexadecimal digits
+  std::string encoded;                        // opaque
+  friend bool operator==(const ValueStub&, const ValueStub&) = default;
 };
 
 // What a max or min compares: all values of a key are of one kind.
@@ -148,6 +158,7 @@ struct StateItem {
   bool ephemeral = false;
   // If set, `number`, `free` and `reserved` are rounded down.
   std::optional<DecimalAmounts> decimal = {};
+  std::optional<ValueStub> stub = {};  // with content kDetached
 };
 struct ItemList {
   StateVersion at;

@@ -108,7 +108,7 @@ BOOST_AUTO_TEST_CASE(what_can_never_be_written_is_refused_at_once) {
   BOOST_TEST(refused(WriteGroup()));
   BOOST_TEST(refused(WriteGroup().put("", "v")));
   BOOST_TEST(refused(WriteGroup().put(std::string(10'000, 'k'), "v")));
-  BOOST_TEST(refused(WriteGroup().put("k", std::string((1 << 20) + 1, 'x'))));
+  BOOST_TEST(refused(WriteGroup().put("k", std::string((1 << 20) + 1, 'x')).beside()));
   BOOST_TEST(refused(WriteGroup().put("k", "v").put("k", "w")));
   BOOST_TEST(refused(WriteGroup().if_version(3)));
   BOOST_TEST(refused(WriteGroup().put("k\xff", "v")));
