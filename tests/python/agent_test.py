@@ -49,7 +49,7 @@ class AgentTest(Case):
         with self.assertRaises(waggle.Conflict) as caught:
             self.ada.put("k", 2, if_absent=True)
         self.assertEqual(caught.exception.reply["committed"]["value"], 1)
-        for value in (float("nan"), object(), "\ud800", "x" * (2 << 20)):
+        for value in (float("nan"), object(), "\ud800"):
             self.assertRaises(waggle.Rejected, self.ada.put, "k", value)
         self.assertRaises(waggle.Rejected, self.ada.put, "k", 2, ttl="soon")
         self.assertRaises(waggle.Rejected, self.ada.add, "k", ["a"])

@@ -2,10 +2,13 @@
 
 #include "agent/agent.h"
 
+#include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <map>
 #include <optional>
 #include <ranges>
+#include <shared_mutex>
 #include <vector>
 
 #include <poll.h>
@@ -19,6 +22,7 @@
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
+#include "bindings/python/native/transfers.h"
 #include "features/realtime/calls.h"
 #include "ops/call_queue.h"
 #include "ops/instance_finder.h"
@@ -78,6 +82,8 @@ class NativeAgent : public ProcessBound {
   explicit NativeAgent(const std::string& text) {
     const Arguments given = parse_options(text);
     AgentRuntimeOptions options = runtime_options(given);
+    timeout_millis_ = given.integer("timeout_ms");
+    has_group_keys_ = !options.group_keys.empty();
     if (given.flag("answers_rounds"))
       options.on_state_request = std::bind_front(&StateRequests::ask, state_requests_);
     // A subscription's consistency level can make a read wait, which only the agent can decide.
@@ -87,7 +93,7 @@ class NativeAgent : public ProcessBound {
     if (given.flag("any_instance")) {
       open_free_instance(std::move(options), client_options(given));
     } else {
-      open(options, given.integer("timeout_ms"));
+      open(options, timeout_millis_);
     }
     if (given.flag("timeout_measures_silence")) executor_->measure_silence();
     state_requests_->on_request([executor = executor_.get()] { executor->wake(); });
@@ -95,15 +101,33 @@ class NativeAgent : public ProcessBound {
 
   ~NativeAgent() { state_requests_->on_request(nullptr); }
 
-  // `encode` turns the calls into JSON text.
-  void submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
-              bool from_handler) {
+  // `encode` turns the calls into JSON text. Unless their values were `stored`, it starts nothing
+  // and returns false if one is large, because the runtime would block to upload it.
+  bool submit(std::uint64_t ticket, const py::list& given, const py::function& encode,
+              bool from_handler, bool stored) {
     check_process();
     std::optional<Json::Array> calls = convert_plain_calls(given);
     if (!calls) calls = *value_or_throw(parse_json(encode(given).cast<std::string>())).array();
+    if (!stored && std::ranges::any_of(*calls, has_large_value)) return false;
     Amendment mark;
     if (from_handler) mark = [](cli::Request& request) { request.from_handler = true; };
     start_batch(ticket, *std::move(calls), mark);
+    return true;
+  }
+
+  // These two block, and close() waits for them.
+  std::string store(const std::string& key, const py::object& file) {
+    return put_arguments(transferred(with_runtime([&](AgentRuntime& runtime, WithoutGil& released) {
+      return runtime.store_value(Key(key), python_source(file, released), timeout_millis_);
+    })));
+  }
+
+  std::string_view read(const std::string& key, const std::string& text,
+                        const py::function& write) {
+    const Stub stub = parse_stub(text, has_group_keys_);
+    return to_text(transferred(with_runtime([&](AgentRuntime& runtime, WithoutGil& released) {
+      return runtime.read_value(Key(key), stub, python_sink(write, released), timeout_millis_);
+    })));
   }
 
   // Runs a "realtime_watch" call with the simulation.
@@ -230,6 +254,7 @@ class NativeAgent : public ProcessBound {
     }
     {
       const WithoutGil released;
+      const std::lock_guard no_transfers(transfers_);
       calls_->close();
       cache_.reset();
       instances_.reset();
@@ -267,6 +292,15 @@ class NativeAgent : public ProcessBound {
   };
 
   [[nodiscard]] bool is_open() const { return state_ == State::kOpen && !inherited(); }
+
+  template <typename Use>
+  std::invoke_result_t<Use, AgentRuntime&, WithoutGil&> with_runtime(const Use& use) {
+    check_process();
+    WithoutGil released;
+    const std::shared_lock transferring(transfers_);
+    if (!is_open()) return failed(Code::kUnavailable, "the agent is closed");
+    return use(executor_->runtime(), released);
+  }
 
   void open(const AgentRuntimeOptions& options, std::int64_t timeout_millis) {
     id_ = options.agent;
@@ -395,7 +429,10 @@ class NativeAgent : public ProcessBound {
   std::size_t open_bytes_ = 0;  // of the calls in batches_
   std::map<Key, ReceivedCommand::Item> received_;
   Output output_;
-  State state_ = State::kOpen;
+  std::atomic<State> state_ = State::kOpen;
+  std::shared_mutex transfers_;
+  std::int64_t timeout_millis_ = 0;
+  bool has_group_keys_ = false;
   bool recovered_ = false;  // the writes of an earlier process have settled
 };
 
@@ -404,7 +441,10 @@ class NativeAgent : public ProcessBound {
 void bind_agent(py::module_& module) {
   BoundClass<NativeAgent>(module, "Agent")
       .def(py::init<const std::string&>())
-      .def("submit", &NativeAgent::submit)
+      .def("submit", &NativeAgent::submit, py::arg(), py::arg(), py::arg(), py::arg(),
+           py::arg("stored") = false)
+      .def("store", &NativeAgent::store)
+      .def("read", &NativeAgent::read)
       .def("join", &NativeAgent::join)
       .def("expedite", &NativeAgent::expedite)
       .def("abandon", &NativeAgent::abandon)

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "bindings/python/native/support.h"
+#include "bindings/python/native/transfers.h"
 #include "ops/call_queue.h"
 #include "ops/client_executor.h"
 
@@ -20,23 +21,44 @@ class NativeClient : public ProcessBound {
   }
 
   std::string run(const std::string& call) {
-    check_process();
-    std::string result;
-    {
-      WithoutGil released;
-      client_->stop_when([&] { return stopped_ || released.interrupted(); });
+    return transferred(interruptible([&](WithoutGil&) -> Result<std::string> {
+      std::string result;
       executor_->run(value_or_throw(parse_json(call)),
                      [&](const cli::Reply& reply) { result = cli::result_json(reply).dump(); });
-      client_->stop_when([] { return false; });
-    }
-    if (PyErr_Occurred() != nullptr) throw py::error_already_set();
-    return result;
+      return result;
+    }));
+  }
+
+  std::string store(const std::string& key, const py::object& file) {
+    return put_arguments(transferred(interruptible([&](WithoutGil& released) {
+      return client_->store_value(Key(key), python_source(file, released), timeout_millis());
+    })));
+  }
+
+  std::string_view read(const std::string& key, const std::string& text,
+                        const py::function& write) {
+    const Stub stub = parse_stub(text, client_->sealing().keys() != nullptr);
+    return to_text(transferred(interruptible([&](WithoutGil& released) {
+      return client_->read_value(Key(key), stub, python_sink(write, released), timeout_millis());
+    })));
   }
 
   // Ends a call that runs in another thread.
   void stop() { stopped_ = true; }
 
  private:
+  template <typename Call>
+  std::invoke_result_t<Call, WithoutGil&> interruptible(const Call& call) {
+    check_process();
+    WithoutGil released;
+    client_->stop_when([&] { return stopped_ || released.interrupted(); });
+    auto result = call(released);
+    client_->stop_when([] { return false; });
+    return result;
+  }
+
+  [[nodiscard]] std::int64_t timeout_millis() const { return executor_->options().timeout_millis; }
+
   std::unique_ptr<RequestClient> client_;
   std::optional<cli::ClientExecutor> executor_;
   std::atomic<bool> stopped_ = false;
@@ -58,6 +80,8 @@ void bind_client(py::module_& module) {
   BoundClass<NativeClient>(module, "Client")
       .def(py::init<const std::string&>())
       .def("run", &NativeClient::run)
+      .def("store", &NativeClient::store)
+      .def("read", &NativeClient::read)
       .def("stop", &NativeClient::stop);
 }
 

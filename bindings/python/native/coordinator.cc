@@ -22,6 +22,7 @@ Policy parse_policy(const Arguments& rule) {
   policy.otherwise = value_or_throw(strategy_of(rule.text("otherwise")));
   policy.quorum.permille = static_cast<std::uint32_t>(rule.natural("quorum_permille"));
   policy.strategy_named = !rule.flag("default_strategy");
+  policy.detach = rule.flag("detach");
   if (rule.has("schema"))
     policy.schema =
         value_or_throw(JsonSchema::compile(rule.text("schema"), rule.flag("check_formats")));

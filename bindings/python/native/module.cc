@@ -31,4 +31,5 @@ PYBIND11_MODULE(_native, module) {
   bind_client(module);
   bind_coordinator(module);
   bind_memory(module);
+  bind_transfers(module);
 }

@@ -28,10 +28,21 @@ void WithoutGil::acquire() {
 }
 
 bool WithoutGil::interrupted() {
+  return !run([] { (void)PyErr_CheckSignals(); });
+}
+
+bool WithoutGil::run(const std::function<void()>& call) {
   acquire();
-  const bool raised = PyErr_Occurred() != nullptr || PyErr_CheckSignals() != 0;
+  try {
+    if (PyErr_Occurred() == nullptr) call();
+  } catch (py::error_already_set& error) {
+    error.restore();
+  } catch (const py::builtin_exception& error) {
+    error.set_error();
+  }
+  const bool succeeded = PyErr_Occurred() == nullptr;
   thread_ = PyEval_SaveThread();
-  return raised;
+  return succeeded;
 }
 
 ProcessBound::ProcessBound() : forks_(fork_count) {}

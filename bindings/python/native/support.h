@@ -3,6 +3,7 @@
 // Errors, the GIL and fork(), for all parts of the native module. Most values cross the boundary as
 // JSON text, and C++ threads never touch Python objects.
 
+#include <functional>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -50,6 +51,8 @@ class WithoutGil {
 
   // Runs Python's signal handlers. True if one raised an exception, which is then pending.
   bool interrupted();
+  // Runs `call` with the GIL. False if a Python exception is pending, from it or from before.
+  bool run(const std::function<void()>& call);
 
  private:
   void acquire();
@@ -91,5 +94,6 @@ void bind_client(py::module_& module);
 void bind_coordinator(py::module_& module);
 void bind_memory(py::module_& module);
 void bind_simulation(py::module_& module);
+void bind_transfers(py::module_& module);
 
 }  // namespace waggle::python

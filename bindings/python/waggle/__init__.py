@@ -20,14 +20,14 @@ from .realtime import Input, Scene, Simulation
 from .resolver import ConflictResolver, StateVersion
 from .streams import AsyncStream, Stream
 from .synchronizer import StateSynchronizer
-from .values import Reply, value_of
+from .values import Detached, Reply, value_of
 
 __version__ = _native.version
 __all__ = [
     "Agent", "AsyncAgent", "AsyncStream", "Batch", "Change", "Claim", "ClaimTimeout", "Conflict",
-    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Input", "Interval",
-    "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected", "Reply",
-    "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
+    "ConflictResolver", "ConsensusManager", "ConsensusResult", "Denied", "Detached", "Input",
+    "Interval", "MemoryProvider", "NotFound", "Offer", "Overloaded", "PermanentFailure", "Rejected",
+    "Reply", "ReplyFuture", "RoundFailed", "Scene", "Simulation", "Stale", "StateRequest",
     "StateSynchronizer", "StateVersion", "Stream", "SwarmCoordinator", "Task", "TaskStopped",
     "TaskTimeout", "Timeout", "Unavailable", "UnknownId", "Unsupported", "WaggleError",
     "register_encoder", "value_of",

@@ -3,15 +3,19 @@
 import contextlib
 import os
 import random
+import threading
 import time
 import uuid
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
+from concurrent.futures import Future
+from functools import partial
 from typing import Any, TypeAlias, TypeVar
 
 from ._feeds import AreaFeed, StateRequestFeed
 from ._pool import Pool, StopEvent
 from ._session import Session, in_handler, log
+from ._transfers import Check, FileOperations
 from .changes import ChangeFeed, matches_key
 from .claims import Task
 from .coordinator import SwarmCoordinator
@@ -59,7 +63,7 @@ class _CallBuilder(Operations[Call]):
         return make_call(op, arguments, durations)
 
 
-class AgentBase(Operations[R]):
+class AgentBase(FileOperations[R]):
     def __init__(
         self, id: str, coordinator: str | SwarmCoordinator | None = None, *,
         swarm: str | None = None, data: Path = "", observer: bool = False,
@@ -149,9 +153,30 @@ class AgentBase(Operations[R]):
 
     def _more_patience(self) -> float:
         """The default timeout starts again whenever a transfer makes progress."""
-        if not self._connection["timeout_measures_silence"]:
-            return 0
-        return self.timeout - self._session.native.silence()
+        silence = self._session.uploads.silence()
+        if self._connection["timeout_measures_silence"]:
+            silence = min(silence, self._session.native.silence())
+        return self.timeout - silence
+
+    @contextlib.contextmanager
+    def _downloading(self, transfer: Callable[[Check], Reply]) -> Iterator[Future[Reply]]:
+        """Runs the transfer in a thread, so that the wait for it can be interrupted at any time."""
+        result: Future[Reply] = Future()
+        result.set_running_or_notify_cancel()
+        wanted = threading.Event()
+        wanted.set()
+
+        def run() -> None:
+            try:
+                result.set_result(transfer(partial(self._session.check_transfer, wanted.is_set)))
+            except BaseException as error:
+                result.set_exception(error)
+
+        try:
+            threading.Thread(target=run, name=f"waggle-{self.id}", daemon=True).start()
+            yield result
+        finally:
+            wanted.clear()
 
     def _no_answer(self) -> Timeout:
         return Timeout(f"no answer from {self.endpoint} in time; a write stays queued and "

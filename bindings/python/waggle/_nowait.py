@@ -8,8 +8,8 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from ._session import Results, Session, log
+from ._transfers import FileOperations
 from .errors import error_from
-from .operations import Operations
 from .values import Reply, make_call
 
 T = TypeVar("T")
@@ -57,7 +57,7 @@ class ReplyFuture(Future[T]):
         return error
 
 
-class NoWait(Operations[ReplyFuture[Reply]]):
+class NoWait(FileOperations[ReplyFuture[Reply]]):
     def __init__(self, session: Session, before_await: Callable[[], object] | None = None) -> None:
         self._session = session
         self._before_await = before_await

@@ -10,15 +10,18 @@ import select
 import threading
 import time
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
 from ._callers import with_caller
 from ._simulation import SimulationThread
+from ._transfers import has_source, stored, with_sources
 from ._update import ExactRead, parse_exactly
+from ._uploads import Uploads
 from .errors import Unavailable, WaggleError, error_from
 from .realtime import Simulation
-from .values import Call, Reply, to_json
+from .values import Call, Reply, copied, to_json
 
 # One for each call, except that a range of writes has only its first; see each_reply().
 Results: TypeAlias = list[dict[str, Any]]
@@ -57,7 +60,9 @@ class Session:
         self.link = Reply(state="joining")
         self.caught_up = False
         self.closed = False
+        self.closing = False  # transfers stop at their next chunk
         self.forked = False
+        self.uploads = Uploads()
         self.failure: WaggleError | None = None
         self.recent_losses: collections.deque[Reply] = collections.deque(maxlen=64)
         # By claim pattern. Each is told the outcome if the application reports that task itself.
@@ -95,7 +100,7 @@ class Session:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
             else:
-                self.native.submit(ticket, list(map(with_caller, calls)), to_json, in_handler.get())
+                self._start(ticket, list(map(with_caller, calls)))
         except BaseException:
             self.abandon(ticket)
             raise
@@ -167,8 +172,9 @@ class Session:
         readable.poll(millis)
 
     def draining(self, since: float) -> bool:
-        silence = min(time.monotonic() - since, self.native.silence())
-        return self.connected and self.native.writing() and silence < DRAIN_SECONDS
+        silence = min(time.monotonic() - since, self.native.silence(), self.uploads.silence())
+        return bool(self.uploads.held and not self.forked) or (
+            self.connected and self.native.writing() and silence < DRAIN_SECONDS)
 
     def close(self) -> None:
         since = time.monotonic()
@@ -179,12 +185,47 @@ class Session:
                 self.pump()
             self.pump()  # so that the agent keeps the last refusals
         finally:
+            self.closing = True
             self.native.close()
             self.pump()
 
     def after_fork(self) -> None:
         self.closed = self.forked = True
         self.failure = Unavailable(_lifetime.FORKED)
+
+    def check_transfer(self, is_wanted: Callable[[], bool]) -> None:
+        if self.closing or not is_wanted():
+            raise Unavailable("the agent is closed" if self.closing else "the call was cancelled")
+
+    def _start(self, ticket: int, calls: list[Call]) -> None:
+        waits = (self.uploads.held and self.uploads.delays(calls)) or any(map(has_source, calls))
+        if waits or not self.native.submit(ticket, calls, to_json, in_handler.get()):
+            self.check_open()
+            calls = [copied(with_sources(call)) for call in calls]
+            self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()))
+
+    def _start_held(self, ticket: int, calls: list[Call], from_handler: bool) -> None:
+        """If one value cannot be stored, none of the calls runs."""
+        check = partial(self.check_transfer, lambda: ticket in self._waiting)
+        try:
+            calls = [stored(self.native, call, check) for call in calls]
+            self.native.submit(ticket, calls, to_json, from_handler, stored=True)
+        except BaseException as error:  # the later calls must still start
+            failure = error if isinstance(error, WaggleError) else WaggleError(repr(error))
+            self._fail_held(ticket, len(calls), failure)
+        self.expedite(ticket)
+        if ticket not in self._waiting:
+            self.native.abandon(ticket)
+
+    def _fail_held(self, ticket: int, count: int, error: WaggleError) -> None:
+        on_results = self._waiting.get(ticket, lambda results: None)
+        failures = [{"ok": False, "code": error.code, "text": str(error)}] * count
+        # Results must come from pump(), which an empty batch wakes.
+        self._waiting[ticket] = lambda _: on_results(failures)
+        try:
+            self.native.submit(ticket, [], to_json, False)
+        except Unavailable:
+            self._waiting.pop(ticket, self.discard)([])
 
     def _noting_reports(self, calls: list[Call], on_results: Callable[[Results], object]
                         ) -> Callable[[Results], object]:

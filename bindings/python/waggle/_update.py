@@ -9,7 +9,7 @@ from .encoding import encode
 from .errors import Rejected
 from .values import Call, Reply, make_call, to_json
 
-_TTL_METADATA = "~ttl_ms"
+_KEPT_METADATA = ("~ttl_ms", "~detach")
 
 
 class _RoundedFloat(float):
@@ -35,18 +35,18 @@ def parse_exactly(text: str | bytes) -> Any:
     return json.loads(text, parse_float=_parse_float)
 
 
-def _exact_json(value: object) -> str:
+def exact_json(value: object) -> str:
     if isinstance(value, _RoundedFloat):
         return value.text
     if value is None or isinstance(value, (str, int, float)):
         return to_json(value)
     if isinstance(value, (list, tuple)):
-        return "[" + ",".join(map(_exact_json, value)) + "]"
+        return "[" + ",".join(map(exact_json, value)) + "]"
     if isinstance(value, dict):
         # The encoder converts names that are not strings.
-        return "{" + ",".join(to_json({name: 0})[1:-2] + _exact_json(item)
+        return "{" + ",".join(to_json({name: 0})[1:-2] + exact_json(item)
                               for name, item in value.items()) + "}"
-    return _exact_json(encode(value))
+    return exact_json(encode(value))
 
 
 def _has_rounded_float(value: object) -> bool:
@@ -68,7 +68,7 @@ class Replacement:
         self._is_json = record.get("type") == "json"
         metadata: Mapping[str, str] = record.get("metadata", {})
         self._metadata = {name: text for name, text in metadata.items()
-                          if name == _TTL_METADATA or not name.startswith("~")}
+                          if name in _KEPT_METADATA or not name.startswith("~")}
 
     def put_arguments(self, value: object) -> dict[str, Any]:
         if value is None:
@@ -80,5 +80,5 @@ class Replacement:
             arguments["type"] = "json"
         elif self._exact and not isinstance(value, (str, bytes, bytearray)):
             to_json(value)  # refuses cycles and unknown types
-            arguments.update(value=_exact_json(value).encode(), type="json")
+            arguments.update(value=exact_json(value).encode(), type="json")
         return arguments

@@ -22,15 +22,15 @@ from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
 from ._simulation import SimulationThread
-from ._update import Replacement, read_call
+from ._transfers import FileOperations, download, loaded
+from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
 from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
-from .operations import Operations
 from .streams import Stream
-from .values import Call, Duration, Reply, checked, make_call, value_of
+from .values import Call, Duration, File, Reply, checked, make_call, value_of
 
 
 class Agent(AgentBase[Reply]):
@@ -51,12 +51,21 @@ class Agent(AgentBase[Reply]):
 
     def get(self, key: str, default: Any = None) -> Any:
         """Reads a value from the replica, including this agent's own writes."""
-        if cached := self._session.native.peek(key):
+        if not self._session.uploads.held and (cached := self._session.native.peek(key)):
             return value_of(json.loads(cached))
-        return value_of(self.get_record(key), default)
+        return value_of(self._whole(self.get_record(key), json.loads), default)
+
+    def get_file(self, key: str, file: File) -> Reply:
+        """Streams a register to a binary file object or a path. Returns the rest of its record.
+
+        Raises NotFound if the key is absent.
+        """
+        record = checked(self._run([read_call(key, None)])[0])
+        with self._downloading(partial(download, self._session.native, record, file)) as result:
+            return result.result()
 
     def get_all(self, pattern: str | None = None) -> dict[str, Any]:
-        """Reads the values of all matching keys."""
+        """Reads the values of all matching keys. One of more than 1 MiB is a Detached."""
         return values_by_key(self.list_records(pattern), pattern)
 
     def update(self, key: str, function: Callable[[Any], Any], default: Any = None) -> Any:
@@ -68,6 +77,7 @@ class Agent(AgentBase[Reply]):
         revision, failures = None, 0
         while True:
             record = checked(self._run([read_call(key, revision)])[0])
+            record = self._whole(record, parse_exactly)
             replacement = Replacement(record)
             value = function(value_of(record, copy.deepcopy(default)))
             try:
@@ -198,6 +208,12 @@ class Agent(AgentBase[Reply]):
             self._session.send(claim._ending())
             raise
 
+    def _whole(self, record: Reply, parse: Callable[[bytes], Any]) -> Reply:
+        if "stub" not in record:
+            return record
+        with self._downloading(partial(loaded, self._session.native, record, parse)) as result:
+            return result.result()
+
     def _fetch_results(self, task: Task) -> None:
         for omitted in task._results_omitted:
             with self._fetching_result(task):
@@ -264,7 +280,7 @@ class Agent(AgentBase[Reply]):
             raise
 
     def _start(self) -> None:
-        self.nowait: Operations[ReplyFuture[Reply]] = NoWait(self._session)
+        self.nowait: FileOperations[ReplyFuture[Reply]] = NoWait(self._session)
         self._pump_thread = self._spawn(self._pump)
         since = time.monotonic()
         try:

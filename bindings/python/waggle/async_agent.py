@@ -21,15 +21,15 @@ from ._interrupts import on_interrupt
 from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results
-from ._update import Replacement, read_call
+from ._transfers import FileOperations, download, loaded
+from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
 from .claims import Claim, Task
 from .errors import Conflict, Rejected, Unavailable, WaggleError
 from .offers import StateRequest, offers_json
-from .operations import Operations
 from .streams import AsyncStream
-from .values import Call, Duration, Reply, checked, make_call, value_of
+from .values import Call, Duration, File, Reply, checked, make_call, value_of
 
 T = TypeVar("T")
 Async: TypeAlias = Coroutine[Any, Any, T]
@@ -69,6 +69,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             for task in self._handlers:
                 if task is not asyncio.current_task():
                     task.cancel()
+            self._session.closing = True
             loop.remove_reader(self._session.native)
             closing = loop.run_in_executor(None, self._session.native.close)
             closing.add_done_callback(lambda _: self._session.pump())
@@ -86,12 +87,21 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         if self._reads % 64 == 0:  # a loop that polls a key must let updates in
             await asyncio.sleep(0)
         self._attach()
-        if cached := self._session.native.peek(key):
+        if not self._session.uploads.held and (cached := self._session.native.peek(key)):
             return value_of(json.loads(cached))
-        return value_of(await self.get_record(key), default)
+        return value_of(await self._whole(await self.get_record(key), json.loads), default)
+
+    async def get_file(self, key: str, file: File) -> Reply:
+        """Streams a register to a binary file object or a path. Returns the rest of its record.
+
+        Raises NotFound if the key is absent.
+        """
+        record = checked((await self._run([read_call(key, None)]))[0])
+        with self._downloading(partial(download, self._session.native, record, file)) as result:
+            return await asyncio.wrap_future(result)
 
     async def get_all(self, pattern: str | None = None) -> dict[str, Any]:
-        """Reads the values of all matching keys."""
+        """Reads the values of all matching keys. One of more than 1 MiB is a Detached."""
         return values_by_key(await self.list_records(pattern), pattern)
 
     async def update(self, key: str, function: Callable[[Any], Any], default: Any = None) -> Any:
@@ -103,6 +113,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         revision, failures = None, 0
         while True:
             record = checked((await self._run([read_call(key, revision)]))[0])
+            record = await self._whole(record, parse_exactly)
             replacement = Replacement(record)
             value = await _resolved(function(value_of(record, copy.deepcopy(default))))
             try:
@@ -245,6 +256,12 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             self._session.send(claim._ending())
             raise
 
+    async def _whole(self, record: Reply, parse: Callable[[bytes], Any]) -> Reply:
+        if "stub" not in record:
+            return record
+        with self._downloading(partial(loaded, self._session.native, record, parse)) as result:
+            return await asyncio.wrap_future(result)
+
     async def _fetch_results(self, task: Task) -> None:
         for omitted in task._results_omitted:
             with self._fetching_result(task):
@@ -357,7 +374,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         return not isinstance(error, Exception)
 
     def _start(self) -> None:
-        self.nowait: Operations[ReplyFuture[Reply]] = NoWait(self._session, self._attach)
+        self.nowait: FileOperations[ReplyFuture[Reply]] = NoWait(self._session, self._attach)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._handlers: set[asyncio.Task[None]] = set()
         self._reads = 0

@@ -4,11 +4,11 @@ from functools import cached_property
 from typing import Any
 
 from ._session import Results, Session, each_reply
-from .operations import Operations
+from ._transfers import FileOperations
 from .values import Call, Reply, checked, make_call
 
 
-class Batch(Operations[None]):
+class Batch(FileOperations[None]):
     """Sent when its `with` block ends, unless the block raises."""
 
     def __init__(self, atomic: bool = False) -> None:

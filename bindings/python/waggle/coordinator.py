@@ -3,17 +3,19 @@
 import json
 import os
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Literal, Self, TypeVar
 
 from . import _lifetime, _native
 from ._schemas import schema_text
 from ._simulation import SimulationThread
+from ._transfers import FileOperations, download, loaded, stored
+from ._update import parse_exactly
 from .errors import Rejected, Unavailable
-from .operations import Operations
 from .realtime import Simulation
 from .resolver import ConflictResolver
-from .values import Call, Reply, checked, make_call, to_json
+from .values import Call, File, Reply, checked, make_call, to_json
 
 _T = TypeVar("_T")
 
@@ -25,12 +27,31 @@ def _applying_to(prefix: str, by_prefix: Mapping[str, _T]) -> _T | None:
     return by_prefix[max(matches, key=lambda one: len(one.rstrip("*")))] if matches else None
 
 
-class _Client(Operations[Reply]):
-    def __init__(self, run: Callable[[Call], Reply]) -> None:
-        self._run = run
+class Client(FileOperations[Reply]):
+    """Runs operations on the committed state. Only Ctrl-C and close() stop a transfer."""
+
+    def __init__(self, lend: Callable[[], AbstractContextManager[_native.Client]]) -> None:
+        self._lend = lend
+
+    def get_file(self, key: str, file: File) -> Reply:
+        """Like Agent.get_file()."""
+        with self._lend() as client:
+            record = checked(parse_exactly(client.run(to_json({"op": "get", "key": key}))))
+            return download(client, record, file, lambda: None)
+
+    def _whole_record(self, key: str) -> Reply:
+        record = self.get_record(key)
+        if "stub" not in record:
+            return record
+        with self._lend() as client:
+            return loaded(client, record, json.loads, lambda: None)
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
         return self._run(make_call(op, arguments, durations))
+
+    def _run(self, call: Call) -> Reply:
+        with self._lend() as client:
+            return checked(json.loads(client.run(to_json(stored(client, call, lambda: None)))))
 
 
 class SwarmCoordinator:
@@ -39,6 +60,7 @@ class SwarmCoordinator:
     `policies` maps key prefixes to resolvers, and `schemas` to the JSON Schemas or pydantic models
     that their values must match. `check_formats` makes these check dates, UUIDs, email addresses
     and URIs. `simulations` makes the coordinator the authority of those real-time categories.
+    Registers under the prefixes in `detach` are kept on disk only, and fetched when they are read.
     Both topologies mean that every agent reaches all others through the coordinator.
     """
 
@@ -47,7 +69,8 @@ class SwarmCoordinator:
                  schemas: Mapping[str, Mapping[str, Any] | bool | str | type] | None = None,
                  check_formats: bool = False,
                  topology: Literal["mesh", "star"] = "mesh",
-                 simulations: Mapping[str, Simulation] | None = None) -> None:
+                 simulations: Mapping[str, Simulation] | None = None,
+                 detach: Sequence[str] = ()) -> None:
         self._simulations = dict(simulations or {})
         for category, rules in self._simulations.items():
             if not isinstance(rules, Simulation) or rules.step is None:
@@ -62,7 +85,8 @@ class SwarmCoordinator:
         if check_formats and not self._schemas:
             raise Rejected("check_formats needs schemas")
         self._check_formats = bool(check_formats)
-        for prefix in self._schemas:
+        self._detach = dict.fromkeys([detach] if isinstance(detach, str) else detach, True)
+        for prefix in (*self._schemas, *self._detach):
             _native.check_policy(to_json(self._policy(prefix)))
         self._server: _native.Coordinator | None = None
         self._clients: set[_native.Client] = set()
@@ -77,7 +101,8 @@ class SwarmCoordinator:
             if self._closed_because:
                 raise Unavailable(self._closed_because)
             if self._server is None:
-                prefixes = {prefix.rstrip("*") for prefix in (*self._policies, *self._schemas)}
+                prefixes = {prefix.rstrip("*")
+                            for prefix in (*self._policies, *self._schemas, *self._detach)}
                 policies = [self._policy(prefix) for prefix in prefixes]
                 threads = {category: SimulationThread(category, rules)
                            for category, rules in self._simulations.items()}
@@ -89,9 +114,9 @@ class SwarmCoordinator:
                     thread.start()
             return self._server.endpoint()
 
-    def client(self, swarm_id: str = "default") -> Operations[Reply]:
+    def client(self, swarm_id: str = "default") -> Client:
         """Runs operations on the committed state, without joining the swarm."""
-        return _Client(lambda call: self._run(swarm_id, call))
+        return Client(lambda: self._lend(swarm_id))
 
     def broadcast_message(self, from_agent: str, message: Any, swarm_id: str | None = None) -> int:
         """Sends a message to all other members, and returns how many got it.
@@ -99,8 +124,8 @@ class SwarmCoordinator:
         Without `swarm_id`, it reaches every swarm.
         """
         return sum(
-            self._run(swarm, {"op": "message_send", "all": True, "agent": from_agent,
-                              "body": message})["recipients"]
+            self.client(swarm)._run({"op": "message_send", "all": True, "agent": from_agent,
+                                     "body": message})["recipients"]
             for swarm in self._swarms(swarm_id))
 
     def get_topology_info(self, swarm_id: str | None = None) -> dict[str, Any]:
@@ -145,6 +170,7 @@ class SwarmCoordinator:
         resolver = _applying_to(prefix, self._policies)
         policy = (resolver or ConflictResolver())._policy(prefix)
         policy["default_strategy"] = resolver is None
+        policy["detach"] = bool(_applying_to(prefix, self._detach))
         if (schema := _applying_to(prefix, self._schemas)) is not None:
             policy.update(schema=schema, check_formats=self._check_formats)
         return policy
@@ -153,8 +179,8 @@ class SwarmCoordinator:
         names = [swarm["swarm"] for swarm in self.client().coordinator_status()["swarms"]]
         return [name for name in names if only in (None, name)]
 
-    def _run(self, swarm_id: str, call: Call) -> Reply:
-        text = to_json(call)
+    @contextmanager
+    def _lend(self, swarm_id: str) -> Iterator[_native.Client]:
         with self._lock:
             endpoint = self.endpoint
             idle = self._idle.setdefault(swarm_id, [])
@@ -162,6 +188,6 @@ class SwarmCoordinator:
                 to_json({"coordinator": endpoint, "swarm": swarm_id}))
             self._clients.add(client)
         try:
-            return checked(json.loads(client.run(text)))
+            yield client
         finally:
             idle.append(client)

@@ -41,7 +41,7 @@ class MemoryProvider:
         """Returns None for an absent key."""
         if namespace == SYNCHRONIZED_STATE and self._coordinator:
             try:
-                record = self._coordinator.client(swarm_id).get_record(key)
+                record = self._coordinator.client(swarm_id)._whole_record(key)
             except NotFound:
                 return None
             return {"value": value_of(record), "version": record["version"],

@@ -58,7 +58,7 @@ class StateSynchronizer:
 
     def get_state(self, swarm_id: str, state_key: str) -> StateVersion | None:
         try:
-            return _version_of(self.coordinator.client(swarm_id).get_record(state_key))
+            return _version_of(self.coordinator.client(swarm_id)._whole_record(state_key))
         except NotFound:
             return None
 

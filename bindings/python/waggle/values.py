@@ -5,11 +5,12 @@ import keyword
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Mapping
+from dataclasses import dataclass
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
 from math import ceil, isfinite
 from os import PathLike
-from typing import Any, TypeAlias
+from typing import IO, Any, NoReturn, TypeAlias
 
 from . import _native
 from .encoding import encode, is_record, with_json_keys
@@ -17,6 +18,7 @@ from .errors import Denied, Rejected, error_from
 
 Duration: TypeAlias = float | timedelta | str  # seconds, or text such as "250ms"
 Call: TypeAlias = dict[str, Any]
+File: TypeAlias = str | PathLike[str] | IO[bytes]
 OMITTED: Any = object()
 
 _LIST_ARGUMENTS = frozenset({"keys", "patterns", "elements", "can", "needs", "capabilities",
@@ -30,6 +32,28 @@ _KEYWORDS = frozenset(name + "_" for name in keyword.kwlist)
 _CONVERTED = frozenset({"entries", "not_before", *_LIST_ARGUMENTS, *_TIMESTAMPS, *_SETTINGS,
                         *_FAILURE_TEXTS, *_KEYWORDS})
 _IMMUTABLE = frozenset({str, int, float, bool})
+_REGISTER_BYTES = 1 << 20
+
+
+@dataclass(frozen=True)
+class Detached:
+    """Stands for a value that was not transferred. Read it with get() or get_file()."""
+
+    type: str  # "text", "json", "bytes" or "sealed"
+    size: int  # in bytes
+    hash: str
+
+
+@encode.register
+def _refuse_stub(value: Detached) -> NoReturn:
+    raise ValueError("a waggle.Detached is not the value itself; read that with get()")
+
+
+class Source:
+    """The value of a put that is streamed."""
+
+    def __init__(self, file: File | bytes) -> None:
+        self.file = file
 
 
 class Reply(dict[str, Any]):
@@ -92,8 +116,17 @@ def make_call(op: str, arguments: dict[str, Any], durations: Collection[str] = (
                 "entities": [{"entity": name} for name in names if name is not None],
                 "conversion_error": str(error)}
     if copy and not _IMMUTABLE.issuperset(map(type, call.values())):
-        call = json.loads(to_json(call))
+        call = copied(call)
     return call
+
+
+def copied(call: Call) -> Call:
+    """A copy that shares no mutable object with the call, except for a Source."""
+    if call.get("op") == "group" and "entries" in call:
+        return {**call, "entries": list(map(copied, call["entries"]))}
+    if type(call.get("value")) is Source:
+        return {**copied({**call, "value": None}), "value": call["value"]}
+    return dict(json.loads(to_json(call)))
 
 
 def _convert_arguments(call: Call, durations: Collection[str]) -> None:
@@ -118,7 +151,8 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
             call[name] = _duration_text(call[name])
     value = call.pop("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
-        call.update(_binary(value))
+        is_large = op == "put" and len(value) > _REGISTER_BYTES and "type" not in call
+        call.update({"value": Source(bytes(value))} if is_large else _binary(value))
     elif op == "offer" and isinstance(value, Decimal) and call.get("type", "json") == "json":
         # The JSON encoder cannot write a number with all of its digits.
         call.update(_binary(str(value).encode()), type="json")
@@ -184,10 +218,12 @@ def _binary(data: bytes) -> dict[str, str]:
 
 
 def value_of(record: Mapping[str, Any], default: Any = None) -> Any:
-    """The Python value of a record, or `default` if the key is absent."""
+    """The Python value of a record, `default` if the key is absent, or Detached for a stub."""
     kind = record.get("type")
     if kind is None:
         return default
+    if "stub" in record:
+        return Detached(kind, record["size"], record["hash"])
     if "base64" in record:
         return b64decode(record["base64"])
     if kind == "map":
@@ -200,4 +236,14 @@ def value_of(record: Mapping[str, Any], default: Any = None) -> Any:
         items = list(map(_element, record["value"]))
         # A Python set cannot hold a dict.
         return items if kind == "list" or dict in map(type, items) else set(items)
+    if kind == "json" and record.get("key", "").startswith("~task/"):
+        return _with_detached_members(record["value"])
     return record["value"]
+
+
+def _with_detached_members(task: dict[str, Any]) -> dict[str, Any]:
+    task = dict(task)
+    for name in ("body", "result"):
+        if stub := task.pop(f"{name}_detached", None):
+            task[name] = Detached("json", stub["size"], stub["hash"])
+    return task
