@@ -14,6 +14,7 @@
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/api/query_arguments.h"
 #include "gateway/http/api/request_arguments.h"
+#include "gateway/http/api/value_routes.h"
 #include "gateway/http/auth/origin.h"
 #include "ops/health.h"
 #include "ops/nearest.h"
@@ -196,6 +197,8 @@ Response Gateway::serve_work(Connection& connection, const Caller& caller, const
     if (const Status held = connection.set_body(*std::move(body)); !held)
       return error_response(held.error());
   }
+  if (path == kValuePath || path == kValueUploadPath)
+    return serve_value(connection, caller, target);
   if (path == "/mcp") return mcp_.serve(connection, caller, target);
   if (auto response = members_.serve(connection, caller, target)) return *std::move(response);
   if (path == "/v1/events") return serve_events(connection.request(), caller, target.query);
@@ -211,6 +214,29 @@ Response Gateway::serve_part(Connection& connection, const Caller& caller) {
   if (!part) return part.error();
   const Status added = uploads_.add(caller, *part, monotonic_now());
   return added ? ok_response() : error_response(added.error());
+}
+
+Response Gateway::serve_value(Connection& connection, const Caller& caller, const Target& target) {
+  const RequestHead& request = connection.request();
+  const bool writes = request.method == "PUT";
+  if (!writes && !is_get(request)) return wrong_method("GET, HEAD, PUT");
+  if (request.headers.contains("waggle-member"))
+    return error_response(
+        400, fmt::format(
+                 "this path takes no Waggle-Member; a member uploads to {} and then puts the stub",
+                 kValueUploadPath));
+  const bool uploads = target.path == kValueUploadPath;
+  const Operation& row = uploads  ? value_upload_operation()
+                         : writes ? value_put_operation()
+                                  : value_get_operation();
+  const Result<Request> checked = make_request(row, query_arguments(row.parameters, target.query));
+  if (!checked) return error_response(checked.error());
+  // An upload lasts as long as the client chooses.
+  if (const Status room = writes ? caller.begin_wait() : Status(); !room)
+    return error_response(room.error());
+  if (uploads) return upload_value(connection, caller, checked->arguments);
+  return writes ? put_value(connection, caller, checked->arguments, responses_)
+                : get_value(request, caller, checked->arguments);
 }
 
 // Takes "swarm" out of the query.

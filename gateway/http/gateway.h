@@ -52,6 +52,8 @@ class Gateway final : public Handler {
   [[nodiscard]] Response serve_work(Connection& connection, const Caller& caller,
                                     const Target& target);
   [[nodiscard]] Response serve_part(Connection& connection, const Caller& caller);
+  [[nodiscard]] Response serve_value(Connection& connection, const Caller& caller,
+                                     const Target& target);
   bool filter_metrics(const IdentityPtr& who, MetricSet& metrics) const;
   [[nodiscard]] Response serve_probe(const Result<IdentityPtr>& who, const Target& target) const;
   [[nodiscard]] Response serve_metrics(const IdentityPtr& who, const Target& target) const;

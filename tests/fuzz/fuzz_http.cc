@@ -68,7 +68,7 @@ void check_request(std::string_view bytes, std::size_t piece) {
     return;
   }
   if (parser.has_head()) check_head(parser.head());
-  WAGGLE_CHECK(parser.take_body().size() <= kBodyLimit);
+  WAGGLE_CHECK(parser.head().method == "PUT" || parser.body().size() <= kBodyLimit);
 }
 
 void check_batch(std::string_view bytes) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "gateway/http/api/change_stream.h"
+#include "gateway/http/api/value_routes.h"
 #include "ops/table/replies/reply_schema.h"
 
 namespace waggle::gateway::http {
@@ -29,6 +30,12 @@ constexpr std::string_view kSharedComponents = R"({
       "description": "A retry with the same key returns the first result"},
     "lastEventId": {"name": "Last-Event-ID", "in": "header", "schema": {"type": "string"},
       "description": "Resumes after the event with this id"},
+    "range": {"name": "Range", "in": "header", "schema": {"type": "string"},
+      "description": "One range of bytes; status 416 if it is outside the value"},
+    "ifRange": {"name": "If-Range", "in": "header", "schema": {"type": "string"},
+      "description": "Ignore Range unless the value still has this ETag"},
+    "contentRange": {"name": "Content-Range", "in": "header", "schema": {"type": "string"},
+      "description": "bytes FIRST-LAST/SIZE; status 409 unless the upload has FIRST bytes"},
     "member": {"name": "Waggle-Member", "in": "header", "schema": {"type": "string"},
       "description": "Runs the operation as this member; see POST /v1/members"},
     "requiredMember": {"name": "Waggle-Member", "in": "header", "required": true,
@@ -47,6 +54,12 @@ constexpr std::string_view kAnswerRequest = R"({
     "failed": {"type": "boolean", "description": "Instead of offers: there is no answer"},
     "offers": {"type": "array", "items": {"$ref": "#/components/schemas/Offer"},
       "description": "The member's values for the requested keys"}}})";
+
+constexpr std::string_view kUploadReply = R"({
+  "type": "object", "required": ["size"], "properties": {
+    "size": {"type": "integer", "description": "Bytes that the upload has"},
+    "hash": {"type": "string", "description": "Their checksum, if they exceed 1 MiB"},
+    "stub": {"type": "string", "description": "Likewise; pass it to put to commit them"}}})";
 
 Json object_with(std::string name, Json value) {
   return Json().set(std::move(name), std::move(value));
@@ -233,6 +246,31 @@ void add_member_paths(Json& paths) {
   paths.set("/v1/members/events", object_with("get", events));
 }
 
+void add_value_paths(Json& paths) {
+  constexpr const char* kRawMedia = "application/octet-stream";
+  const Json raw = object_with("type", "string").set("format", "binary");
+  const auto describe = [&](const Operation& row, std::initializer_list<std::string_view> shared,
+                            const Json& reply, const char* media = kJsonMedia) {
+    return describe_method(row.name, row.summary, with_query(shared_parameters(shared), row), reply,
+                           media);
+  };
+  Json get = describe(value_get_operation(), {"swarm", "range", "ifRange"}, raw, kRawMedia);
+  const Json& responses = *get.find("responses");
+  replace_member(get, "responses", object_with("206", *responses.find("200")).add_all(responses));
+  const Json put = describe(value_put_operation(), {"swarm", "idempotencyKey"},
+                            named_schema(replies::find_reply(*find_operation("put"))->name));
+  const Operation& upload = value_upload_operation();
+  const Json append = describe(upload, {"swarm", "contentRange"}, *parse_json(kUploadReply));
+  const Json progress =
+      describe_method("value_upload_size", "Show how much an upload has",
+                      with_query(shared_parameters({"swarm"}), upload), *parse_json(kUploadReply));
+  const Json body = object_with("schema", raw);
+  paths.set(std::string(kValuePath),
+            object_with("get", get).set("put", with_body(put, body, true, kRawMedia)));
+  paths.set(std::string(kValueUploadPath),
+            object_with("get", progress).set("put", with_body(append, body, true, kRawMedia)));
+}
+
 void add_other_paths(Json& paths) {
   const auto add = [&](const char* path, Json method) {
     paths.set(path, object_with("get", std::move(method)));
@@ -265,6 +303,7 @@ Json build_document() {
   for (const Operation& row : operations())
     paths.set(fmt::format("/v1/{}", row.name), describe_row(row));
   add_member_paths(paths);
+  add_value_paths(paths);
   add_other_paths(paths);
 
   Json components = *parse_json(kSharedComponents);

@@ -50,10 +50,11 @@ std::optional<Response> answer_preflight(const RequestHead& request) {
     return std::nullopt;
   return Response{
       .status = 204,
-      .headers = {{"Access-Control-Allow-Methods", "GET, HEAD, POST, DELETE"},
+      .headers = {{"Access-Control-Allow-Methods", "GET, HEAD, POST, PUT, DELETE"},
                   {"Access-Control-Allow-Headers",
                    "Authorization, Content-Type, Idempotency-Key, Last-Event-ID, Waggle-Member, "
-                   "Waggle-Upload, Mcp-Session-Id, MCP-Protocol-Version, Mcp-Method, Mcp-Name"},
+                   "Waggle-Upload, Mcp-Session-Id, MCP-Protocol-Version, Mcp-Method, Mcp-Name, "
+                   "Content-Range, If-Range, Range"},
                   {"Access-Control-Max-Age", "600"}}};
 }
 
@@ -66,7 +67,7 @@ void add_cors_headers(const RequestHead& request, const std::vector<std::string>
   response.headers["Access-Control-Allow-Origin"] = *allowed;
   response.headers["Access-Control-Expose-Headers"] =
       "Allow, Date, ETag, Idempotent-Replayed, Retry-After, WWW-Authenticate, Mcp-Session-Id, "
-      "MCP-Protocol-Version";
+      "MCP-Protocol-Version, Accept-Ranges, Content-Range, Waggle-Version";
 }
 
 }  // namespace waggle::gateway::http

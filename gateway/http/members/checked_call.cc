@@ -1,5 +1,6 @@
 #include "gateway/http/members/checked_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,6 +10,7 @@
 #include "ops/call_queue.h"
 #include "ops/reports.h"
 #include "protocol/calls/claims.h"
+#include "protocol/detached.h"
 
 namespace waggle::gateway::http {
 namespace {
@@ -41,6 +43,11 @@ WriteSubject::WriteSubject(const Request& request)
 Result<MemberCall> check_member_call(Request request, bool is_observer) {
   if (is_observer && request.operation->effect != Effect::kRead)
     return failed(Code::kDenied, R"(an observer can only read and watch; join without "observer")");
+  if (const auto* write = request.command ? get_if<WriteCommand>(&*request.command) : nullptr;
+      write != nullptr && std::ranges::any_of(write->entries, is_large_put, &Entry::op))
+    return failed(Code::kRejected,
+                  "the value is larger than 1 MiB; send it with PUT /v1/value/upload, and then put "
+                  "its \"stub\"");
   Json lookup = lookup_call(request);
   const bool urgent = is_plain_renewal(request);
   request.from_handler = true;

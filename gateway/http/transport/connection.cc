@@ -15,6 +15,7 @@ constexpr Millis kKeepAlive{75'000};
 constexpr Millis kHostSilenceMin{30'000};
 constexpr std::uint64_t kFullSizeBodies = 256;          // held by all connections together
 constexpr std::uint64_t kSmallRequestBytes = 32 << 10;  // always accepted
+constexpr std::uint64_t kStreamedBytesHeld = 2 << 20;   // by a handler that reads in pieces
 
 }  // namespace
 
@@ -49,7 +50,7 @@ bool Connection::serve_one(Handler& handler, Millis idle_timeout) {
     if (stream_.read(input_, idle_until) != Transfer::kDone) return false;
   (void)hold_request(input_.size());  // at most one read, which counts as small
   parser_.emplace(settings_.body_bytes);
-  const OrResponse<void> head = read_until(&RequestParser::has_head);
+  const OrResponse<void> head = read_until([this] { return parser_->has_head(); });
   idle_since_ = Instant::never();
   Response response = head ? handler.respond(*this) : head.error();
   handler.on_response(*this, response);
@@ -63,18 +64,25 @@ bool Connection::serve_one(Handler& handler, Millis idle_timeout) {
   return keep_alive;
 }
 
-OrResponse<std::string> Connection::read_body() {
-  if (lower_case(request().header("expect")) == "100-continue")
+OrResponse<std::string> Connection::read_body(std::size_t bytes) {
+  if (!std::exchange(body_requested_, true) &&
+      lower_case(request().header("expect")) == "100-continue")
     (void)write("HTTP/1.1 100 Continue\r\n\r\n");  // if this fails, so does the read
-  if (const auto read = read_until(&RequestParser::is_complete); !read)
-    return std::unexpected(read.error());
-  return uploaded_body_ ? *std::move(uploaded_body_) : parser_->take_body();
+  std::string& body = uploaded_body_ ? *uploaded_body_ : parser_->body();
+  if (auto read = read_until([&] { return parser_->is_complete() || body.size() >= bytes; }); !read)
+    return std::unexpected(std::move(read.error()));
+  if (!parser_->is_complete() && request_bytes_ > kStreamedBytesHeld)
+    bytes_held_ -= std::exchange(request_bytes_, kStreamedBytesHeld) - kStreamedBytesHeld;
+  if (body.size() <= bytes) return std::exchange(body, {});
+  std::string piece = body.substr(0, bytes);
+  body.erase(0, bytes);
+  return piece;
 }
 
-OrResponse<void> Connection::read_until(bool (RequestParser::*reached)() const) {
+OrResponse<void> Connection::read_until(const std::function<bool()>& reached) {
   TransferDeadline deadline(Millis{settings_.timeout_millis});
   while (true) {
-    if (auto fed = parser_->feed(input_); !fed || std::invoke(reached, *parser_)) return fed;
+    if (auto fed = parser_->feed(input_); !fed || reached()) return fed;
     if (request_bytes_ > kSmallRequestBytes) yield_fiber();
     const std::int64_t before = std::ssize(input_);
     const Transfer read = stream_.read(input_, deadline.at());
@@ -104,6 +112,7 @@ void Connection::release_request() {
   bytes_held_ -= std::exchange(request_bytes_, 0);
   parser_.reset();
   uploaded_body_.reset();
+  body_requested_ = false;
 }
 
 bool Connection::write(std::string_view bytes) {

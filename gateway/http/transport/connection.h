@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -48,7 +49,8 @@ class Connection {
   // For the handler.
   [[nodiscard]] const std::string& peer() const { return peer_; }
   [[nodiscard]] const RequestHead& request() const { return parser_->head(); }
-  [[nodiscard]] OrResponse<std::string> read_body();
+  // Returns the next `bytes` of the body, or fewer at its end.
+  [[nodiscard]] OrResponse<std::string> read_body(std::size_t bytes = SIZE_MAX);
   [[nodiscard]] bool has_unread_body() const { return !parser_->is_complete(); }
   // Makes read_body() return this instead of the request's own body. Fails if there is no room.
   [[nodiscard]] Status set_body(std::string uploaded) {
@@ -61,7 +63,7 @@ class Connection {
  private:
   // Returns true if the connection can take another request.
   [[nodiscard]] bool serve_one(Handler& handler, Millis idle_timeout);
-  [[nodiscard]] OrResponse<void> read_until(bool (RequestParser::*reached)() const);
+  [[nodiscard]] OrResponse<void> read_until(const std::function<bool()>& reached);
   // Fails if the request bodies of all connections together are too large.
   [[nodiscard]] Status hold_request(std::size_t bytes);
   void release_request();
@@ -76,6 +78,7 @@ class Connection {
   std::string input_;  // received but not parsed
   std::optional<RequestParser> parser_;
   std::optional<std::string> uploaded_body_;
+  bool body_requested_ = false;
 };
 
 }  // namespace waggle::gateway::http

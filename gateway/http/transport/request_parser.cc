@@ -7,18 +7,29 @@
 #include <boost/beast/http/string_body.hpp>
 #include <fmt/format.h>
 
+#include "crdt/stub.h"
 #include "gateway/http/transport/url.h"
 
 namespace waggle::gateway::http {
 
 namespace beast = boost::beast::http;
 
-struct RequestParser::Beast : beast::request_parser<beast::string_body> {};
+// Unlike its base, it does not reserve memory for the whole Content-Length.
+struct GrowingBody : beast::string_body {
+  struct reader : beast::string_body::reader {
+    using beast::string_body::reader::reader;
+    static void init(const boost::optional<std::uint64_t>&, boost::beast::error_code& error) {
+      error = {};
+    }
+  };
+};
+
+struct RequestParser::Beast : beast::request_parser<GrowingBody> {};
 
 RequestParser::RequestParser(std::uint64_t body_bytes_max)
     : beast_(std::make_unique<Beast>()), body_bytes_max_(body_bytes_max) {
   beast_->header_limit(kHeaderBytesMax);
-  beast_->body_limit(body_bytes_max);
+  beast_->body_limit(UINT64_MAX);  // until the method is known
 }
 
 RequestParser::~RequestParser() = default;
@@ -31,8 +42,8 @@ bool RequestParser::is_complete() const {
   return beast_->is_done();
 }
 
-std::string RequestParser::take_body() {
-  return std::move(beast_->get().body());
+std::string& RequestParser::body() {
+  return beast_->get().body();
 }
 
 // RFC 9112, section 2.2. They count as part of the head.
@@ -67,6 +78,8 @@ OrResponse<void> RequestParser::feed(std::string& input) {
     if (error)
       return std::unexpected(error_response(400, "malformed HTTP request: " + error.message()));
     if (in_head && has_head()) {
+      if (head_.method == "PUT") body_bytes_max_ = kLargeValueBytes;
+      beast_->body_limit(body_bytes_max_);
       if (auto valid = check_head(); !valid) return valid;
       return convert_absolute_target();
     }
@@ -115,8 +128,11 @@ OrResponse<void> RequestParser::check_head() const {
 }
 
 Response RequestParser::body_too_large() const {
-  return error_response(
-      413, fmt::format("the request body exceeds {} bytes (http.body_bytes)", body_bytes_max_));
+  if (head_.method == "PUT")
+    return error_response(413, "the value is larger than the limit of 1 GiB");
+  return error_response(413, fmt::format("the request body exceeds {} bytes (http.body_bytes); "
+                                         "write a large value with PUT /v1/value?key=KEY",
+                                         body_bytes_max_));
 }
 
 std::string reason_phrase(int status) {

@@ -1,6 +1,7 @@
 #pragma once
 
 // Parses one HTTP/1.x request incrementally. The only user of Boost.Beast.
+// The body of a PUT is a value, which is taken in pieces. Its limit is that of a value.
 
 #include <cstdint>
 #include <memory>
@@ -23,7 +24,8 @@ class RequestParser {
   [[nodiscard]] bool has_head() const;
   [[nodiscard]] bool is_complete() const;
   [[nodiscard]] const RequestHead& head() const { return head_; }
-  [[nodiscard]] std::string take_body();
+  // What has been parsed of the body. The caller may take from it at any time.
+  [[nodiscard]] std::string& body();
 
  private:
   struct Beast;

@@ -1,0 +1,197 @@
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/base64.h"
+#include "base/parse_number.h"
+#include "gateway/http/api/operation_call.h"
+#include "gateway/http/api/value_routes.h"
+#include "ops/table/rows.h"
+#include "protocol/actor.h"
+#include "protocol/messages/values.h"
+#include "runtime/conversation.h"
+#include "runtime/io/random.h"
+
+namespace waggle::gateway::http {
+namespace {
+
+ContentType body_content(const RequestHead& request, const Arguments& arguments) {
+  std::string media = lower_case(request.header("content-type"));
+  media = media.substr(0, media.find_first_of("; "));
+  const bool is_named = arguments.has("type");
+  if (is_named ? arguments.text("type") == "json" : media == "application/json")
+    return ContentType::kJson;
+  if (is_named ? arguments.text("type") == "text" : media.starts_with("text/"))
+    return ContentType::kText;
+  return ContentType::kBytes;
+}
+
+// The offset in "Content-Range: bytes FIRST-LAST/SIZE", or 0 without that header.
+std::optional<std::uint64_t> body_offset(const RequestHead& request) {
+  if (!request.headers.contains("content-range")) return 0;
+  constexpr std::string_view kUnit = "bytes ";
+  const std::string range = request.header("content-range");
+  if (!range.starts_with(kUnit)) return std::nullopt;
+  return parse_number<std::uint64_t>(range.substr(kUnit.size(), range.find('-') - kUnit.size()));
+}
+
+Json upload_json(Stub received) {
+  Json reply = Json::object({{"size", received.size}});
+  if (!received.large()) return reply;
+  received.id = 0;  // the put of a stub with an id would copy the value
+  return reply.set("hash", to_hex(received.hash))
+      .set("stub", to_base64(to_register(received).bytes));
+}
+
+Response wrong_offset(const Stub& received) {
+  const std::string text = fmt::format(
+      "the upload has {} bytes; continue there with Content-Range, or choose another name",
+      received.size);
+  return reply_response({upload_json(received).set("text", text), Code::kConflict});
+}
+
+// An upload that its name identifies, so that another request can continue it at any node.
+// RequestClient::upload() continues only a source that it can read again from the start.
+class NamedUpload {
+ public:
+  NamedUpload(std::unique_ptr<MessagePort> port, const Caller& caller, const Arguments& arguments)
+      : talk_(std::move(port), hello(caller.swarm())),
+        key_(arguments.text("key")),
+        token_(hash128(arguments.text("upload")).low),
+        timeout_millis_(caller.options.timeout_millis) {}
+
+  // Appends the chunk if the upload has exactly `before`, and returns what it has now.
+  Result<Stub> append(const Stub& before, const std::string& chunk) {
+    const RequestId id(++requests_);
+    Result<Stub> received;
+    Conversation::Asking asking;
+    asking.request = id;
+    asking.build = [&] { return UploadRequest{talk_.session(), id, key_, token_, before, chunk}; };
+    asking.take = [&](const Message& message) {
+      if (const auto* result = get_if<UploadResult>(&message); result && result->request == id)
+        received = result->received;
+      else if (const auto* error = get_if<ErrorReply>(&message); error && error->request == id)
+        received = failed(error->code, error->text);
+      else
+        return Conversation::Heard::kNothing;
+      return Conversation::Heard::kAnswer;
+    };
+    const Status asked = talk_.ask(asking, Conversation::in(timeout_millis_));
+    return asked ? received : std::unexpected(asked.error());
+  }
+  // No upload has this hash, so nothing is appended. A new upload gets the content type.
+  Result<Stub> received(ContentType content) { return append({content, kValueChunkBytes}, "?"); }
+
+ private:
+  static Hello hello(const SwarmId& swarm) {
+    Hello hello;
+    hello.swarm = swarm;
+    hello.agent = AgentId(fmt::format("{}-{}", kClientPrefix, to_hex(random_seed())));
+    hello.role = Role::kClient;
+    hello.incarnations = {Incarnation(random_seed())};
+    return hello;
+  }
+
+  Conversation talk_;
+  const Key key_;
+  const std::uint64_t token_;
+  const std::int64_t timeout_millis_;
+  std::uint64_t requests_ = 0;
+};
+
+OrResponse<std::string> read_chunk(Connection& connection, const Caller& caller) {
+  OrResponse<std::string> chunk = connection.read_body(kValueChunkBytes);
+  if (!caller.is_revoked()) return chunk;
+  return std::unexpected(error_response({Code::kDenied, "the token was revoked"}));
+}
+
+// Returns the body itself, or its stub if it is large.
+OrResponse<Register> store_body(Connection& connection, const Caller& caller, const Key& key,
+                                ContentType content) {
+  auto port = caller.open_port();
+  if (!port) return std::unexpected(error_response(port.error()));
+  const std::int64_t timeout = caller.options.timeout_millis;
+  const auto client = RequestClient::over(*std::move(port), caller.swarm(), timeout);
+  if (!client) return std::unexpected(error_response(client.error()));
+  std::optional<Response> refusal;
+  const auto next = [&]() -> Result<std::string> {
+    OrResponse<std::string> chunk = read_chunk(connection, caller);
+    if (chunk) return *std::move(chunk);
+    refusal = std::move(chunk.error());
+    return failed(Code::kRejected, "the body was refused");
+  };
+  Result<Register> stored = (*client)->store_value(key, {content, next}, timeout);
+  if (!stored) return std::unexpected(refusal.value_or(error_response(stored.error())));
+  return *std::move(stored);
+}
+
+}  // namespace
+
+const Operation& value_put_operation() {
+  static const Operation kPut = [] {
+    Operation row{.name = "value_put", .summary = "Write the raw body as a value of up to 1 GiB"};
+    for (const Parameter& parameter : find_operation("put")->parameters)
+      if (parameter.name != "value" && parameter.name != "base64" && parameter.name != "stub")
+        row.parameters.push_back(parameter);
+    return row;
+  }();
+  return kPut;
+}
+
+const Operation& value_upload_operation() {
+  using enum ParameterType;
+  static const Operation kUpload{
+      .name = "value_upload",
+      .summary = "Append to the upload of a large value, from the offset in Content-Range",
+      .parameters = {Parameter{"key", kKey, "", "Key that the value is for"}.required(),
+                     Parameter{"upload", kString, "", "A unique name for the upload"}.required(),
+                     content_parameter()}};
+  return kUpload;
+}
+
+Response put_value(Connection& connection, const Caller& caller, Arguments arguments,
+                   ResponseCache& cache) {
+  const RequestHead& request = connection.request();
+  // Ignoring one of these would write something else than the client means to.
+  if (request.headers.contains("content-range"))
+    return error_response(400, fmt::format("only {} takes Content-Range", kValueUploadPath));
+  if (request.headers.contains("if-match") || request.headers.contains("if-none-match"))
+    return error_response(400, "give the condition as ?if_version=N or ?if_absent");
+  const ContentType content = body_content(request, arguments);
+  const OrResponse<Register> value =
+      store_body(connection, caller, Key(arguments.text("key")), content);
+  if (!value) return value.error();
+  arguments.set("type", to_text(content));
+  arguments.set(stub_of(&*value) ? "stub" : "base64", to_base64(value->bytes));
+  const Operation& put = *find_operation("put");
+  if (!request.headers.contains("idempotency-key"))
+    return call_operation(caller, put, arguments.json());
+  return call_operation_once(caller, put, arguments.json(), request.header("idempotency-key"),
+                             cache);
+}
+
+Response upload_value(Connection& connection, const Caller& caller, const Arguments& arguments) {
+  const RequestHead& request = connection.request();
+  const std::optional<std::uint64_t> offset = body_offset(request);
+  if (!offset) return error_response(400, "expected 'Content-Range: bytes FIRST-LAST/SIZE'");
+  auto port = caller.open_port();
+  if (!port) return error_response(port.error());
+  NamedUpload upload(*std::move(port), caller, arguments);
+  Result<Stub> received = upload.received(body_content(request, arguments));
+  if (!received) return error_response(received.error());
+  if (request.method != "PUT") return json_response(upload_json(*received));
+  if (received->size != *offset) return wrong_offset(*received);
+  while (true) {
+    const OrResponse<std::string> chunk = read_chunk(connection, caller);
+    if (!chunk) return chunk.error();
+    if (chunk->empty()) return json_response(upload_json(*received));
+    Stub expected = *received;
+    expected.extend(*chunk);
+    received = upload.append(*received, *chunk);
+    if (!received) return error_response(received.error());
+    // Another request has appended to it, or it has expired.
+    if (!received->same_value(expected)) return wrong_offset(*received);
+  }
+}
+
+}  // namespace waggle::gateway::http
