@@ -68,7 +68,8 @@ await scenario("a call that the server cannot read costs only itself", async (sw
   const ada = await swarm.agent("ada");
   const deep = JSON.parse("[".repeat(100) + "]".repeat(100));
   const values = [1, deep, "x".repeat(5 * 2 ** 20), 2];
-  const outcomes = await Promise.allSettled(values.map((value) => ada.put("plan", value)));
+  const write = (value) => ada.group([{ op: "put", key: "plan", value }]);
+  const outcomes = await Promise.allSettled(values.map(write));
   assert.deepEqual(
     outcomes.map(({ reason }) => reason?.name),
     [undefined, "Rejected", "Rejected", undefined],

@@ -2,7 +2,15 @@
 
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import type { Lease, Task } from "./claims.js";
-import { isTemporary, PermanentFailure, Rejected, Timeout, WaggleError } from "./errors.js";
+import {
+  Denied,
+  isTemporary,
+  NotFound,
+  PermanentFailure,
+  Rejected,
+  Timeout,
+  WaggleError,
+} from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
 import { type Duration, type Input, keyedValues, valueOf } from "./values.js";
@@ -78,7 +86,8 @@ export class Attempt {
     const results: Task["results"] = { ...this.grant.results };
     for (const omitted of this.grant.results_omitted ?? []) {
       const shown = await this.agent.taskShow(omitted).catch((error) => {
-        if (isTemporary(error)) throw error;
+        // Only a result that no attempt could fetch may be missing.
+        if (!(error instanceof Denied || error instanceof NotFound)) throw error;
       });
       if (shown?.result !== undefined) results[omitted] = shown.result;
     }

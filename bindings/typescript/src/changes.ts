@@ -24,7 +24,12 @@ export class Change<T = Value> {
     this.deleted = reset || record.deleted === true;
   }
 
-  /** Undefined for a deletion. Throws Denied if the value is sealed. */
+  /** The value is above 1 MiB, so the record has only its size and hash. */
+  get large(): boolean {
+    return this.record.stub !== undefined;
+  }
+
+  /** Undefined for a deletion. Throws Denied if the value is sealed, and Rejected if it is large. */
   get value(): T | undefined {
     return valueOf(this.record) as T | undefined;
   }

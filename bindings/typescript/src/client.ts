@@ -1,4 +1,4 @@
-import type { Calls } from "./calls.js";
+import type { Calls, RunOptions } from "./calls.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
 import { ClientCalls } from "./client_calls.js";
@@ -8,9 +8,11 @@ import { Feed } from "./feed.js";
 import { type CallOptions, OPERATIONS, Operations } from "./generated/operations.js";
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
+import type { JsonObject } from "./json.js";
+import { blobOf, bytesOf, encodePut, loadValue, streamOf } from "./large_values.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
 import { PrivacyGuard } from "./privacy_guard.js";
-import { encodeArguments, type Input, type Value, valueOf } from "./values.js";
+import { encodeArguments, type Input, type Value } from "./values.js";
 
 const CLOSE_GRACE = 5_000;
 
@@ -24,6 +26,8 @@ export type UpdateOptions = Pick<Arguments["put"], "token" | "ttl" | "metadata">
     /** How often to try before throwing Conflict. The default is 100. */
     attempts?: number;
   };
+
+export type PutStreamOptions = Omit<Arguments["put"], "key" | "value" | "stub"> & CallOptions;
 
 /** A swarm that nobody has written to or joined does not exist yet, and counts as empty. */
 function ignoreMissingSwarm(error: unknown): undefined {
@@ -47,6 +51,7 @@ export class Client extends Operations {
   protected runningHandlers = 0; // of state requests
   private readonly privacyGuard = new PrivacyGuard();
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
+  private lastHeldCall: Promise<void> | undefined; // resolves when it has been started
 
   constructor(options: ClientOptions) {
     super();
@@ -65,22 +70,56 @@ export class Client extends Operations {
     this.connection.closed.throwIfAborted();
     return (await this.privacyGuard.run(name, others as object, signal, (stop) => {
       stop?.throwIfAborted();
-      const encoded = encodeArguments(others, OPERATIONS[name].durations);
-      return this.calls.run(name, encoded, { signal: stop });
+      const encoded =
+        name === "put"
+          ? encodePut(this.connection, others as object as Arguments["put"], stop)
+          : encodeArguments(others, OPERATIONS[name].durations);
+      return this.runInOrder(name, encoded, { signal: stop });
     })) as Replies[Name];
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
   async get<T = Value>(key: string, options?: CallOptions): Promise<T | undefined> {
-    const record = await this.getRecord(key, options).catch(ignoreMissingSwarm);
-    return valueOf(record ?? {}) as T | undefined;
+    const record = await this.findRecord(key, options);
+    return (await loadValue(this.connection, record, options?.signal)) as T | undefined;
+  }
+
+  /** Streams the bytes of a text, JSON or binary value. Undefined if the key is absent. */
+  async getStream(
+    key: string,
+    options?: CallOptions,
+  ): Promise<ReadableStream<Uint8Array> | undefined> {
+    const record = await this.findRecord(key, options);
+    return record && streamOf(bytesOf(this.connection, record, options?.signal));
+  }
+
+  /** Like getStream(), but it collects the bytes. */
+  async getBlob(key: string, options?: CallOptions): Promise<Blob | undefined> {
+    const record = await this.findRecord(key, options);
+    return record && blobOf(bytesOf(this.connection, record, options?.signal));
+  }
+
+  /**
+   * Writes up to 1 GiB, as bytes unless `type` says otherwise. Unlike put(), it holds up no other
+   * call: it takes its place in the order of calls when the upload has ended.
+   */
+  async putStream(
+    key: string,
+    source: Blob | ReadableStream<Uint8Array>,
+    { signal, ...options }: PutStreamOptions = {},
+  ): Promise<Replies["put"]> {
+    const encoded = await encodePut(this.connection, { ...options, key, value: source }, signal);
+    return (await this.runInOrder("put", encoded, { signal })) as Replies["put"];
   }
 
   /** Reads the values of all matching keys. */
   async getAll<T = Value>(pattern = "*", options?: CallOptions): Promise<Record<string, T>> {
     const listing = await this.listRecords(pattern, options).catch(ignoreMissingSwarm);
     const records = listing?.records.filter(({ key }) => matchesKey(pattern, key)) ?? [];
-    return Object.fromEntries(records.map((record) => [record.key, valueOf(record) as T]));
+    const values = [];
+    for (const record of records as JsonObject[])
+      values.push([record.key, await loadValue(this.connection, record, options?.signal)]);
+    return Object.fromEntries(values);
   }
 
   /**
@@ -155,15 +194,37 @@ export class Client extends Operations {
     const grace = new Scope().abortAfter(CLOSE_GRACE);
     const updated = Promise.all(this.lastUpdateByKey.values());
     await abortable(
-      updated.then(() => this.calls.settled()),
+      updated.then(() => this.lastHeldCall).then(() => this.calls.settled()),
       grace.signal,
     ).catch(ignore);
     grace.detach();
     this.connection.close(new Closed("the client is closed"));
   }
 
+  /** While a call waits for its arguments, later calls wait behind it. */
+  private runInOrder(
+    name: OperationName,
+    args: JsonObject | Promise<JsonObject>,
+    options: RunOptions,
+  ): Promise<JsonObject> {
+    if (!this.lastHeldCall && !(args instanceof Promise))
+      return this.calls.run(name, args, options);
+    const ready = Promise.allSettled([this.lastHeldCall, args]).then(() => args);
+    const result = ready.then((all) => this.calls.run(name, all, options));
+    const started = ready.catch(ignore).then(() => {
+      if (this.lastHeldCall === started) this.lastHeldCall = undefined;
+    });
+    this.lastHeldCall = started;
+    return abortable(result, options.signal);
+  }
+
+  private async findRecord(key: string, options?: CallOptions): Promise<JsonObject | undefined> {
+    const record = await this.getRecord(key, options).catch(ignoreMissingSwarm);
+    return record?.type === undefined ? undefined : (record as JsonObject);
+  }
+
   private async currentCursor(pattern: string): Promise<string> {
-    const listing = this.calls.run(
+    const listing = this.runInOrder(
       "list",
       { glob: pattern, limit: 1, keys_only: true },
       { internal: true },
@@ -179,7 +240,8 @@ export class Client extends Operations {
     const { signal } = options;
     for (let attempt = 1; ; attempt++) {
       const record = await this.getRecord(key, { signal }).catch(ignoreMissingSwarm);
-      const value = await change(valueOf(record ?? {}) as T | undefined);
+      const old = await loadValue(this.connection, record as JsonObject | undefined, signal);
+      const value = await change(old as T | undefined);
       if (value === undefined) throw new Rejected("the function of update() returned no value");
       // Without its type, a JSON string would become text.
       const type = record?.type === "json" && typeof value === "string" ? "json" : undefined;

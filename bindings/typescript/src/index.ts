@@ -14,7 +14,12 @@ export type {
 export type { Outcome } from "./attempt.js";
 export type { Change } from "./changes.js";
 export type { Claim, Task } from "./claims.js";
-export { type ChangesOptions, Client, type UpdateOptions } from "./client.js";
+export {
+  type ChangesOptions,
+  Client,
+  type PutStreamOptions,
+  type UpdateOptions,
+} from "./client.js";
 export type { ClientOptions } from "./connection.js";
 export {
   Conflict,

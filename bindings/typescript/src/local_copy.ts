@@ -57,6 +57,7 @@ export class LocalCopy<T = Value> {
     return this.records.size;
   }
 
+  /** Throws Rejected for a large value, of which the copy has only the record. */
   get(key: string): T | undefined {
     return valueOf(this.records.get(key) ?? {}) as T | undefined;
   }

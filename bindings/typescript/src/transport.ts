@@ -6,13 +6,13 @@ import { type JsonObject, parseObject, toJson } from "./json.js";
 import type { Link } from "./link.js";
 
 export interface Request {
-  method: "GET" | "POST" | "DELETE";
+  method: "GET" | "POST" | "PUT" | "DELETE";
   /** Relative to /v1/. */
   path: string;
   query?: Record<string, string>;
   headers?: Record<string, string>;
-  /** An object, or JSON lines. */
-  body?: JsonObject | string;
+  /** An object, JSON lines, or a part of a value. */
+  body?: JsonObject | string | Uint8Array<ArrayBuffer>;
   idempotencyKey?: string;
   /** Waggle's answer to a success has one of these fields. Any other answer is a proxy's. */
   fields?: readonly string[];
@@ -106,6 +106,27 @@ export class Transport {
     return response;
   }
 
+  /** Returns the start of the requested range: at least one piece, and all until a cut. */
+  async download(request: Request, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>[]> {
+    const response = await this.send(request, signal);
+    if (!response.ok) await this.readReply(response, request, signal);
+    const reader = response.status === 206 ? response.body?.getReader() : undefined;
+    const pieces = [];
+    try {
+      while (reader) {
+        const piece = await abortable(reader.read(), signal);
+        if (piece.done) break;
+        pieces.push(piece.value);
+        this.heardAt = performance.now();
+        this.link.noteProgress();
+      }
+    } catch (error) {
+      if (pieces.length === 0) throw this.networkError(error, signal);
+    }
+    if (pieces.length === 0) throw this.foreignResponse(response);
+    return pieces;
+  }
+
   /** The pieces of a response's body. */
   async *textOf(
     response: Response,
@@ -137,8 +158,8 @@ export class Transport {
     if (request.body === undefined) return ask(request);
     const { link } = this;
     const { body: data, onData } = request;
-    const text = typeof data === "string" ? data : toJson(data);
-    const body = encoder.encode(text);
+    const whole = typeof data === "string" || data instanceof Uint8Array ? data : toJson(data);
+    const body = typeof whole === "string" ? encoder.encode(whole) : whole;
     const part: Request = { method: "POST", path: "parts", fields: ["ok"], onData };
     for (let attempt = 0; attempt < UPLOAD_ATTEMPTS && !link.hasRoomFor(body.length); attempt++) {
       const upload = await link.upload(body, (bytes) => ask(part, bytes), signal);
@@ -152,7 +173,7 @@ export class Transport {
         if (!(error instanceof WaggleError && NO_UPLOAD.test(error.message))) throw error;
       }
     }
-    return link.measure(body.length, () => ask(request, text));
+    return link.measure(body.length, () => ask(request, whole));
   }
 
   private async send(request: Request, signal: AbortSignal, body?: BodyInit): Promise<Response> {
@@ -166,7 +187,9 @@ export class Transport {
     const headers = {
       ...request.headers,
       ...(this.token && { Authorization: `Bearer ${this.token}` }),
-      ...(body && { "Content-Type": `application/${request.body ? type : "octet-stream"}` }),
+      ...(body && {
+        "Content-Type": `application/${typeof body === "string" ? type : "octet-stream"}`,
+      }),
       ...(request.idempotencyKey && { "Idempotency-Key": request.idempotencyKey }),
     };
     // Chromium's cache makes a GET wait for an unfinished one with the same URL.

@@ -105,13 +105,28 @@ function elementOf(element: string | JsonObject): Value {
   return Object.keys(element).length === 1 ? fromBase64(element.base64) : element;
 }
 
-/** The value of a record, or undefined if its key is absent. Throws Denied if it is sealed. */
+/**
+ * The value of a record, or undefined if its key is absent. Throws Denied if it is sealed, and
+ * Rejected if it is too large to be in the record.
+ */
 export function valueOf(record: object): Value | undefined {
-  const { type, value, base64, fields, values, why } = record as JsonObject;
+  const {
+    key,
+    type,
+    value,
+    base64,
+    fields,
+    values,
+    why = "no_key",
+    stub,
+    size,
+  } = record as JsonObject;
   if (typeof type !== "string") return undefined;
   if (typeof base64 === "string") return fromBase64(base64);
   if (type === "sealed")
     throw new Denied(`the value is sealed (${why}), and the HTTP server has no group keys`);
+  if (stub !== undefined)
+    throw new Rejected(`'${key}' has a large value of ${size} bytes; use get() or getStream()`);
   if (type === "map")
     return Object.fromEntries((fields as JsonObject[]).map((one) => [one.name, valueOf(one)]));
   if (type === "multi-register") return (values as JsonObject[]).map(valueOf) as Value[];
