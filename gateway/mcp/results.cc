@@ -15,6 +15,29 @@ namespace {
 constexpr std::size_t kNoticesMax = 32;
 constexpr std::size_t kProposalsNamedMax = 10;
 
+constexpr const char* kLargeValueNote =
+    "values with size and hash are too large for a tool; save one with the shell command "
+    "`waggle state get KEY > FILE` or GET /v1/value?key=KEY, or tell the user";
+
+// A stub is of no use to a model. Sets `found` if the result had one.
+Json without_stubs(const Json& result, bool& found) {
+  if (const Json::Array* items = result.array()) {
+    Json::Array shown;
+    for (const Json& item : *items) shown.push_back(without_stubs(item, found));
+    return shown;
+  }
+  if (result.object() == nullptr) return result;
+  Json shown = Json::Object{};
+  for (const auto& [name, member] : result.members()) {
+    const bool is_user_data = name == "value" || name == "body" || name.starts_with("result");
+    if (name == "stub" && result.find("hash") != nullptr && result.find("type") != nullptr)
+      found = true;
+    else
+      shown.set(name, is_user_data ? member : without_stubs(member, found));
+  }
+  return shown;
+}
+
 }  // namespace
 
 void Notices::add(const Json& event) {
@@ -58,7 +81,10 @@ void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& not
 
 Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json::Array notices) {
   const bool refused = is_failure(result);
-  Arguments shown(refused ? std::move(result) : page_of(call, std::move(result)));
+  bool has_large_value = false;
+  Arguments shown(without_stubs(refused ? std::move(result) : page_of(call, std::move(result)),
+                                has_large_value));
+  if (has_large_value) shown.set("note", kLargeValueNote);
   if (refused) shown.set("text", advice_for_model(*call.operation, shown.text("text")));
   if (!refused && call.operation->lists_agents) shown.set("you", agent.value());
   if (call.is_sessionless) add_token_advice(call, shown);

@@ -113,9 +113,11 @@ std::vector<Parameter> own_parameters(const Tool& tool) {
 
 std::vector<Parameter> action_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
-  // Only a worker loop, which always releases its task, has a use for the last two.
+  // A model cannot upload, so it has no stubs. Only a worker loop, which always releases its task,
+  // has a use for the last two.
   std::erase_if(parameters, [](const Parameter& one) {
-    return one.is_cli_only || one.name == "keep_place" || one.name == "survive_rejoin";
+    return one.is_cli_only || one.name == "stub" || one.name == "keep_place" ||
+           one.name == "survive_rejoin";
   });
   for (const Parameter& added : gateway_parameters(action)) parameters.push_back(added);
   if (action.names_claim)

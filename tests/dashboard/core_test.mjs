@@ -117,3 +117,8 @@ test("map fields that share a name are all shown", () => {
   ];
   assert.deepEqual(JSON.parse(valueText({ type: "map", fields })), { n: 1, "n (set)": ["a"] });
 });
+
+test("a large value is shown by its size and hash", () => {
+  for (const type of ["text", "json", "bytes"])
+    assert.equal(valueText({ type, size: 2e6, hash: "c0ffee", stub: "AA" }), "(2 MB, hash c0ffee)");
+});

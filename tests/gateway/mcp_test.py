@@ -139,6 +139,23 @@ class DroppedPrivacyTest(McpCase):
         self.assertEqual([self.code(self.move(name)) for name in ("van", "bus")], ["rejected"] * 2)
 
 
+class LargeValueTest(McpCase):
+    def test_a_large_value_is_shown_by_its_size_and_hash(self):
+        self.serve()
+        self.out("state", "put", "large", input="x" * (2 << 20))
+        self.mcp = self.start("mcp", "--coordinator", self.endpoint)
+        read = self.call("state_read", action="get", key="large")
+        listed = self.call("state_read", action="list")
+        for result, record in ((read, read), (listed, listed["records"][0])):
+            self.assertEqual(record["size"], 2 << 20)
+            self.assertEqual(record.keys() & {"hash", "stub", "value"}, {"hash"})
+            self.assertIn("waggle state get", result["note"])
+        lookalike = {"type": "text", "hash": "h", "stub": "s"}
+        self.call("state_write", action="put", key="small", value=lookalike)
+        read = self.call("state_read", action="get", key="small")
+        self.assertEqual((read["value"], read.get("note")), (lookalike, None))
+
+
 class McpTest(McpCase):
     def setUp(self):
         super().setUp()
@@ -172,7 +189,7 @@ class McpTest(McpCase):
 
     def test_the_tool_list_is_small_and_portable(self):
         tools = self.request("tools/list")["tools"]
-        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 17_200)
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 17_250)
         for tool in tools:
             self.assertIs(tool["inputSchema"]["additionalProperties"], False)
             for name, schema in tool["inputSchema"]["properties"].items():

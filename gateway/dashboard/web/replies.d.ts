@@ -25,6 +25,9 @@ declare global {
     exists?: boolean;
     value?: unknown;
     base64?: string;
+    size?: number;
+    hash?: string;
+    stub?: string;
     values?: TypedValue[];
     fields?: (TypedValue & { name: unknown })[];
   }

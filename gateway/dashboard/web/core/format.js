@@ -45,6 +45,7 @@ export function niceCeiling(value) {
 /** @type {(typed: TypedValue) => unknown} */
 function plainValue(typed) {
   if (typed.type === "sealed") return "(sealed: encrypted end to end)";
+  if (typed.stub !== undefined) return `(${bytes(typed.size ?? 0)}, hash ${typed.hash})`;
   if (typed.base64 !== undefined) return `(base64) ${typed.base64}`;
   if (typed.values) return typed.values.map(plainValue);
   if (!typed.fields) return typed.value;
@@ -64,5 +65,7 @@ export const jsonText = (value) =>
 /** @param {TypedValue | undefined} typed */
 export function valueText(typed) {
   if (!typed || typed.exists === false) return "";
-  return typed.type === "json" ? JSON.stringify(typed.value, null, 2) : jsonText(plainValue(typed));
+  if (typed.type === "json" && typed.stub === undefined)
+    return JSON.stringify(typed.value, null, 2);
+  return jsonText(plainValue(typed));
 }

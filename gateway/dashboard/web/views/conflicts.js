@@ -48,7 +48,9 @@ function sideCard(side, base, resolve) {
 function otherChoices({ sides }, resolve) {
   // A new value gets the type of the committed side.
   const type = sides[0].type ?? "text";
-  const editable = sides.find((side) => side.type === type && ["text", "json"].includes(type));
+  const editable = sides.find(
+    (side) => side.type === type && ["text", "json"].includes(type) && side.value !== undefined,
+  );
   const editor = h("textarea", { name: "text", rows: 8, spellcheck: "false" }, valueText(editable));
   return card(
     "",

@@ -44,7 +44,7 @@ function inputItem(input, { output, electorate }) {
     ),
     input.type
       ? valueBlock(valueText(input))
-      : muted(["The value is not shown. Its hash is ", shortHash(input.hash), "."]),
+      : muted(["The value is not shown. Its hash is ", shortHash(input.hash ?? ""), "."]),
   );
 }
 
