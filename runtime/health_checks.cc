@@ -86,6 +86,10 @@ constexpr HealthRule kHealthRules[] = {
      "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,
      "the largest swarm uses {} of {}", "Delete keys, or raise limits.state_bytes_max."},
+    {"detached_size", "resources", "detached_bytes_largest", "detached_bytes_limit",
+     exceeds_percent<90>, "detached values and uploads use {} of a swarm's {}",
+     "Delete keys, or raise limits.detached_bytes_max (with --memory also "
+     "limits.state_bytes_max)."},
     {"mail", "resources", "mail_bytes_largest", "mail_bytes_limit", exceeds_percent<50>,
      "unacknowledged messages use {} of a swarm's {}",
      "Find the mailboxes with `waggle agent ls`; remove departed agents with `waggle agent rm`."},

@@ -29,6 +29,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
   std::uint64_t& dead_tasks = out["dead_letter_tasks"];
   std::uint64_t& lag = out["agent_lag_max"];
   std::uint64_t& largest = out["state_bytes_largest"];
+  std::uint64_t& detached = out["detached_bytes_largest"];
   std::uint64_t& mail = out["mail_bytes_largest"];
   std::uint64_t healthy = 0;
   for (const SwarmGauges& swarm : gauges.swarms) {
@@ -38,6 +39,7 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
     dead_tasks += swarm.dead_tasks;
     lag = std::max(lag, swarm.lag_max);
     largest = std::max(largest, swarm.state_bytes);
+    detached = std::max(detached, swarm.detached_bytes);
     mail = std::max(mail, swarm.mail_bytes);
   }
   out["agents_unhealthy"] = agents - healthy;
@@ -48,6 +50,10 @@ void add_swarm_totals(const CoordinatorGauges& gauges, StatusCounters& out) {
 
 void add_storage_resources(const CoordinatorRuntimeOptions& options, StatusCounters& out) {
   out["state_bytes_limit"] = options.core.state_bytes_max;
+  // Without a disk, detached values are in memory after all.
+  out["detached_bytes_limit"] =
+      std::min(options.core.detached_bytes_max,
+               options.data.empty() ? options.core.state_bytes_max : UINT64_MAX);
   out["mail_bytes_limit"] = limits::mail_quota(options.core.state_bytes_max);
   if (options.data.empty()) return;
   out["disk_reserve_bytes"] = options.disk_reserve_bytes;

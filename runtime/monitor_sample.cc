@@ -53,6 +53,8 @@ constexpr CounterMetric kMeasuredMetrics[] = {
     {"disk_free_bytes", "waggle_disk_free_bytes", "Free space for the data directory."},
     {"disk_reserve_bytes", "waggle_disk_reserve_bytes", "Free space below which writes stop."},
     {"state_bytes_limit", "waggle_state_limit_bytes", "Maximum size of one swarm's state."},
+    {"detached_bytes_limit", "waggle_detached_limit_bytes",
+     "Maximum size of one swarm's detached values."},
     {"memory_resident_bytes", "waggle_resident_memory_bytes", "Resident memory of the process."},
     {"memory_used_bytes", "waggle_memory_used_bytes", "Memory that counts against the budget."},
     {"memory_budget_bytes", "waggle_memory_budget_bytes",
@@ -100,6 +102,8 @@ void add_swarm_metrics(const SwarmGauges& swarm, MetricSet& out) {
   own.gauge("waggle_keys", "Live keys.", swarm.keys);
   own.gauge("waggle_tombstones", "Deletions kept for delta sync.", swarm.tombstones);
   own.gauge("waggle_state_bytes", "Size of the state.", swarm.state_bytes);
+  own.gauge("waggle_detached_bytes", "Size of the detached values and unfinished uploads.",
+            swarm.detached_bytes);
   own.gauge("waggle_ephemeral_keys", "Ephemeral keys.", swarm.ephemeral_keys);
   own.gauge("waggle_claims", "Held claims, including running tasks.", swarm.claims);
   own.gauge("waggle_parked_conflicts", "Conflicts awaiting a person.", swarm.parked_conflicts);

@@ -192,6 +192,27 @@ class Resources(RemedyCase):
         self.restart(self.server, config='[limits]\nstate_bytes_max = "1MiB"\n')
         self.assert_room(agent)
 
+    def fill_detached(self):
+        self.server = self.serve(config='[limits]\ndetached_bytes_max = "4MiB"\n')
+        self.out("state", "put", "first", input=bytes(3900 << 10))
+        self.await_warning("detached_size", "Delete keys, or raise limits.detached_bytes_max")
+        refused = self.expect(5, "state", "put", "second", "--timeout", "2s", input=bytes(2 << 20))
+        self.assertIn("limits.detached_bytes_max", refused.stderr)
+
+    def assert_detached_room(self):
+        self.out("state", "put", "second", input=bytes(2 << 20))
+        self.await_check("detached_size", "ok")
+
+    def test_deleting_keys_makes_room_for_large_values(self):
+        self.fill_detached()
+        self.out("state", "rm", "first")
+        self.assert_detached_room()
+
+    def test_raising_the_detached_limit_makes_room_for_large_values(self):
+        self.fill_detached()
+        self.restart(self.server, config='[limits]\ndetached_bytes_max = "16MiB"\n')
+        self.assert_detached_room()
+
 
 def load_tests(loader, tests, pattern):
     return ConcurrentSuite(tests)
