@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "features/tree/rules.h"
 #include "ops/queries/records.h"
+#include "protocol/detached.h"
 #include "protocol/dry_run.h"
 #include "protocol/messages/session.h"
 #include "protocol/shape.h"
@@ -65,6 +66,10 @@ Result<Reply> RevertDryRun::check(const ObjectWrite& object) {
 
 Result<Reply> RevertDryRun::ask_coordinator(ObjectWrite group, std::string& tally) {
   mark_dry_run(group.front(), tally);
+  // The client would copy a large value whose stub has an id.
+  for (Entry& entry : group)
+    if (const std::optional<Stub> stub = stub_of(entry.op))
+      std::get<PutOp>(entry.op).bytes = to_register({stub->content, stub->size, stub->hash}).bytes;
   Result<Reply> reply = commit_object(executor_, group);
   if (!reply) return reply;
   const Arguments outcome(reply->body);

@@ -13,7 +13,8 @@
 namespace waggle::cli {
 
 // Visits the durable application keys in order, a page at a time, until `take` returns false.
-// Returns the kinds of matching state that were left out, such as "tasks".
+// Returns the kinds of matching state that were left out, such as "tasks". The record of a large
+// value has only its "stub".
 [[nodiscard]] Result<std::set<std::string>> export_records(
     ClientExecutor& executor, const Arguments& arguments,
     const std::function<bool(Json::Array page)>& take);

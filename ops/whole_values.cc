@@ -12,6 +12,7 @@
 #include "base/json/json_document.h"
 #include "base/parse_number.h"
 #include "base/text.h"
+#include "crdt/stub.h"
 #include "crdt/value_bytes.h"
 #include "ops/op_fields.h"
 #include "ops/record_json.h"
@@ -130,6 +131,10 @@ Result<Value> decode_exported(const Json& record) {
 
 Result<Value> imported_value(const Json& record) {
   if (record.find("encoded") != nullptr) return decode_exported(record);
+  if (record.find("hash") != nullptr)
+    return wrong(
+        "the record lacks its value; a large value needs the pieces that `waggle state export` "
+        "writes, and `waggle state import`");
   Result<Register> plain = register_of(record);
   if (!plain) return std::unexpected(plain.error());
   return *std::move(plain);
@@ -161,6 +166,10 @@ Result<Reply> commit_overwrite(ClientExecutor& executor, Entry entry) {
   if (!reply || put == nullptr ||
       Arguments(reply->body).text("reason") != to_text(Reason::kTypeMismatch))
     return reply;
+  if (put->content == ContentType::kDetached) {
+    reply->message += "; delete the key first, because a large value cannot replace a CRDT";
+    return reply;
+  }
   entry.op = ReplaceOp{ValueType::kRegister, encode_value(Register{put->content, put->bytes})};
   return executor.commit({std::move(entry)}, subject);
 }
@@ -173,6 +182,7 @@ Result<Json> export_json(const Change& change) {
       return std::unexpected(opened.error());
   Json out = record_json(change);
   out.erase("exists");
+  if (stub_of(plain)) return out;
   if (nesting_of(out) > kExportNestingMax) {
     const Json readable = value_json(value);
     for (const auto& [name, member] : readable.members())

@@ -6,6 +6,7 @@
 
 #include "cli/commands/operation_command.h"
 #include "cli/process/output.h"
+#include "crdt/stub.h"
 #include "ops/queries/conflicts.h"
 #include "ops/record_json.h"
 #include "protocol/sealed.h"
@@ -56,11 +57,18 @@ std::string difference(const Register& a, const Register& b, const std::string& 
 
 int diff(const CommandLine& line, const ParkedConflict& conflict) {
   const Register nothing{ContentType::kText, {}};
-  for (const ConflictSide& side : conflict.sides)
+  for (const ConflictSide& side : conflict.sides) {
+    if (side.value && stub_of(&*side.value))
+      return fail(
+          {Code::kRejected, fmt::format("{}: a value of more than 1 MiB cannot be compared; "
+                                        "`waggle conflict show` has its size and hash",
+                                        text_of(conflict.id))},
+          line.json);
     if (side.value && side.value->content == ContentType::kSealed)
       return fail({Code::kDenied, fmt::format("{}: a value is {}", text_of(conflict.id),
                                               to_text(note_of(*side.value)))},
                   line.json);
+  }
   std::string text;
   for (std::size_t i = 1; i < conflict.sides.size(); ++i)
     text += fmt::format(

@@ -87,6 +87,7 @@ class Reseal {
     return each_conflict(client_, glob_, config_.timeout_millis, [&](const ParkedConflict& one) {
       const GroupKey* with = keys_->sealing(one.key.value());
       const auto is_older = [&](const ConflictSide& side) {
+        if (side.value && stub_of(&*side.value)) return true;  // its stub names no group key
         return side.value && side.value->content == ContentType::kSealed &&
                note_of(*side.value).fingerprint != with->sealing.fingerprint();
       };
@@ -105,6 +106,15 @@ class Reseal {
       std::optional<std::uint64_t> sealed_with;
       if (value != nullptr && value->content == ContentType::kSealed)
         sealed_with = note_of(*value).fingerprint;
+      if (const std::optional<Stub> stub = stub_of(value);
+          stub && stub->content == ContentType::kSealed) {
+        const Result<std::string> chunk =
+            client_.fetcher(read.key, *stub, config_.timeout_millis)(0);
+        if (!chunk) return to_status(chunk);
+        // The first segment follows its length.
+        sealed_with =
+            note_of({ContentType::kSealed, chunk->substr(sizeof(std::uint64_t))}).fingerprint;
+      }
       if (with == nullptr || sealed_with == with->sealing.fingerprint() ||
           in_conflict_.contains(read.key)) {
         if (sealed_with) ++used_[*sealed_with];
@@ -141,6 +151,9 @@ class Reseal {
   // Empty: it can be sealed anew.
   [[nodiscard]] static std::string why_left(const Record& record, const Register& plain) {
     if (plain.content == ContentType::kSealed) return to_text(note_of(plain));
+    if (stub_of(&plain))
+      return "it has more than 1 MiB; pipe `waggle state get` into `waggle state put`, with the "
+             "same group keys";
     if (record.ephemeral) return "it is ephemeral; its agent must write it again or let it expire";
     if (record.signature != nullptr)
       return fmt::format("{} signed it and must write it again", record.writer.agent.value());

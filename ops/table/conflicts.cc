@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text.h"
+#include "crdt/stub.h"
 #include "ops/op_fields.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
@@ -69,8 +70,8 @@ Result<SettleOp> settlement_of(const Arguments& arguments, const ParkedConflict&
         conflict.sides, [](const auto& side) { return side.value.has_value(); });
     const std::optional<Register> committed =
         typed != conflict.sides.end() ? typed->value : std::nullopt;
-    const ContentType content = committed && committed->content != ContentType::kSealed
-                                    ? committed->content
+    const ContentType content = committed && content_of(*committed) != ContentType::kSealed
+                                    ? content_of(*committed)
                                     : (is_utf8(given) ? ContentType::kText : ContentType::kBytes);
     op.value = {content, given};
     if (content == ContentType::kJson) {
@@ -82,6 +83,9 @@ Result<SettleOp> settlement_of(const Arguments& arguments, const ParkedConflict&
   }
   if (take == "dismiss") return op;
   if (take == "merged") {
+    for (const ConflictSide& side : conflict.sides)
+      if (side.value && stub_of(&*side.value))
+        return failed(Code::kConflict, "cannot merge: one side has more than 1 MiB; choose a side");
     Result<Register> value = merge_sides(conflict);
     if (!value) return std::unexpected(value.error());
     op.how = Settle::kValue;

@@ -87,6 +87,12 @@ Result<Reply> call_export(ClientExecutor& executor, const Request& request) {
     return !more;
   });
   if (!omitted) return std::unexpected(omitted.error());
+  for (const Json& record : records)
+    if (record.find("stub") != nullptr)
+      return wrong(
+          fmt::format("'{}' holds more than 1 MiB, which fits in no reply; use `waggle state "
+                      "export`, or leave the key out with \"glob\" or \"after\"",
+                      Arguments(record).text("key")));
   Reply reply{Json::object({{"more", more}, {"records", std::move(records)}})};
   if (!omitted->empty()) reply.body.set("omitted", Json::Array(omitted->begin(), omitted->end()));
   return reply;

@@ -99,7 +99,7 @@ class State(program.Case):
         self.expect(2, "state", "put", "", "v")
         self.expect(2, "state", "put", "k" * 10_000, "v")
         self.expect(2, "state", "get", "k" * 10_000)
-        done = self.expect(1, "state", "put", "k", input=b"x" * (1024 * 1024 + 1))
+        done = self.expect(1, "state", "put", "k", "--beside", input=b"x" * (1024 * 1024 + 1))
         self.assertIn("limit", done.stderr)
         self.out("state", "put", "k", input=b"x" * (1024 * 1024))
         self.expect(1, "state", "put", "k", "--file", "nowhere")
