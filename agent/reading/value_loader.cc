@@ -26,6 +26,10 @@ std::vector<ValueChunk> needed_by(const ReadDone& read) {
   return needed;
 }
 
+bool is_offline(const SessionLink& link) {
+  return link.ended() || (link.state() == Link::kLost && !link.welcomed());
+}
+
 Error not_cached(const Key& key) {
   return {Code::kUnavailable,
           fmt::format("the value of '{}' is detached and not in this agent's cache; reading it "
@@ -44,7 +48,7 @@ ValueLoader::ValueLoader(Step& step, SessionLink& link, Follower& follower, Outb
 // ---- what needs values -------------------------------------------------------------------------
 
 Status ValueLoader::check(const ReadDone& read) {
-  const bool offline = link_.ended() || (link_.state() == Link::kLost && !link_.welcomed());
+  const bool offline = is_offline(link_);
   std::size_t bytes = 0;
   for (const auto& [key, stub, index] : needed_by(read)) {
     if (offline && cache_.find(key, stub) == nullptr) return std::unexpected(not_cached(key));
@@ -200,6 +204,9 @@ ValueLoader::Load ValueLoader::remove(Loads::iterator load) {
 // ---- time --------------------------------------------------------------------------------------
 
 Instant ValueLoader::deadline_of(const Load& load) const {
+  // A read that began while the agent was joining fails as it would have offline.
+  if (!load.request && holds_alternative<ReadDone>(load.answer) && is_offline(link_))
+    return step_.now();
   return step_.after_transfers(load.deadline);
 }
 
