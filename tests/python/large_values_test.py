@@ -1,0 +1,351 @@
+"""Large and detached values, and tasks with large bodies and results."""
+
+import asyncio
+import hashlib
+import io
+import os
+import random
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+import waggle
+from program import PATIENCE, Case, main
+from proxy import NEAR, Proxy
+
+MIB = 1 << 20
+LARGE = random.Random(1).randbytes(3 * MIB + 17)
+MEASURE_MEMORY = """
+import resource, sys, waggle
+endpoint, source, target = sys.argv[1:]
+with waggle.Agent("ada", endpoint, timeout=60) as ada:
+    ada.put("warm", 1)
+    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    ada.put_file("big", source)
+    ada.get_file("big", target)
+    print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
+"""
+
+
+class HookedFile(io.BytesIO):
+    """Calls the hook once, when a read or write passes 2 MiB."""
+
+    def __init__(self, data, hook):
+        super().__init__(data)
+        self.hook = hook
+
+    def read(self, size):
+        self.note_position()
+        return super().read(size)
+
+    def write(self, data):
+        self.note_position()
+        return super().write(data)
+
+    def note_position(self):
+        if self.tell() >= 2 * MIB and self.hook:
+            hook, self.hook = self.hook, None
+            hook()
+
+
+class Pipe:
+    """Cannot seek, and returns short pieces."""
+
+    def __init__(self, data):
+        self.file = io.BytesIO(data)
+
+    def read(self, size):
+        return self.file.read(min(size, 50_000))
+
+
+def break_file():
+    raise OSError("the disk is gone")
+
+
+class SwarmCase(Case):
+    def setUp(self):
+        super().setUp()
+        self.server = self.serve()
+        self.data = self.directory / "ada"
+
+    def join(self, name="ada", **options):
+        options.setdefault("timeout", PATIENCE)
+        return self.enterContext(waggle.Agent(name, self.endpoint, **options))
+
+    def offline(self):
+        return self.enterContext(waggle.Agent("ada", f"ipc://{self.directory}/nobody",
+                                              data=self.data, offline=True))
+
+    def assertSame(self, actual, expected):
+        self.assertTrue(actual == expected, f"got {actual!r:.100}")
+
+
+class LargeValuesTest(SwarmCase):
+    def test_put_and_get_take_large_bytes_text_and_json(self):
+        for ada in (self.join(), self.join("queued", data=self.data)):
+            bob = self.join(f"reader-of-{ada.id}")
+            for value in (LARGE, "é\n" * MIB, {"rows": list(range(300_000))}, LARGE[:MIB],
+                          LARGE[:MIB + 1], ["\x01" * 200_000]):
+                revision = ada.put("k", value).revision
+                bob.get_record("k", at_least=revision)
+                self.assertSame(ada.get("k"), value)
+                self.assertSame(bob.get("k"), value)
+
+    def test_files_and_paths_of_any_size_round_trip(self):
+        ada = self.join()
+        source, target = self.directory / "source", self.directory / "target"
+        for data in (b"", b"small", LARGE):
+            source.write_bytes(data)
+            for file in (source, str(source), io.BytesIO(data), Pipe(data)):
+                revision = ada.put_file("k", file, metadata={"name": "a.bin"}).revision
+                record = ada.get_file("k", target)
+                self.assertSame(target.read_bytes(), data)
+                self.assertEqual((record.version, record.metadata), (revision, {"name": "a.bin"}))
+        self.assertRaises(waggle.Conflict, ada.put_file, "k", source, if_absent=True)
+        ada.put_file("k", io.BytesIO(b'{"b": 0.12345678901234567890123, "a": "\xc3\xa9"}'),
+                     type="json")
+        ada.get_file("k", target)
+        self.assertEqual(target.read_text("utf-8"), '{"a":"é","b":0.12345678901234567890123}')
+
+    def test_a_bad_file_or_key_is_an_error_and_changes_nothing(self):
+        ada = self.join()
+        huge, target = self.directory / "huge", self.directory / "target"
+        with huge.open("wb") as file:
+            file.truncate((1 << 30) + 1)
+        for file in (self.directory / "absent", io.StringIO("text"), huge, 7,
+                     HookedFile(LARGE, break_file)):
+            self.assertRaises(waggle.Rejected, ada.put_file, "k", file)
+        for key in (None, 7, ""):
+            self.assertRaises(waggle.Rejected, ada.put, key, LARGE)
+        self.assertRaises(waggle.WaggleError, ada.put_file, "k", HookedFile(LARGE, sys.exit))
+        self.assertIsNone(ada.get("k"))
+        target.write_text("earlier")
+        self.assertRaises(waggle.NotFound, ada.get_file, "k", target)
+        ada.incr("count")
+        self.assertRaises(waggle.Rejected, ada.get_file, "count", target)
+        self.assertEqual(target.read_text(), "earlier")
+        self.assertEqual(list(self.directory.glob(".waggle-*")), [])
+        ada.put("k", LARGE)
+        self.assertRaisesRegex(OSError, "gone", ada.get_file, "k", HookedFile(b"", break_file))
+
+    def test_later_calls_wait_for_an_upload_but_reads_of_other_keys_do_not(self):
+        ada, release = self.join(), threading.Event()
+        self.addCleanup(release.set)
+        ada.put("other", 1)
+        ada.put("k", "old")
+        first = ada.nowait.put_file("k", HookedFile(LARGE, release.wait))
+        marker = {"ready": True}
+        second = ada.nowait.put("marker", marker)
+        marker.clear()
+        read = ada.nowait.get_record("k")
+        self.assertEqual(ada.get("other"), 1)
+        self.assertFalse(second.done() or read.done())
+        release.set()
+        self.assertSame(ada.get("k"), LARGE)
+        self.assertLess(first.result().revision, second.result().revision)
+        self.assertEqual((read.result().size, ada.get("marker")), (len(LARGE), {"ready": True}))
+
+    def test_an_upload_may_take_longer_than_the_timeout(self):
+        self.join(timeout=1).put_file("k", HookedFile(LARGE, lambda: time.sleep(1.5)))
+
+    def test_a_group_commits_large_and_detached_values_together(self):
+        ada = self.join()
+        with ada.pipeline(atomic=True) as batch:
+            batch.put_file("a", io.BytesIO(LARGE))
+            batch.put("b", "x" * 2 * MIB)
+            batch.put("c", [1], detach=True)
+        self.assertEqual(len({one["version"] for one in ada.list_records().records}), 1)
+        values = ada.get_all()
+        self.assertEqual((values["a"].size, values["b"].type, values["c"]),
+                         (len(LARGE), "text", [1]))
+
+    def test_a_change_carries_a_stub_and_a_read_the_value(self):
+        ada, bob = self.join(), self.join("bob")
+        with bob.changes(timeout=PATIENCE) as changes:
+            for value in ({"n": 1}, {"n": 2}):
+                ada.put("k", value, detach=True)
+                stub = next(changes).value
+                self.assertEqual(stub, waggle.Detached("json", 7, stub.hash))
+                self.assertEqual([bob.get("k"), bob.get("k")], [value, value])
+            self.assertRaisesRegex(waggle.Rejected, "Detached", bob.put, "copy", stub)
+            bob.update("k", lambda value: {"n": value["n"] + 1})
+            self.assertIsInstance(next(changes).value, waggle.Detached)
+        self.assertEqual(bob.get("k"), {"n": 3})
+
+    def test_update_reads_and_writes_a_large_value(self):
+        ada = self.join()
+        ada.put("k", {"text": "x" * 2 * MIB})
+        ada.update("k", lambda value: {**value, "n": 1})
+        self.assertSame(ada.get("k"), {"text": "x" * 2 * MIB, "n": 1})
+
+    def test_ctrl_c_stops_a_transfer(self):
+        def interrupt():
+            os.kill(os.getpid(), signal.SIGINT)
+            interrupted.wait(PATIENCE)
+
+        ada = self.join()
+        ada.put("k", LARGE)
+        for transfer, data in ((ada.put_file, bytes(8 * MIB)), (ada.get_file, b"")):
+            interrupted, file = threading.Event(), HookedFile(data, interrupt)
+            self.assertRaises(KeyboardInterrupt, transfer, "k", file)
+            interrupted.set()
+            self.assertSame(ada.get("k"), LARGE)
+            self.assertLess(file.tell(), 3 * MIB)
+
+    def test_the_event_loop_runs_during_a_transfer_and_cancels_it(self):
+        async def run():
+            async with waggle.AsyncAgent("ada", self.endpoint, timeout=PATIENCE) as ada:
+                await asyncio.gather(ada.put("k", "x" * 2 * MIB), ada.put("k", "last"))
+                self.assertEqual(await ada.get("k"), "last")
+                await ada.put("k", LARGE)
+                for transfer, data in ((ada.put_file, bytes(8 * MIB)), (ada.get_file, b"")):
+                    halfway = threading.Barrier(2, timeout=PATIENCE)
+                    file = HookedFile(data, lambda: (halfway.wait(), halfway.wait()))
+                    task = asyncio.create_task(transfer("k", file))
+                    await asyncio.to_thread(halfway.wait)
+                    task.cancel()
+                    await asyncio.wait([task])
+                    await asyncio.to_thread(halfway.wait)
+                    self.assertSame(await ada.get("k"), LARGE)
+                    self.assertLess(file.tell(), 3 * MIB)
+                with self.assertRaises(waggle.Rejected):
+                    await ada.put_file("k", self.directory / "absent")
+
+        asyncio.run(run())
+
+    def test_an_interrupted_upload_resumes(self):
+        proxy = Proxy(NEAR, "127.0.0.1", [int(self.endpoint.rpartition(":")[2])])
+        self.addCleanup(proxy.close)
+        self.endpoint = self.endpoint.replace("127.0.0.1", NEAR)
+        ada = self.join()
+        self.assertRaises(waggle.Rejected, ada.put_file, "k", HookedFile(LARGE, break_file))
+        before = proxy.passed
+        ada.put_file("k", io.BytesIO(LARGE))
+        self.assertLess(proxy.passed - before, 2 * MIB)
+        self.assertSame(ada.get("k"), LARGE)
+
+    def test_an_upload_rewinds_its_file_if_the_interrupted_one_differed(self):
+        ada = self.join()
+        self.assertRaises(waggle.Rejected, ada.put_file, "k", HookedFile(LARGE, break_file))
+        changed = LARGE[:MIB] + bytes(2 * MIB)
+        file = io.BytesIO(b"header" + changed)
+        file.seek(len(b"header"))
+        ada.put_file("k", file)
+        self.assertSame(ada.get("k"), changed)
+
+    def test_a_value_that_was_queued_offline_is_sent_after_a_restart(self):
+        with self.offline() as ada:
+            ada.nowait.put_file("k", io.BytesIO(LARGE))
+            ada.nowait.put("ready", True)
+        with self.offline() as ada:
+            self.assertSame(ada.get("k"), LARGE)
+        bob = self.join("bob")
+        with bob.changes(timeout=PATIENCE) as changes:
+            self.join(data=self.data)
+            self.assertEqual([next(changes).key, next(changes).key], ["k", "ready"])
+        self.assertSame(bob.get("k"), LARGE)
+
+    def test_an_uncached_value_is_a_clear_error_offline(self):
+        bob = self.join("bob")
+        bob.put("large", LARGE)
+        bob.put("cached", "kept", detach=True)
+        revision = bob.put("small", "text", detach=True).revision
+        with self.join(data=self.data) as ada:
+            ada.get_record("cached", at_least=revision)
+        ada = self.offline()
+        self.assertEqual(ada.get("cached"), "kept")
+        for key in ("small", "large"):
+            self.assertRaisesRegex(waggle.Unavailable, f"'{key}' is detached.*connection",
+                                   ada.get, key)
+
+    def test_only_the_group_reads_a_sealed_value(self):
+        key = self.directory / "team.group"
+        self.out("keys", "group", key, "--for", "secret/*", coordinator=False)
+        ada, bob = self.join(group_keys=[key]), self.join("bob", group_keys=[key])
+        eve = self.join("eve")
+        for value in (LARGE, "x" * MIB, {"text": "x" * 2 * MIB}):
+            revision = ada.put("secret/k", value).revision
+            for agent in (bob, eve):
+                self.assertEqual(agent.get_record("secret/k", at_least=revision).type, "sealed")
+            self.assertSame(bob.get("secret/k"), value)
+            self.assertRaises(waggle.Denied, eve.get, "secret/k")
+        revision = ada.put("secret/k", "small", detach=True).revision
+        self.assertEqual(bob.get_record("secret/k", at_least=revision).value, "small")
+
+    def test_a_file_is_streamed_with_bounded_memory(self):
+        source, target = self.directory / "source", self.directory / "target"
+        with source.open("wb") as file:
+            for _ in range(40):
+                file.write(LARGE)
+        grown = subprocess.check_output(
+            [sys.executable, "-c", MEASURE_MEMORY, self.endpoint, source, target], timeout=PATIENCE)
+        self.assertLess(int(grown), 48)
+        with source.open("rb") as sent, target.open("rb") as received:
+            self.assertEqual(hashlib.file_digest(sent, "sha1").digest(),
+                             hashlib.file_digest(received, "sha1").digest())
+
+
+class EmbeddedTest(Case):
+    def test_the_client_and_the_synchronizer_read_whole_values(self):
+        coordinator = waggle.SwarmCoordinator(detach=["doc/"])
+        synchronizer = self.enterContext(waggle.StateSynchronizer(coordinator))
+        client, copy = coordinator.client(), io.BytesIO()
+        client.put_file("k", io.BytesIO(LARGE))
+        client.get_file("k", copy)
+        self.assertTrue(copy.getvalue() == LARGE == synchronizer.get_state("default", "k").value)
+        self.assertTrue(
+            synchronizer.memory.retrieve("default", "synchronized_state", "k")["value"] == LARGE)
+        self.assertEqual(synchronizer.delta_sync("default", 0)[0].value.size, len(LARGE))
+        with self.assertRaises(waggle.Conflict) as raised:
+            client.put("k", "x" * 2 * MIB, if_absent=True)
+        self.assertEqual(waggle.value_of(raised.exception.reply["committed"]).size, len(LARGE))
+        with waggle.Agent("ada", coordinator) as ada, ada.changes(timeout=PATIENCE) as changes:
+            client.put("doc/a", "text")
+            self.assertEqual((next(changes).value.size, ada.get("doc/a")), (4, "text"))
+
+
+class LargeTasksTest(SwarmCase):
+    def test_a_task_gets_the_results_of_twenty_large_dependencies(self):
+        def work(task):
+            if task.id != "sum":
+                return task.body.upper()
+            return {id: hashlib.sha1(text.encode()).hexdigest()
+                    for id, text in task.results.items()}
+
+        ada, bob = self.join(), self.join("bob")
+        bodies = {f"t{n}": chr(ord("a") + n) * 200_000 for n in range(20)}
+        with bob.changes("~task/t0", timeout=PATIENCE) as changes:
+            for id, body in bodies.items():
+                ada.task_add("shout", task_id=id, body=body)
+            self.assertEqual(next(changes).value["body"].size, 200_002)
+        ada.task_add("sum", task_id="sum", after=list(bodies))
+        self.assertEqual(bob.work(work, workers=3), {"done": 21})
+        self.assertEqual(ada.task_wait("sum").tasks[0]["result"],
+                         {id: hashlib.sha1(body.upper().encode()).hexdigest()
+                          for id, body in bodies.items()})
+        self.assertSame([task["result"] for task in ada.task_wait(list(bodies)).tasks],
+                        [body.upper() for body in bodies.values()])
+
+    def test_an_agent_reads_offline_the_tasks_that_it_added_or_holds(self):
+        def check(agent):
+            for id in ("added", "held"):
+                self.assertSame(agent.get(f"~task/{id}")["body"], id * 10_000)
+            self.assertRaisesRegex(waggle.Unavailable, "detached", agent.get, "~task/other")
+
+        with self.join("bob") as bob:
+            for id in ("held", "other"):
+                bob.task_add(id, task_id=id, body=id * 10_000)
+        with self.join(data=self.data) as ada:
+            ada.task_claim(of="held")
+            ada.task_add("added", task_id="added", body="added" * 10_000)
+            ada.get_record("any", at_least=ada.put("any", 1).revision)
+            self.server.end()
+            self.until(lambda: not ada.connected, "the loss of the link")
+            check(ada)
+        check(self.offline())
+
+
+if __name__ == "__main__":
+    main()
