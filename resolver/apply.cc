@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "crdt/rules/merge_document.h"
 #include "crdt/rules/merge_type.h"
+#include "crdt/stub.h"
 #include "protocol/actor.h"
 #include "resolver/concurrent.h"
 #include "resolver/update.h"
@@ -158,11 +159,19 @@ Verdict settle_register(const Situation& s, std::optional<Register> value) {
   return s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
 }
 
+// Also if either of the two is detached.
+bool holds_register(const Record* record, const Register& value) {
+  const Register* const held = register_in(record);
+  if (held == nullptr) return false;
+  return stub_of(held) || stub_of(&value) ? content_hash(*held) == content_hash(value)
+                                          : *held == value;
+}
+
 Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
   Register value{put.content, put.bytes};
   const bool contested = s.concurrent() || s.policy.strategy == Strategy::kFww;
   // Equal values are never a conflict, unless the policy adds up what both sides changed.
-  if (!expected && contested && register_of(s.current()) == value) {
+  if (!expected && contested && holds_register(s.current(), value)) {
     if (s.policy.merging.additive_numbers && s.concurrent())
       if (Verdict sum = settle_register(s, value); sum.merged) return sum;
     // The later write is committed so that its timestamp, metadata and time to live count.
@@ -181,7 +190,7 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
                     s.current()->version.value()));
   // A change made of what stands, that comes to what stands: nothing to tell anybody.
   if (std::holds_alternative<ExpectUnchanged>(s.entry.expect) && s.entry.metadata.empty() &&
-      register_of(s.current()) == value)
+      holds_register(s.current(), value))
     return Verdict::nothing();
   return Verdict::applies(std::move(value));
 }
