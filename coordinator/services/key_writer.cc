@@ -13,6 +13,7 @@
 #include "coordinator/state/signed_record.h"
 #include "protocol/actor.h"
 #include "protocol/counter_shares.h"
+#include "protocol/detached.h"
 #include "protocol/keyspace.h"
 #include "protocol/revision_bump.h"
 #include "protocol/shape.h"
@@ -369,8 +370,9 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
   }
   note_other_writers(item.current.get(), item.verdict, author, *record);
+  // The writer's own stub of a large value lacks the id that the coordinator gave it.
   record->as_put = std::holds_alternative<PutOp>(item.entry->op) && !item.verdict.merged &&
-                   register_in(record.get()) != nullptr &&
+                   !puts_stub(*item.entry) && register_in(record.get()) != nullptr &&
                    keyspace_of(item.entry->key.value()) == nullptr;
   if (item.verdict.rule.empty()) return record;
   if (item.current && !author.wrote(item.current->writer))
