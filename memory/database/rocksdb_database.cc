@@ -321,6 +321,10 @@ Result<std::unique_ptr<RocksdbDatabase>> RocksdbDatabase::open(const std::string
   if (Status whole = check_manifest(opened->manifest_, kind.remedy); !whole)
     return std::unexpected(whole.error());
   if (Status known = opened->check_families(); !known) return std::unexpected(known.error());
+  // Writing adds the family, which would hide from the next start that a current store has lost it.
+  if (opened->lacks_detached_family_ && access != Access::kRead)
+    if (const auto older = open(path, kind, options, recovery, Access::kRead); !older)
+      return std::unexpected(older.error());
   if (const rocksdb::Status status = opened->open_database(options, recovery, access); !status.ok())
     return std::unexpected(open_error(opened->path_, kind.remedy, status));
   if (Status whole = opened->check_blob_files(); !whole) return std::unexpected(whole.error());
