@@ -72,7 +72,11 @@ class LogWriter {
     [[nodiscard]] std::uint64_t bytes() const { return end.offset - bounds.start.offset; }
     // No history needs a detached value that was released below this revision.
     [[nodiscard]] Revision releases_below() const {
-      return bytes() == 0 ? Revision(UINT64_MAX) : bounds.start.revision;
+      if (bytes() == 0) return Revision(UINT64_MAX);
+      // A checkpoint may end in the middle of a commit, but discarded history does not.
+      const bool discarded = discarded_at > 0 && bounds.start.offset == discarded_at;
+      return discarded || !bounds.start.revision ? bounds.start.revision.next()
+                                                 : bounds.start.revision;
     }
     void push(LoggedOp op, const Record* record, const Record* previous,
               rocksdb::WriteBatch& batch);
