@@ -10,7 +10,7 @@ waggle_test(NAME memory_test SPLIT memory SOURCES ${sources}
             ENVIRONMENT "WAGGLE_STORE_PROCESS=$<TARGET_FILE:memory_store_process>")
 add_dependencies(memory_test memory_store_process)
 # These write real stores.
-waggle_set_tests("rocksdb|log|snapshot|encryption|store_contract|compact_forms" LABELS integration)
+waggle_set_tests("rocksdb|log|snapshot|encryption|store_contract|compact_forms|detached" LABELS integration)
 
 # Has the calls that change files in its own hands, and RocksDB's with them.
 waggle_test(NAME memory_faults_test SOURCES ${fault_sources}

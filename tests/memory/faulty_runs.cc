@@ -185,6 +185,8 @@ Run raise() {
     for (rocksdb::ColumnFamilyHandle* handle : handles) {
       if (handle->GetName() == "meta" && !db->Put({}, handle, "format", "1").ok())
         throw std::runtime_error(path);
+      if (handle->GetName() == "detached" && !db->DropColumnFamily(handle).ok())
+        throw std::runtime_error(path);
       db->DestroyColumnFamilyHandle(handle);
     }
   };

@@ -86,7 +86,7 @@ BOOST_FIXTURE_TEST_CASE(a_healthy_store_has_no_finding_and_is_left_as_it_is, Pat
   const StoreReport report = examine();
   BOOST_TEST(report.findings.empty());
   BOOST_TEST(report.kind == "coordinator");
-  BOOST_TEST(report.format == 4U);
+  BOOST_TEST(report.format == 5U);
   BOOST_TEST(report.audit.store().epoch.value() == 7U);
   BOOST_TEST(report.audit.swarms().at(SwarmId("bees")).keys == kCommits);
   BOOST_TEST(listing() == before, boost::test_tools::per_element());
@@ -238,9 +238,9 @@ BOOST_FIXTURE_TEST_CASE(a_missing_current_database_or_marker_is_found, Patient) 
 }
 
 BOOST_FIXTURE_TEST_CASE(a_newer_format_is_found_by_its_number, Patient) {
-  put("meta", "format", "5");
+  put("meta", "format", "6");
   const Finding found = finding();
-  BOOST_TEST(says(found.text, "has store format 5, but this version supports format 4"));
+  BOOST_TEST(says(found.text, "has store format 6, but this version supports format 5"));
   BOOST_TEST(says(found.remedy, "upgrade Waggle to the version that wrote it or later"));
 }
 

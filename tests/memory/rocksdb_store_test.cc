@@ -12,7 +12,9 @@
 #include <rocksdb/db.h>
 #include <unistd.h>
 
+#include "memory/database/rocksdb_doctor.h"
 #include "memory/rows/store_keys.h"
+#include "memory/snapshot/rocksdb_snapshot.h"
 #include "tests/memory/rows.h"
 #include "tests/memory/scratch.h"
 
@@ -72,6 +74,19 @@ void make_store(const std::string& path) {
   Batch batch = commit_batch("bees", 1);
   batch.rows.emplace_back(StoreRow{Epoch(7), {}});
   BOOST_REQUIRE(store->commit(batch) == CommitResult::kDone);
+}
+
+// Formats before 5 have no family of detached values.
+void lower_format(const Scratch& scratch, std::uint64_t format) {
+  RawDatabase raw(scratch.database());
+  raw.put("meta", "format", std::to_string(format));
+  raw.drop_family("detached");
+}
+
+void check_examined_format(const Scratch& scratch, std::uint64_t format) {
+  const StoreReport report = examine_store(scratch.store(), nullptr, 0).value();
+  BOOST_TEST(report.format == format);
+  for (const Finding& finding : report.findings) BOOST_ERROR(finding.text);
 }
 
 }  // namespace
@@ -168,10 +183,10 @@ BOOST_AUTO_TEST_CASE(a_store_of_the_other_kind_is_refused) {
 BOOST_AUTO_TEST_CASE(a_newer_format_is_refused) {
   const Scratch scratch;
   make_store(scratch.store());
-  RawDatabase(scratch.database()).put("meta", "format", "5");
+  RawDatabase(scratch.database()).put("meta", "format", "6");
   const Error error = open_error(options_for(scratch.store()));
   BOOST_TEST(error.code == Code::kUnsupported);
-  BOOST_TEST(mentions(error, "has store format 5, but this version supports format 4"));
+  BOOST_TEST(mentions(error, "has store format 6, but this version supports format 5"));
 }
 
 // Its outcomes are single ones; these bytes were written by a Waggle of that format.
@@ -200,7 +215,7 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_1_is_read_and_raised) {
     BOOST_TEST(state->outcomes[1].seq.value() == 4U);
     BOOST_TEST(state->outcomes[1].outcomes.size() == 1U);
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "4");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "5");
 }
 
 BOOST_AUTO_TEST_CASE(a_store_of_format_3_keeps_its_log_and_receipts_when_it_is_raised) {
@@ -220,7 +235,61 @@ BOOST_AUTO_TEST_CASE(a_store_of_format_3_keeps_its_log_and_receipts_when_it_is_r
     BOOST_REQUIRE_EQUAL(kept.size(), 1U);
     BOOST_TEST((kept[0].receipt == receipt.receipt));
   }
-  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "4");
+  BOOST_TEST(RawDatabase(scratch.database()).get("meta", "format") == "5");
+}
+
+BOOST_AUTO_TEST_CASE(an_older_coordinator_store_gains_detached_values_only_when_it_is_written) {
+  for (const std::uint64_t format : {2, 3, 4}) {
+    const Scratch scratch;
+    make_store(scratch.store());
+    if (format == 2) {  // it has no log
+      BOOST_REQUIRE(open_store(options_for(scratch.store()))->maintain(INT64_MAX / 2));
+      RawDatabase raw(scratch.database());
+      raw.drop_family("changes");
+      raw.add_family("changes");
+    }
+    lower_format(scratch, format);
+    std::string holder;
+    const auto saved =
+        save_store(scratch.store(), {}, nullptr, [](auto) { return Status(); }, holder);
+    BOOST_TEST(saved.value().head.store_format == 2U);
+    check_examined_format(scratch, format);
+
+    const ValuePlace place{SwarmId("bees"), Key("k"), 1};
+    BOOST_TEST(
+        open_store(options_for(scratch.store()))->commit(synced({ChunkRow{place, "bytes"}})) ==
+        CommitResult::kDone);
+    check_examined_format(scratch, 5);
+    const auto store = open_store(options_for(scratch.store()));
+    BOOST_TEST(store->load_coordinator().value().records.size() == 1U);
+    BOOST_TEST(store->read_chunk(place).value() == "bytes");
+  }
+}
+
+BOOST_AUTO_TEST_CASE(an_older_agent_store_keeps_its_replica_and_can_queue_values) {
+  const Scratch scratch;
+  const RocksdbOptions options = options_for(scratch.store(), StoreKind::kAgent);
+  BOOST_REQUIRE(open_store(options)->commit(synced({ReplicaRow{Key("k"), text_record("v", 1)}})) ==
+                CommitResult::kDone);
+  lower_format(scratch, 2);
+  check_examined_format(scratch, 2);
+  for (const std::uint64_t id : {1, 2, 3})
+    BOOST_REQUIRE(open_store(options)->queue_chunk({{{}, {}, id}, "bytes"}));
+  check_examined_format(scratch, 5);
+  const auto store = open_store(options);
+  BOOST_TEST(store->load_agent().value().replica.size() == 1U);
+  BOOST_REQUIRE(store->erase_queued(2, 3));
+  for (const std::uint64_t id : {1, 2, 3})
+    BOOST_TEST(store->read_chunk({{}, {}, id}).has_value() == (id != 2));
+}
+
+BOOST_AUTO_TEST_CASE(a_store_that_has_lost_its_detached_values_is_refused_every_time) {
+  const Scratch scratch;
+  make_store(scratch.store());
+  lower_format(scratch, 5);
+  BOOST_TEST(!examine_store(scratch.store(), nullptr, 0).value().findings.empty());
+  for (int attempt = 0; attempt < 2; ++attempt)
+    BOOST_TEST(mentions(open_error(options_for(scratch.store())), "detached"));
 }
 
 BOOST_AUTO_TEST_CASE(an_unknown_family_is_refused) {
