@@ -109,11 +109,12 @@ Result<Register> store_sealed(const SwarmId& swarm, const SealingKey& sealing, c
 }
 
 Result<ContentType> read_sealed(const SwarmId& swarm, const GroupKeys& keys, const Key& key,
-                                PieceReader& stored, const ValueSink& sink) {
+                                PieceReader& stored, std::uint64_t end, const ValueSink& sink) {
   const auto refused = [&](const SealedNote& note) {
     return failed(note.why == Unopened::kNoKey ? Code::kDenied : Code::kCorrupt,
                   fmt::format("'{}' can't be read: {}", key.value(), to_text(note)));
   };
+  std::uint64_t position = 0;
   for (std::string tag(kSealedTagBytes, '\0');;) {
     Result<std::string> bytes = stored.take(kSegmentLengthBytes);
     if (bytes)
@@ -127,7 +128,8 @@ Result<ContentType> read_sealed(const SwarmId& swarm, const GroupKeys& keys, con
       return refused({note_of(segment).fingerprint, Unopened::kForged});
     if (Status taken = sink(std::string_view(opened.bytes).substr(tag.size() + 1)); !taken)
       return std::unexpected(std::move(taken.error()));
-    if (opened.bytes[tag.size()] != 0) return opened.content;
+    position += opened.bytes.size() - tag.size() - 1;
+    if (opened.bytes[tag.size()] != 0 || position >= end) return opened.content;
     tag = tag_of(segment.bytes);
   }
 }
@@ -211,7 +213,7 @@ Result<ContentType> read_value(const SwarmId& swarm, const GroupKeys* keys, cons
   };
   if (opens && stub.large()) {
     PieceReader stored({stub.content, next_chunk}, kStoredValueBytes);
-    return read_sealed(swarm, *keys, key, stored, in_range);
+    return read_sealed(swarm, *keys, key, stored, end, in_range);
   }
   ContentType content = stub.content;
   while (index < stub.chunks() && position < end) {
