@@ -50,6 +50,10 @@ waggle_add_test(guarantees_model_remote
 waggle_add_test(guarantees_invariance
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3
     --variation restart partial interval no_replica agent_restart)
+# Every fourth seed has puts that ask to be detached.
+waggle_add_test(guarantees_invariance_detached
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seed 4
+    --variation detached restart partial no_replica agent_restart)
 waggle_add_test(guarantees_invariance_front_ends
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3 --variation front_ends)
 waggle_add_test(guarantees_invariance_links

@@ -17,7 +17,7 @@ from .variations import Variation
 COMPARED = ("code", "handed_back", "value", "values", "changed", "outcome", "outcomes", "keys",
             "reverted", "skipped", "holders")
 # The reasons with which an agent refuses a call that needs more than its replica holds.
-NOT_HELD = ("subscribe to it first", "needs a recent read")
+NOT_HELD = ("subscribe to it first", "needs a recent read", "not in this agent's cache")
 # Without a replica, an agent cannot tell where its refused append would have begun.
 IN_DOUBT = "the positions of this edit may count on it"
 
@@ -41,7 +41,8 @@ class VariedSwarm(LiveSwarm):
     """Awaits each call, except the writes of an offline agent."""
 
     def __init__(self, case, setup, variation):
-        super().__init__(case, setup, variation.service, variation.replica)
+        super().__init__(case, replace(setup, detach=variation.detach), variation.service,
+                         variation.replica)
         self._faults = dict(variation.faults)
         self._agent_restarts = variation.agent_restarts
         self._cuts = variation.cuts

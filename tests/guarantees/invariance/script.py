@@ -3,7 +3,7 @@
 import random
 from dataclasses import replace
 
-from model.keys import FIELD_MAX
+from model.keys import DETACHABLE, FIELD_MAX, ZONES
 from model.plan import Planner
 from model.steps import CLIENT, Step
 
@@ -19,8 +19,18 @@ class ScriptPlanner(Planner):
     STEPS = 50
     LEFT_OUT = ("restart_coordinator", "subscribe")
 
+    def __init__(self, seed, front_ends, faulty_network):
+        self._detaches = seed % 4 == 0  # about half of its puts ask for that
+        super().__init__(seed, front_ends, faulty_network)
+
+    def _draw_detachable_key(self):
+        return self._pick(ZONES[:2]) + "/" + self._pick(DETACHABLE)
+
     def _draw_setup(self, front_ends, network_seed):
         setup = super()._draw_setup(front_ends, network_seed)
+        if self._detaches:
+            keys = {*setup.keys[1:], self._draw_detachable_key(), self._draw_detachable_key()}
+            setup = replace(setup, keys=tuple(sorted(keys)))
         return replace(setup, actors=tuple(replace(actor, partial=False, proxied=False)
                                            for actor in setup.actors))
 
@@ -33,6 +43,8 @@ class ScriptPlanner(Planner):
         call = super()._draw_write(member, key)
         if call["op"] == "put":
             call["value"] = {name: min(one, FIELD_MAX) for name, one in call["value"].items()}
+            if self._detaches and self._chance(0.6):
+                call["detach"] = True
         return call
 
     def _draw_sync(self, key):
@@ -61,6 +73,23 @@ class FrontEndPlanner(ScriptPlanner):
     def _draw_setup(self, front_ends, network_seed):
         setup = super()._draw_setup(front_ends, network_seed)
         return replace(setup, actors=tuple(replace(actor, handler=False) for actor in setup.actors))
+
+
+class WholeValuePlanner(ScriptPlanner):
+    """Writes registers only as a whole, which is all that a detached one allows."""
+
+    LEFT_OUT = (*ScriptPlanner.LEFT_OUT, "offer", "report", "sync")
+
+    def _draw_setup(self, front_ends, network_seed):
+        self._detaches = False
+        setup = super()._draw_setup(front_ends, network_seed)
+        keys = {setup.keys[0], self._draw_detachable_key(), self._draw_detachable_key()}
+        return replace(setup, keys=tuple(sorted(keys)))
+
+    def _draw_write(self, member, key):
+        while (call := super()._draw_write(member, key))["op"] == "patch":
+            pass
+        return call
 
 
 def with_reads(steps, keys_to_read):

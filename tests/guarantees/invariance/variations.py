@@ -8,7 +8,7 @@ from model.steps import CLIENT, Step
 from replicas import REPLICAS, Replica
 from services import Cluster, Coordinator
 
-from .script import FrontEndPlanner, RestartPlanner, draw_script, with_reads
+from .script import FrontEndPlanner, RestartPlanner, WholeValuePlanner, draw_script, with_reads
 
 OTHER_FRONT_ENDS = ("python", "mcp", "mcp_http", "typescript", "commands")
 
@@ -22,6 +22,7 @@ class Variation:
     slow_links: bool = False
     cuts: tuple = ()  # the numbers of the steps before which every agent loses its connections
     plain_front_end: str = ""  # if set, all members of the plain run have this one
+    detach: bool = False  # see Setup
 
 
 def restarts(seed, steps):
@@ -83,6 +84,10 @@ def links(seed):
                    if draw.random() < 0.12 and step.calls[0]["op"] not in ("leave", "go_offline")))
 
 
+def detached(seed):
+    return *draw_script(seed, WholeValuePlanner), Variation(detach=True)
+
+
 def of_common_script(vary):
     def draw(seed):
         setup, steps = draw_script(seed)
@@ -104,4 +109,5 @@ VARIATIONS = {
     "agent_restart": agent_restarts,
     "front_ends": front_ends,
     "links": links,
+    "detached": detached,
 }

@@ -44,6 +44,7 @@ KINDS = {
     "text": Kind("text", schema={"type": "string", "maxLength": 9}),
     "list": Kind("list", elements_max=7),
 }
+DETACHABLE = ("lww", "fww", "keep", "manual")
 
 # A partial replica does not hold far/. Bob may only read app/guarded/, and cannot use app/secret/.
 ZONES = ("app/open", "far", "app/guarded", "app/secret")
@@ -78,7 +79,7 @@ def may_write(name, key):
     return name != "bob" or key.startswith(("app/open/", "far/"))
 
 
-def policies(keys):
+def policies(keys, detach=False):
     lines = []
     for key in keys:
         kind = kind_of(key)
@@ -86,6 +87,8 @@ def policies(keys):
         lines += [f'otherwise = "{strategy}"' for strategy in kind.strategies[1:]]
         if "merge" in kind.strategies:
             lines.append("history = 64")
+        if detach and kind.strategies[0] in DETACHABLE and kind.type == "register":
+            lines.append("detach = true")
         if kind.schema:
             lines.append(f"schema = '{json.dumps(kind.schema)}'")
         if kind.elements_max:

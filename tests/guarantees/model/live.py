@@ -130,7 +130,7 @@ class LiveSwarm:
         rules.write_text(ACCESS_RULES)
         rules.chmod(0o600)
         self._coordinator = service(
-            case, '[coordinator]\ndurability = "written"\n' + policies(setup.keys),
+            case, '[coordinator]\ndurability = "written"\n' + policies(setup.keys, setup.detach),
             ["--access-rules", rules], HEARTBEAT)
         self._network = Network(case, self._coordinator, setup.network_seed)
         self._held = None  # the request of this step's aborted write

@@ -45,6 +45,7 @@ class Setup:
     keys: tuple
     actors: tuple
     network_seed: int = None  # of the faults on the links of TypeScript and MCP, if there are any
+    detach: bool = False  # whether the policies detach every register that they can
 
     def actor(self, name):
         return next(actor for actor in self.actors if actor.name == name)
