@@ -13,6 +13,7 @@
 
 #include "base/limits.h"
 #include "features/tasks/limits.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -25,6 +26,15 @@ constexpr std::uint64_t kEndedTaskQuotaDivisor = 4;
 constexpr std::size_t kEvictionsAtOnce = 4'096;
 // A smaller difference between the clocks is noise.
 constexpr std::int64_t kClockStepMillis = 500;
+
+// What the record will take once it is committed. Its detached parts count only without a disk.
+std::size_t memory_bytes(const Change& task, Level level) {
+  if (level == Level::kMemory) return attached_size(task);
+  const Register& document = *register_in(task.record.get());
+  const std::optional<DetachedValue> split =
+      detach(task.key.value(), document, task.record->version, false);
+  return wire_size(task) + (split ? split->rest : document).bytes.size() - document.bytes.size();
+}
 
 }  // namespace
 
@@ -39,7 +49,8 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   changes.push_back(task_change(task));
   unconfirmed_.erase(task.id);
   set_deadline(task.id, Instant::never());
-  ended_.add({task.id, task.ended_wall_millis, wire_size(changes.back())});
+  ended_.add(
+      {task.id, task.ended_wall_millis, memory_bytes(changes.back(), step_.options().level)});
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
   for (const std::string& dependency : task.after) unpin(dependency);

@@ -10,6 +10,7 @@
 #include "protocol/messages/claims.h"
 #include "protocol/messages/session.h"
 #include "protocol/messages/writes.h"
+#include "protocol/store_reads.h"
 
 namespace waggle {
 
@@ -64,6 +65,9 @@ class CoreBench {
     const T* found = nullptr;
     for (const Send& send : last.send)
       if (const auto* one = get_if<SendTo>(&send); one && one->peer.value() == peer)
+        if (const auto* message = get_if<T>(one->message.get())) found = message;
+    for (const Send& send : last.send)  // these still have their stubs
+      if (const auto* one = get_if<SendValues>(&send); one && one->peer.value() == peer)
         if (const auto* message = get_if<T>(one->message.get())) found = message;
     return found;
   }

@@ -39,22 +39,22 @@ BOOST_AUTO_TEST_CASE(ended_tasks_fill_neither_the_state_nor_a_key_quota) {
   TaskBench bench(options);
   bench.connect("a");
   bench.checks = false;
-  for (int i = 0; i < 200; ++i) {
-    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(10'000, 'x')));
+  for (int i = 0; i < 400; ++i) {
+    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(1'000, 'x')));
     bench.complete(std::to_string(i));
   }
-  BOOST_TEST((bench.exists("~task/199") && bench.exists("~task/193")));
-  BOOST_TEST(!bench.exists("~task/189"));
+  BOOST_TEST((bench.exists("~task/399") && bench.exists("~task/350")));
+  BOOST_TEST(!bench.exists("~task/299"));
   BOOST_TEST(bench.put("a", "k") == "committed");
 }
 
 BOOST_AUTO_TEST_CASE(results_that_are_deleted_early_raise_one_alarm) {
   CoordinatorOptions options = CoreBench::defaults();
-  options.ended_task_bytes = 25'000;
+  options.ended_task_bytes = 3'500;
   TaskBench bench(options);
   std::size_t alarms = 0;
   for (int i = 0; i < 6; ++i) {
-    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(10'000, 'x')));
+    bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", std::string(1'000, 'x')));
     bench.complete(std::to_string(i));
     for (const Delivery& delivery : bench.last.deliver)
       if (const auto* alarm = get_if<Alarm>(&delivery))
@@ -62,6 +62,23 @@ BOOST_AUTO_TEST_CASE(results_that_are_deleted_early_raise_one_alarm) {
     BOOST_TEST(alarms == (bench.exists("~task/0") ? 0U : 1U));
   }
   BOOST_TEST(!bench.exists("~task/0"));
+}
+
+BOOST_AUTO_TEST_CASE(detached_results_shorten_the_time_of_ended_tasks_only_without_a_disk) {
+  for (const Level level : {Level::kDurable, Level::kMemory}) {
+    CoordinatorOptions options = CoreBench::defaults();
+    options.level = level;
+    options.ended_task_bytes = 25'000;
+    TaskBench bench(options);
+    const std::string text(20'000, 'x');
+    for (int i = 0; i < 20; ++i) {
+      bench.add(std::to_string(i), fmt::format(R"(,"body":"{}")", text));
+      const ClaimResult taken = bench.take("b", TaskBench::key(std::to_string(i)));
+      BOOST_TEST(bench.report("b", taken, fmt::format(R"({{"state":"done","result":"{}"}})", text))
+                     .changed);
+    }
+    BOOST_TEST(bench.exists("~task/0") == (level == Level::kDurable));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_result_outlives_its_time_until_its_dependent_ends) {

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
 #include "tests/coordinator/bench_of_claims.h"
 
@@ -84,6 +85,10 @@ struct Place : ClaimBench {
     const Result<Task> found = recover_task(id, document->bytes);
     BOOST_REQUIRE(found.has_value());
     return *found;
+  }
+  // Of the JSON text of a body that is detached.
+  [[nodiscard]] std::uint64_t body_bytes(const std::string& id) const {
+    return member_stub(value(task_key(id).value()), "body").value().size;
   }
   [[nodiscard]] std::string state(const std::string& id) const {
     return std::string(to_text(task(id).state));
@@ -250,7 +255,7 @@ BOOST_AUTO_TEST_CASE(a_document_takes_no_more_in_its_record_than_it_had) {
   const FenceToken token = place.next("b").token;
   BOOST_TEST(place.put("b", "t", R"({"state":"done","result":")" + body + R"("})", token) ==
              "committed");
-  BOOST_TEST(place.task("t").body->text()->size() == body.size());
+  BOOST_TEST(place.body_bytes("t") == body.size() + 2);
 }
 
 std::string backspaces(int count) {
@@ -291,7 +296,7 @@ BOOST_AUTO_TEST_CASE(a_task_that_was_stored_larger_takes_no_result_that_its_reco
   BOOST_TEST(place.put("b", "t", R"({"state":"done","result":")" + result + R"("})", token) ==
              "too_large");
   BOOST_TEST(place.put("b", "t", R"({"state":"done","result":"r"})", token) == "committed");
-  BOOST_TEST(place.task("t").body->text()->size() == 150'000u);
+  BOOST_TEST(place.body_bytes("t") == 6 * 150'000u + 2);
 }
 
 // It is stored until it is confirmed.
