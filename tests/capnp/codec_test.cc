@@ -118,6 +118,34 @@ BOOST_AUTO_TEST_CASE(the_comparison_of_these_tests_sees_a_changed_field) {
   BOOST_CHECK(!testing::same(update, with_copied_record));
 }
 
+BOOST_AUTO_TEST_CASE(an_update_with_a_stub_comes_back_the_same) {
+  Record record;
+  record.value = to_register({ContentType::kText, 5, {1, 2}, 8});
+  record.content = content_hash(*record.value);
+  record.version = Revision(4);
+  StateUpdate update = update_of(std::move(record));
+  update.from = Revision(3);
+  update.to = Revision(4);
+  BOOST_CHECK(testing::same(decode(encode(update)).value(), Message(update)));
+}
+
+BOOST_AUTO_TEST_CASE(uploads_and_fetches_are_checked_when_they_are_decoded) {
+  const Stub large{.size = limits::kValueBytes + 1};
+  BOOST_CHECK(decodes(ValueRequest{{}, {}, {{Key("k"), large, 4}}}));
+  BOOST_CHECK(refused(ValueRequest{{}, {}, {{Key("k"), large, 5}}}, "an index below 5"));
+  BOOST_CHECK(
+      refused(ValueRequest{{}, {}, {{Key("k"), {.size = kStoredValueBytes + 1}}}}, "malformed"));
+  BOOST_CHECK(refused(UploadResult{{}, {}, {.content = ContentType::kDetached}}, "malformed"));
+  BOOST_CHECK(refused(
+      ValueRequest{{}, {}, std::vector(kChunksPerValueRequest + 1, ValueChunk{Key("k"), large})},
+      "chunks"));
+  UploadRequest upload{{}, {}, Key("k"),
+                       1,  {}, std::string(kChunksPerMessage * kValueChunkBytes, 'x')};
+  BOOST_CHECK(decodes(upload));
+  upload.bytes += 'x';
+  BOOST_CHECK(refused(upload, "uploaded bytes"));
+}
+
 BOOST_AUTO_TEST_CASE(the_tag_on_the_wire_is_the_place_in_message) {
   std::size_t place = 0;
   for (const Message& message : bare_messages()) {
@@ -475,7 +503,8 @@ BOOST_AUTO_TEST_CASE(an_enumerator_that_nobody_knows_is_refused) {
   BOOST_CHECK(refused(with(&SyncReport::outcome, static_cast<RoundOutcome>(9)), "round outcome"));
   BOOST_CHECK(refused(with(&QueryResult::level, static_cast<Level>(4)), "level"));
   BOOST_CHECK(refused(submit_of(PutOp{static_cast<ContentType>(0), "x"}), "content type"));
-  BOOST_CHECK(refused(submit_of(PutOp{static_cast<ContentType>(5), "x"}), "content type"));
+  BOOST_CHECK(refused(submit_of(PutOp{static_cast<ContentType>(6), "x"}), "content type"));
+  BOOST_CHECK(refused(submit_of(PutOp{ContentType::kDetached, "x"}), "stub"));
   QueryResult result;
   result.agents.push_back(with(&AgentInfo::agent, AgentId("a")));
   result.agents[0].health = static_cast<Health>(4);

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -139,7 +140,7 @@ inline constexpr int kFields<EphemeralState> = 6;
 template <>
 inline constexpr int kFields<ClaimRequest> = 17;
 template <>
-inline constexpr int kFields<ClaimResult> = 14;
+inline constexpr int kFields<ClaimResult> = 15;
 template <>
 inline constexpr int kFields<AwaitQuery> = 7;
 template <>
@@ -252,6 +253,18 @@ template <>
 inline constexpr int kFields<DeleteSwarmRequest> = 3;
 template <>
 inline constexpr int kFields<DeleteSwarmResult> = 5;
+template <>
+inline constexpr int kFields<Stub> = 5;
+template <>
+inline constexpr int kFields<UploadRequest> = 6;
+template <>
+inline constexpr int kFields<UploadResult> = 3;
+template <>
+inline constexpr int kFields<ValueChunk> = 3;
+template <>
+inline constexpr int kFields<ValueRequest> = 3;
+template <>
+inline constexpr int kFields<ValueResult> = 3;
 
 template <typename T>
 auto fields_of(T& value) {
@@ -433,6 +446,9 @@ class Filler {
     }
     value.emplace("with an empty text", "");
   }
+  void fill(std::map<std::string, Stub>& value) {
+    value = {{"a", make<Stub>()}, {"b", make<Stub>()}};
+  }
   void fill(Amount& value) { value = next_++; }
   void fill(OrSet& value) {
     for (int i = 0; i < 3; ++i) {
@@ -588,6 +604,10 @@ class Filler {
     submit.packed.clear();
   }
   static void repair(MutationResult& result) { result.followers = 0; }  // decoding expands them
+  static void repair(ValueChunk& chunk) {
+    chunk.stub.size = kLargeValueBytes;
+    chunk.index %= chunk.stub.chunks();
+  }
   static void repair(StateRequest& request) { request.all = false; }
   static void repair(SyncRequest& request) { request.all = false; }
   static void repair(WriterRow& row) { row.gone = false; }
@@ -623,6 +643,7 @@ class Filler {
   std::vector<Message> messages;
   const auto bare = []<typename T>(T message) {
     if constexpr (requires { message.swarm = SwarmId("s"); }) message.swarm = SwarmId("s");
+    if constexpr (std::is_same_v<T, UploadRequest>) message.key = Key("k");
     if constexpr (requires { message.agent = AgentId("a"); }) message.agent = AgentId("a");
     return message;
   };

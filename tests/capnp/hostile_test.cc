@@ -483,7 +483,7 @@ BOOST_AUTO_TEST_CASE(a_coordinator_reads_only_what_agents_send) {
       BOOST_CHECK(decoded.error().text.ends_with("expected one that agents send"));
     }
   }
-  BOOST_CHECK_EQUAL(taken, 19U);
+  BOOST_CHECK_EQUAL(taken, 21U);
   std::string frame = encode(Bye{SessionId(1)});
   store<std::uint16_t>(frame, 22, 0xffff);
   BOOST_CHECK(decode_from_agent(frame).error().code == Code::kUnsupported);
