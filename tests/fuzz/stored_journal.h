@@ -109,6 +109,8 @@ class StoredJournal final : public Journal {
   static void reread(LogRow&) {}
   static void reread(CompactRow&) {}
   static void reread(AuxRow&) {}
+  static void reread(ChunkRow&) {}
+  static void reread(ReleaseRow&) {}
 
   void land() {
     for (Row& row : waiting_->rows) std::visit([](auto& typed) { reread(typed); }, row);
