@@ -60,7 +60,7 @@ struct StoredSwarm {
     policy.prefix = prefix;
     policy.strategy = strategy;
     policy.detach = detach;
-    BOOST_REQUIRE(options.policies.add(std::move(policy)));
+    BOOST_REQUIRE(options.policies.add(policy));
   }
   void restart(const std::string& directory = {}) {
     store.reset();
@@ -154,8 +154,8 @@ struct StoredSwarm {
     BOOST_REQUIRE(put(key, value).changed);
     return stored;
   }
-  Stub put_text(const char* key, std::string text) {
-    BOOST_REQUIRE(write(key, PutOp{ContentType::kText, std::move(text)}).changed);
+  Stub put_text(const char* key, const std::string& text) {
+    BOOST_REQUIRE(write(key, PutOp{ContentType::kText, text}).changed);
     return current(key);
   }
   Result<std::string> fetch(const char* key, const Stub& stub, const char* peer = "a") {

@@ -9,12 +9,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "features/tasks/task.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
 #include "protocol/detached.h"
 #include "protocol/messages/values.h"
-#include "protocol/work_keys.h"
 #include "tests/sim/small_world.h"
 
 namespace waggle::sim::value_cache_test {
@@ -32,8 +32,7 @@ struct DetachingWorld : SmallWorld {
                     }}) {
     on_delivery = [this](std::size_t, const Delivery& delivery) {
       if (const auto* done = get_if<ReadDone>(&delivery))
-        answer =
-            register_of(done->changes.at(0).record.get()).value_or(Register{{}, "absent"}).bytes;
+        answer = register_of(done->changes.at(0).record.get()).value().bytes;
       if (const auto* failure = get_if<CommandFailed>(&delivery)) answer = failure->error.text;
       if (const auto* done = get_if<ClaimDone>(&delivery)) grant = done->result;
     };

@@ -5,9 +5,11 @@
 #include <fmt/format.h>
 
 #include "base/json/document_fields.h"
+#include "features/tasks/task.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/reads.h"
 #include "protocol/detached.h"
+#include "protocol/keyspace.h"
 #include "protocol/work_keys.h"
 
 namespace waggle::sim {
