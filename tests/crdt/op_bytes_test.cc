@@ -163,7 +163,7 @@ BOOST_AUTO_TEST_CASE(what_can_not_be_meant_is_refused) {
   BOOST_TEST(op_refused("\x01\x0a"s, "must target a field"));
   BOOST_TEST(op_refused("\x01\x09\x01\x01"s + "f\0\x09\x01\x01"s + "g\0\x06"s, "cannot be nested"));
   BOOST_TEST(op_refused("\x01\x05\x0a\x02"s, "0 or 1"));
-  BOOST_TEST(op_refused("\x01\x00\x01\x05\x01v"s, "content type"));
+  BOOST_TEST(op_refused("\x01\x00\x01\x06\x01v"s, "content type"));
   BOOST_TEST(op_refused("\x01\x04\x04\x04\x01"s, "kind of 0..3"));
   BOOST_TEST(op_refused("\x01\x04\x04\x02\0\0\0\0\0\0\xf8\x7f"s, "NaN"));
   BOOST_TEST(op_refused("\x01\x04\x04\x02\0\0\0\0\0\0\0\x80"s, "-0"));
