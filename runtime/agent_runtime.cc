@@ -124,7 +124,7 @@ struct AgentRuntime::Parts {
     auto* const write = get_if<WriteCommand>(&command);
     if (write == nullptr) return command;
     for (Entry& entry : write->entries) {
-      if (!is_large_put(entry.op) || in_server || loop->on_loop_thread()) continue;
+      if (!may_be_large(entry.op, sealing.keys()) || in_server || loop->on_loop_thread()) continue;
       auto& put = std::get<PutOp>(entry.op);
       Result<Register> stored = values->store(
           entry.key, source_of({put.content, std::move(put.bytes)}), kLargePutSilenceMillis);
@@ -148,6 +148,8 @@ struct AgentRuntime::Parts {
       return values->on_upload_wanted(*wanted);
     if (is_one_of<WriteQueued, WriteSettled, StateChanged>(delivery))
       values->collect(core->outbox());
+    if (const auto* link = get_if<LinkChanged>(&delivery))
+      values->set_offline(link->link == Link::kLost || link->link == Link::kEnded);
     // Posted first, so that it precedes the writes that the application makes in response.
     if (const auto* changed = get_if<StateChanged>(&delivery);
         hands_over_changes && changed != nullptr && !changed->changes.empty())
@@ -238,10 +240,10 @@ Result<ZmqAgentTransport::Options> socket_options(const AgentRuntimeOptions& opt
 auto transfer_dialer(const AgentRuntimeOptions& options, const LinkKeysPtr& keys) {
   return [address = options.coordinator, swarm = options.swarm, agent = options.agent,
           in_server = options.open_port != nullptr,
-          keys](std::int64_t timeout_millis) -> Result<std::unique_ptr<RequestClient>> {
+          keys](std::int64_t timeout_millis,
+                TransferOptions transfers) -> Result<std::unique_ptr<RequestClient>> {
     if (in_server) return failed(Code::kRejected, "this value was not uploaded to the server");
-    return RequestClient::dial(address, swarm, timeout_millis, keys, agent,
-                               {.timeout_measures_silence = true});
+    return RequestClient::dial(address, swarm, timeout_millis, keys, agent, std::move(transfers));
   };
 }
 
@@ -287,7 +289,8 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
       AgentValues::Setup{
           options.swarm, *group_keys, dynamic_cast<RocksdbStore*>(parts->store.get()),
           transfer_dialer(options, sockets->keys),
-          [borrowed](UploadFailedCommand failure) { (void)borrowed->post(std::move(failure)); }},
+          [borrowed](UploadFailedCommand failure) { (void)borrowed->post(std::move(failure)); },
+          [borrowed] { (void)borrowed->loop->parts().loop.post(*borrowed->host, SlowTransfer{}); }},
       state->outbox);
 
   AgentOptions core;

@@ -51,7 +51,7 @@ Result<Register> AgentValues::store(const Key& key, ValueSource source,
       setup_.swarm, setup_.keys.get(), key, std::move(source),
       [&](ValueSource& chunks) -> Result<Stub> {
         if (setup_.store != nullptr) return queue(key, chunks);
-        const auto client = setup_.dial(timeout_millis);
+        const auto client = setup_.dial(timeout_millis, {true});
         if (client) return (*client)->upload(key, chunks, timeout_millis);
         return failed(client.error().code,
                       "without a data directory, a value of more than 1 MiB needs a connection: " +
@@ -94,7 +94,8 @@ Result<ContentType> AgentValues::read(const Key& key, const Stub& stub, const Va
         chunk && stub.queued)
       return chunk;
     if (!client) {
-      auto dialled = setup_.dial(timeout_millis);
+      auto dialled = offline_ ? failed(Code::kUnavailable, "the agent is offline")
+                              : setup_.dial(timeout_millis, {true});
       if (!dialled)
         return failed(dialled.error().code,
                       fmt::format("the value of '{}' is detached, and reading it needs a "
@@ -168,12 +169,15 @@ void AgentValues::run(const std::stop_token& stop) {
 
 Status AgentValues::upload(const UploadWanted& wanted, const std::stop_token& stop) {
   // A short time, so that the agent can stop soon. The core asks again.
-  const auto client = setup_.dial(kUploadSilenceMillis / 5);
+  const auto client =
+      setup_.dial(kUploadSilenceMillis / 5, {true, [this](auto, auto) { setup_.on_progress(); }});
   if (!client) return to_status(client);
   (*client)->stop_when([&] { return stop.stop_requested(); });
   for (const auto& [key, stub] : wanted.values) {
-    ValueSource chunks =
-        chunks_of(stub, std::bind_front(&AgentValues::read_queued, this, std::cref(stub)));
+    ValueSource chunks = chunks_of(stub, [&](std::uint32_t index) {
+      if (index > 0) setup_.on_progress();  // the coordinator has the one before
+      return read_queued(stub, index);
+    });
     const Result<Stub> sent = (*client)->upload(key, chunks, kUploadSilenceMillis);
     if (!sent) return to_status(sent);
     if (!sent->same_value(stub)) return failed(Code::kRejected, "the queued value is damaged");

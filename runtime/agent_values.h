@@ -8,6 +8,7 @@
 //
 // Thread-safe.
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "protocol/calls/writes.h"
+#include "runtime/transfer_options.h"
 #include "runtime/value_stream.h"
 
 namespace waggle {
@@ -34,8 +36,11 @@ class AgentValues {
     SwarmId swarm;
     GroupKeysPtr keys;
     RocksdbStore* store = nullptr;  // borrowed; null without a data directory
-    std::function<Result<std::unique_ptr<RequestClient>>(std::int64_t timeout_millis)> dial;
+    std::function<Result<std::unique_ptr<RequestClient>>(std::int64_t timeout_millis,
+                                                         TransferOptions)>
+        dial;
     std::function<void(UploadFailedCommand)> on_failure;
+    std::function<void()> on_progress;  // of a queued upload
   };
   // Erases the queued values that no write in `outbox` puts.
   AgentValues(Setup setup, const std::vector<OutboxRow>& outbox);
@@ -48,6 +53,8 @@ class AgentValues {
 
   // Ends the background work for good, and waits for it.
   void stop();
+  // While the agent has lost its coordinator, a read fails at once.
+  void set_offline(bool offline) { offline_ = offline; }
   void on_upload_wanted(const UploadWanted& wanted);
   // Erases the queued values whose writes have left the outbox. Call it on the agent's thread.
   void collect(const Outbox& outbox);
@@ -67,6 +74,7 @@ class AgentValues {
   [[nodiscard]] Status upload(const UploadWanted& wanted, const std::stop_token& stop);
 
   const Setup setup_;
+  std::atomic<bool> offline_ = false;
   std::mutex mutex_;  // guards what follows
   std::condition_variable_any changed_;
   std::map<std::uint64_t, Queued> queued_;  // by id

@@ -19,12 +19,21 @@ namespace {
 // Each try has another token, in case the coordinator has a different value under the first.
 constexpr std::uint64_t kUploadTries = 8;
 
-// Messages of one chunk keep the commits of other agents short. Where a round trip takes long, more
-// chunks fill the link, unless it is so slow that an interruption would lose much.
-std::size_t next_chunk_count(std::size_t count, Millis took) {
-  const bool grow = took > Millis{20} && took < Millis{1'000};
-  return std::clamp<std::size_t>(grow ? 2 * count : count / 2, 1, kChunksPerMessage);
-}
+// Messages of one chunk keep the commits of other agents short. Where even the quickest round trip
+// is long, more chunks fill the link, unless it is so slow that an interruption would lose much.
+class MessageSize {
+ public:
+  [[nodiscard]] std::size_t chunks() const { return chunks_; }
+  void note_round_trip(Millis took) {
+    quickest_ = std::min(quickest_, took);
+    const bool grow = quickest_ > Millis{10} && took < Millis{1'000};
+    chunks_ = std::clamp<std::size_t>(grow ? 2 * chunks_ : chunks_ / 2, 1, kChunksPerMessage);
+  }
+
+ private:
+  std::size_t chunks_ = 1;
+  Millis quickest_ = kLongestWait;
+};
 
 }  // namespace
 
@@ -60,11 +69,11 @@ Result<std::optional<Stub>> RequestClient::Parts::upload(const Key& key, ValueSo
   Stub read{chunks.content};
   Stub received = read;
   std::uint64_t token = random.next();
-  for (std::size_t count = 1;;) {
+  for (MessageSize size;;) {
     UploadRequest request{{}, random.id<RequestId>(), key, token, read};
     // The coordinator may be ahead, and then these chunks are only compared by their hash.
     const bool skipping = read.size < received.size;
-    for (std::size_t i = 0; i < (skipping ? 1 : count); ++i) {
+    for (std::size_t i = 0; i < (skipping ? 1 : size.chunks()); ++i) {
       Result<std::string> chunk = chunks.next();
       if (!chunk) return std::unexpected(std::move(chunk.error()));
       if (chunk->empty()) break;
@@ -79,7 +88,7 @@ Result<std::optional<Stub>> RequestClient::Parts::upload(const Key& key, ValueSo
           exchange<UploadResult>(std::move(request), until(timeout_millis), "the upload");
       if (!result) return std::unexpected(result.error());
       received = result->received;
-      count = next_chunk_count(count, monotonic_now() - sent_at);
+      size.note_round_trip(monotonic_now() - sent_at);
     }
     if (read.size >= received.size && !read.same_value(received)) return std::nullopt;
   }
@@ -89,23 +98,24 @@ FetchChunk RequestClient::fetcher(const Key& key, const Stub& stub, std::int64_t
   struct Fetched {
     std::uint32_t next = 0;  // the index of the first of `chunks`
     std::deque<std::string> chunks;
-    std::size_t count = 1;
+    MessageSize size;
   };
   return [=, this, held = std::make_shared<Fetched>()](std::uint32_t index) -> Result<std::string> {
     if (index != held->next || held->chunks.empty()) {
       Parts& p = *parts_;
       ValueRequest request{{}, p.random.id<RequestId>()};
-      for (std::uint32_t next = index; next < stub.chunks() && next < index + held->count; ++next)
+      for (std::uint32_t next = index; next < stub.chunks() && next < index + held->size.chunks();
+           ++next)
         request.chunks.push_back({key, stub, next});
       const Instant sent_at = monotonic_now();
       Result<ValueResult> result =
           p.exchange<ValueResult>(std::move(request), p.until(timeout_millis), "the download");
       if (!result) return std::unexpected(std::move(result.error()));
       if (result->chunks.empty()) return std::unexpected(value_is_gone(key));
-      *held = {
-          index,
-          {std::move_iterator(result->chunks.begin()), std::move_iterator(result->chunks.end())},
-          next_chunk_count(held->count, monotonic_now() - sent_at)};
+      held->next = index;
+      held->chunks.assign(std::move_iterator(result->chunks.begin()),
+                          std::move_iterator(result->chunks.end()));
+      held->size.note_round_trip(monotonic_now() - sent_at);
     }
     std::string chunk = std::move(held->chunks.front());
     held->chunks.pop_front();
@@ -125,7 +135,7 @@ Status RequestClient::store_large_values(std::vector<Entry>& entries, std::int64
   for (Entry& entry : entries) {
     const std::optional<Stub> earlier = stub_of(entry.op);
     Result<Register> stored;
-    if (is_large_put(entry.op)) {
+    if (may_be_large(entry.op, parts_->sealing.keys())) {
       auto& put = std::get<PutOp>(entry.op);
       stored =
           store_value(entry.key, source_of({put.content, std::move(put.bytes)}), timeout_millis);

@@ -45,7 +45,8 @@ class PieceReader {
       Result<std::string> piece = source_.next();
       if (!piece) return std::unexpected(std::move(piece.error()));
       ended_ = piece->empty();
-      if ((read_ += piece->size()) > limit_) return too_large();
+      read_ += piece->size();
+      if (read_ > limit_) return too_large();
       buffer_.erase(0, std::exchange(taken_, 0));
       buffer_ = buffer_.empty() ? *std::move(piece) : std::move(buffer_) + *piece;
     }
@@ -135,6 +136,12 @@ Result<ContentType> read_sealed(const SwarmId& swarm, const GroupKeys& keys, con
 }
 
 }  // namespace
+
+bool may_be_large(const Op& op, const GroupKeys* keys) {
+  const auto* put = std::get_if<PutOp>(&op);
+  return put != nullptr && put->type == ValueType::kRegister &&
+         put->bytes.size() > (keys != nullptr ? kSealedRegisterBytes : limits::kValueBytes);
+}
 
 ValueSource source_of(Register value) {
   const auto bytes = std::make_shared<const std::string>(std::move(value.bytes));

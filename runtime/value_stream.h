@@ -10,6 +10,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "crdt/op.h"
 #include "crdt/stub.h"
 #include "runtime/io/keys/group_keys.h"
 
@@ -32,6 +33,8 @@ struct ByteRange {
   std::uint64_t length = UINT64_MAX;
 };
 
+// True if the operation puts a register that may not fit in a message, once it is sealed.
+[[nodiscard]] bool may_be_large(const Op& op, const GroupKeys* keys);
 [[nodiscard]] ValueSource source_of(Register value);
 
 // Takes a source whose pieces are exactly the chunks of the stored value, and returns its stub.

@@ -195,7 +195,7 @@ void ValueLoader::fail(Load load, const Error& error) {
   step_.deliver(std::move(load.answer));
 }
 
-ValueLoader::Load ValueLoader::remove(Loads::iterator load) {
+ValueLoader::Load ValueLoader::remove(const Loads::iterator& load) {
   Load removed = std::move(*load);
   loads_.erase(load);
   return removed;

@@ -61,7 +61,7 @@ class ValueLoader final : public Service, public DeliveryFilter {
   [[nodiscard]] Status take(Load& load, const ValueResult& result);
   void complete(Load load);
   void fail(Load load, const Error& error);
-  [[nodiscard]] Load remove(Loads::iterator load);
+  [[nodiscard]] Load remove(const Loads::iterator& load);
   [[nodiscard]] Instant deadline_of(const Load& load) const;
 
   Step& step_;
