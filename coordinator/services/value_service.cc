@@ -120,9 +120,14 @@ ValueService::Uploads::iterator ValueService::forget(Uploads::iterator upload) {
   return uploads_.erase(upload);
 }
 
-// A put in this group may have taken it over, so release_unused() decides about its bytes.
 ValueService::Uploads::iterator ValueService::abandon(Uploads::iterator upload) {
-  ledger_.note_dropped(std::get<Key>(upload->first), upload->second.received);
+  const Key& key = std::get<Key>(upload->first);
+  const Stub& received = upload->second.received;
+  // No history needs its bytes, unless a put in this group has taken it over.
+  if (bound_)
+    ledger_.note_dropped(key, received);
+  else
+    step_.rows().emplace_back(ReleaseRow{ledger_.id(), {}, {{key, received.id, received.size}}});
   return forget(upload);
 }
 
