@@ -2145,7 +2145,6 @@ class ReceiptInput(TypedDict):
     agent: str
     version: int
     stamp: str
-    hash: NotRequired[str]
     committed: bool
     ancestor: NotRequired[bool]
     votes: NotRequired[int]
@@ -2153,6 +2152,7 @@ class ReceiptInput(TypedDict):
     value: NotRequired[Any]
     base64: NotRequired[str]
     size: NotRequired[int]
+    hash: str
     stub: NotRequired[str]
     group_key: NotRequired[str]
     why: NotRequired[Literal["no_key", "forged", "not_sealed"]]

@@ -318,11 +318,11 @@ ReceiptInput: A value that took part in a decision
   agent string: Agent that wrote it
   version integer: The version that it had or was based on
   stamp string: Timestamp of the write
-  hash string: Hash of the value
   committed boolean: True for the value that was committed before
   ancestor? boolean: True for the common ancestor
   votes? integer: Weight of the votes for it
   ...RegisterValue?
+  hash string: Hash of the value
 
 Receipt: The record of how a conflict was resolved
   @reply result receipt_show

@@ -5282,8 +5282,6 @@ export type ReceiptInput = {
   version: number;
   /** Timestamp of the write */
   stamp: string;
-  /** Checksum of that value */
-  hash?: string;
   /** True for the value that was committed before */
   committed: boolean;
   /** True for the common ancestor */
@@ -5298,6 +5296,8 @@ export type ReceiptInput = {
   base64?: string;
   /** Bytes of a detached value, if only its stub is shown */
   size?: number;
+  /** Hash of the value */
+  hash: string;
   /** Names that value of this key, to stream it or to put it again */
   stub?: string;
   /** Fingerprint of the key that a sealed value needs */
