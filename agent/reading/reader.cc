@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/limits.h"
+#include "protocol/detached.h"
 #include "protocol/revision_bump.h"
 
 namespace waggle::agent_core {
@@ -79,8 +80,16 @@ void Reader::answer(const ReadCommand& command, Revision at) {
     for (Change& change : done.changes) change.record = nullptr;
   if (Status available = values_.check(done); !available)
     return step_.fail(command.request, std::move(available.error()));
-  if (!command.keys_only && !command.internal) received_.note_read(command, done);
-  values_.deliver(std::move(done), std::max(Millis{command.timeout_millis}, kFetchTimeMin));
+  const bool counts = !command.keys_only && !command.internal;
+  if (counts) received_.note_read(command, done);
+  if (!has_stubs(done.changes)) return step_.deliver(std::move(done));
+  const auto take_back = [this, counts,
+                          scan = command.keys.empty() ? std::optional(command.scan())
+                                                      : std::nullopt](const ReadDone& failed_read) {
+    if (counts) received_.take_back(failed_read, scan);
+  };
+  values_.deliver(std::move(done), std::max(Millis{command.timeout_millis}, kFetchTimeMin),
+                  take_back);
 }
 
 bool Reader::needs_first_state(const ReadCommand& command) const {

@@ -231,6 +231,12 @@ void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& don
   }
 }
 
+void ReceivedVersions::take_back(const ReadDone& done, const std::optional<KeyScan>& scan) {
+  if (scan) take_back(UnreceivedListing{*scan});
+  for (const Change& change : done.changes)
+    take_back(UnreceivedKey{change.key}, change.record ? change.record->version : done.at.revision);
+}
+
 void ReceivedVersions::note_read(const Key& key) {
   listener_(key, Reception::kHopedFor, {});
   remember_view(key, kSeenEverything);

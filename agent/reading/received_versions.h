@@ -67,6 +67,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void set_listener(Listener listener) { listener_ = std::move(listener); }
 
   void note_read(const ReadCommand& command, const ReadDone& done);
+  // Undoes note_read(), for a read that failed afterwards. `scan` is set for a listing.
+  void take_back(const ReadDone& done, const std::optional<KeyScan>& scan);
   // The application gets the view, including the conditional writes that are still pending.
   void note_read(const Key& key);
   void note(const ReceivedCommand& command);

@@ -15,6 +15,7 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::size_t kReadValueBytes = std::size_t{256} << 20;
+constexpr std::size_t kWaitingValueBytes = 2 * kReadValueBytes;
 constexpr std::size_t kLoadsInFlight = 8;
 constexpr Millis kRepeatFetch{1'000};
 
@@ -59,16 +60,19 @@ Status ValueLoader::check(const ReadDone& read) {
                   fmt::format("this read has {} MiB of detached values, and the limit is {} MiB; "
                               "use \"limit\" or \"keys_only\"",
                               bytes >> 20, kReadValueBytes >> 20));
-  if (bytes > 0 && loads_.size() >= limits::kWaitingRequests)
+  if (bytes == 0) return {};
+  for (const Load& load : loads_) bytes += load.bytes;
+  if (loads_.size() >= limits::kWaitingRequests || bytes > kWaitingValueBytes)
     return failed(Code::kOverloaded, "too many pending reads; retry later");
   return {};
 }
 
-void ValueLoader::deliver(ReadDone read, Millis silence) {
+void ValueLoader::deliver(ReadDone read, Millis silence,
+                          std::function<void(const ReadDone&)> on_failure) {
   const std::vector<ValueChunk> needed = needed_by(read);
   if (needed.empty()) return step_.deliver(std::move(read));
   read.loaded = true;
-  start({std::move(read), silence, step_.in(silence.count)}, needed);
+  start({std::move(read), silence, step_.in(silence.count), std::move(on_failure)}, needed);
 }
 
 void ValueLoader::note_write(const std::vector<Entry>& entries) {
@@ -116,6 +120,7 @@ bool ValueLoader::filter(Delivery& delivery) {
 
 void ValueLoader::start(Load load, const std::vector<ValueChunk>& needed) {
   for (const ValueChunk& chunk : needed) {
+    load.bytes += chunk.stub.size;
     if (const std::string* bytes = cache_.find(chunk.key, chunk.stub))
       load.values[{chunk.key, chunk.stub.hash}] = *bytes;
     else
@@ -190,6 +195,7 @@ void ValueLoader::complete(Load load) {
 // A grant still names the results that it lacks.
 void ValueLoader::fail(Load load, const Error& error) {
   auto* const grant = get_if<ClaimDone>(&load.answer);
+  if (load.on_failure) load.on_failure(get_as<ReadDone>(load.answer));
   if (grant == nullptr) return step_.fail(request_of(load.answer), error);
   grant->result.detached_results.clear();
   step_.deliver(std::move(load.answer));

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -30,8 +31,9 @@ class ValueLoader final : public Service, public DeliveryFilter {
 
   // Fails if the values that the read needs cannot be fetched now.
   [[nodiscard]] Status check(const ReadDone& read);
-  // Delivers the read once it has its values, or fails it after `silence` without progress.
-  void deliver(ReadDone read, Millis silence);
+  // Delivers the read once it has its values, or fails it after `silence` without progress and
+  // calls `on_failure`.
+  void deliver(ReadDone read, Millis silence, std::function<void(const ReadDone&)> on_failure);
   // Caches the values that the coordinator will detach from these writes.
   void note_write(const std::vector<Entry>& entries);
 
@@ -49,6 +51,8 @@ class ValueLoader final : public Service, public DeliveryFilter {
     Delivery answer;  // a ReadDone or a ClaimDone
     Millis silence;
     Instant deadline;
+    std::function<void(const ReadDone&)> on_failure = {};
+    std::size_t bytes = 0;  // of all its values
     std::deque<ValueChunk> missing = {};
     std::map<std::pair<Key, Hash128>, std::string> values = {};
     RequestId request = {};  // for the first of `missing`

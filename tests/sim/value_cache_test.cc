@@ -28,7 +28,8 @@ struct DetachingWorld : SmallWorld {
       : SmallWorld(kPlan,
                    {.power_failures = false, .intercept = [this](std::size_t, MessagePtr message) {
                       fetches += holds_alternative<ValueRequest>(*message);
-                      return message;
+                      return loses_fetches && holds_alternative<ValueRequest>(*message) ? nullptr
+                                                                                        : message;
                     }}) {
     on_delivery = [this](std::size_t, const Delivery& delivery) {
       if (const auto* done = get_if<ReadDone>(&delivery))
@@ -83,6 +84,7 @@ struct DetachingWorld : SmallWorld {
   ClaimResult grant;
   std::uint64_t requests = 0;
   std::size_t fetches = 0;
+  bool loses_fetches = false;
 };
 
 }  // namespace
@@ -110,6 +112,17 @@ BOOST_AUTO_TEST_CASE(offline_an_agent_reads_what_it_has_read_or_written_also_aft
   set_offline(kReader, false);
   run_for(20'000);
   BOOST_TEST(read(kReader, "unread") == "two");
+}
+
+BOOST_AUTO_TEST_CASE(a_failed_read_does_not_count_as_received) {
+  put(kWriter, "k", "first");
+  BOOST_TEST(read(kReader, "k") == "first");
+  put(kWriter, "k", "second");
+  loses_fetches = true;
+  BOOST_TEST(read(kReader, "k").contains("in time"));
+  loses_fetches = false;
+  write(kReader, {Key("k"), ExpectUnchanged{}, PutOp{ContentType::kText, "from first"}, {}});
+  BOOST_TEST(read(kWriter, "k") == "second");
 }
 
 BOOST_AUTO_TEST_CASE(a_replaced_or_deleted_value_leaves_the_agents_disk) {
