@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/base64.h"
 #include "base/bytes.h"
 
 namespace waggle {
@@ -36,6 +37,10 @@ std::optional<Stub> decode_stub(std::string_view bytes) {
                   in.number(),
                   in.number(1) == 1};
   return in.finish() && stub.content >= ContentType::kText ? std::optional(stub) : std::nullopt;
+}
+
+std::optional<Stub> parse_stub(std::string_view text) {
+  return decode_stub(from_base64(text).value_or(""));
 }
 
 }  // namespace waggle

@@ -48,6 +48,8 @@ struct Stub {
 [[nodiscard]] Register to_register(const Stub& stub);
 // Returns nothing if the bytes are malformed.
 [[nodiscard]] std::optional<Stub> decode_stub(std::string_view bytes);
+// The same for its base64 form, which JSON carries.
+[[nodiscard]] std::optional<Stub> parse_stub(std::string_view text);
 
 // Returns nothing for a null pointer or an ordinary register.
 [[nodiscard]] inline std::optional<Stub> stub_of(const Register* value) {

@@ -51,10 +51,17 @@ bool is_large_put(const Op& op) {
          put->bytes.size() > limits::kValueBytes;
 }
 
+bool holds_register(const Record* record, const Register& value) {
+  const Register* const held = register_in(record);
+  if (held == nullptr) return false;
+  return stub_of(held) || stub_of(&value) ? content_hash(*held) == content_hash(value)
+                                          : *held == value;
+}
+
 std::optional<Stub> member_stub(std::string_view document, std::string_view name) {
   const std::string_view quoted = member_text(member_text(document, detached_name(name)), "stub");
   if (quoted.size() < 2) return std::nullopt;
-  return decode_stub(from_base64(quoted.substr(1, quoted.size() - 2)).value_or(""));
+  return parse_stub(quoted.substr(1, quoted.size() - 2));
 }
 
 std::vector<Stub> stubs_in(std::string_view key, const Register* value) {

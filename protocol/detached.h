@@ -42,6 +42,8 @@ inline constexpr const char* kLargeNeedsNewerCoordinator =
 }
 // True if the operation puts a register that is too large for a message.
 [[nodiscard]] bool is_large_put(const Op& op);
+// True if the record holds that register, also if either of the two is detached.
+[[nodiscard]] bool holds_register(const Record* record, const Register& value);
 // Empty for a null pointer, or a value without detached parts.
 [[nodiscard]] std::vector<Stub> stubs_in(std::string_view key, const Register* value);
 [[nodiscard]] inline std::vector<Stub> stubs_in(const Change& change) {

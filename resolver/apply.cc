@@ -8,8 +8,8 @@
 #include "base/limits.h"
 #include "crdt/rules/merge_document.h"
 #include "crdt/rules/merge_type.h"
-#include "crdt/stub.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 #include "resolver/concurrent.h"
 #include "resolver/update.h"
 
@@ -157,14 +157,6 @@ Verdict settle_register(const Situation& s, std::optional<Register> value) {
   const ConcurrentWrite write{s.entry.key, *s.current(), std::move(value),    s.author,
                               s.policy,    s.policies,   s.standing.ancestor, s.standing.alone};
   return s.standing.settle != nullptr ? (*s.standing.settle)(write) : settle_concurrent(write);
-}
-
-// Also if either of the two is detached.
-bool holds_register(const Record* record, const Register& value) {
-  const Register* const held = register_in(record);
-  if (held == nullptr) return false;
-  return stub_of(held) || stub_of(&value) ? content_hash(*held) == content_hash(value)
-                                          : *held == value;
 }
 
 Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {

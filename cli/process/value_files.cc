@@ -198,7 +198,7 @@ Status upload_value(Request& put, ValueSource source, const StoreValue& store) {
 std::optional<Stub> stub_in(const Json& fields) {
   const Json* const text = fields.find("stub");
   if (text == nullptr || text->text() == nullptr) return std::nullopt;
-  return decode_stub(from_base64(*text->text()).value_or(""));
+  return parse_stub(*text->text());
 }
 
 Status check_readable(const Key& key, const Stub& stub, bool has_group_keys) {

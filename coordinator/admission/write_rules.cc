@@ -324,7 +324,7 @@ std::optional<WriteRefusal> WriteRules::check_precondition(const ProposedWrite& 
         Reason::kTypeMismatch,
         fmt::format("'{}' now has type {}", write.key.value(), to_text(type_of(*current->value))));
   if (live && !write.if_version && step_.policy(write.key.value()).strategy == Strategy::kFww &&
-      current->content != content_hash(write.value))
+      !holds_register(current.get(), write.value))
     return inapplicable(Reason::kNone,
                         fmt::format("'{}' already exists and its policy is first-write-wins; "
                                     "delete it or give \"if_version\"",

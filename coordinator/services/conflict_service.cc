@@ -37,14 +37,6 @@ std::string exhausted_limit(const ConflictInbox& inbox, const Key& key) {
                      limits::kConflictSides, limits::kConflictBytes);
 }
 
-// Also if only one of the two is detached.
-bool holds_value(const Record* record, const std::optional<Register>& value) {
-  const Register* const held = register_in(record);
-  if (held == nullptr || !value) return held == nullptr && !value;
-  return stub_of(held) || stub_of(&*value) ? record->content == content_hash(*value)
-                                           : *held == *value;
-}
-
 }  // namespace
 
 ConflictSide side_of(const Record* current) {
@@ -166,7 +158,9 @@ Outcome ConflictService::settle(const Entry& entry, const SettleOp& settle, cons
     if (settle.how != Settle::kDismiss) return outcome;
     value.reset();
   }
-  const bool changes = settle.how != Settle::kDismiss && !holds_value(current.get(), value);
+  const bool changes =
+      settle.how != Settle::kDismiss &&
+      (value ? !holds_register(current.get(), *value) : register_in(current.get()) != nullptr);
   std::expected<Permit, WriteRefusal> permit;
   if (changes) {
     const Candidate change =

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/base64.h"
 #include "base/element.h"
 #include "base/limits.h"
 #include "base/parse_number.h"
@@ -195,8 +194,8 @@ Result<Entry> group_entry(Json call, const AgentId& agent) {
 Result<Register> uploaded_value(const Arguments& arguments) {
   if (arguments.has("value") || arguments.has("base64"))
     return wrong(R"("stub" excludes "value" and "base64")");
-  const Register value{ContentType::kDetached, from_base64(arguments.text("stub")).value_or("")};
-  if (stub_of(&value)) return value;
+  if (const std::optional<Stub> stub = parse_stub(arguments.text("stub")))
+    return to_register(*stub);
   return wrong(R"("stub": expected the text that an upload or a read of this key returned)");
 }
 

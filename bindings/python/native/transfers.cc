@@ -67,7 +67,7 @@ ValueSink python_sink(const py::function& write, WithoutGil& released) {
 }
 
 Stub parse_stub(const std::string& text, bool has_group_keys) {
-  const std::optional<Stub> stub = decode_stub(from_base64(text).value_or(""));
+  const std::optional<Stub> stub = waggle::parse_stub(text);
   if (!stub) throw CodedError(Code::kRejected, "the stub is malformed");
   if (stub->content == ContentType::kSealed && !has_group_keys)
     throw CodedError(Code::kDenied, "the value is sealed (no_key); pass its key in group_keys");

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/base64.h"
 #include "base/parse_number.h"
 #include "crdt/value.h"
 #include "gateway/http/api/value_routes.h"
@@ -32,8 +31,8 @@ std::optional<ByteRange> parse_range(std::string_view header, std::uint64_t size
 Result<Register> find_value(RequestClient& client, const Arguments& arguments,
                             std::int64_t timeout_millis, Headers& headers) {
   if (arguments.has("stub")) {
-    const Register value{ContentType::kDetached, from_base64(arguments.text("stub")).value_or("")};
-    if (stub_of(&value)) return value;
+    if (const std::optional<Stub> stub = parse_stub(arguments.text("stub")))
+      return to_register(*stub);
     return failed(Code::kRejected, R"("stub": expected the text that a read of this key returned)");
   }
   const Key key(arguments.text("key"));
