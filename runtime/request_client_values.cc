@@ -16,7 +16,8 @@
 namespace waggle {
 namespace {
 
-// Each try has another token, in case the coordinator has a different value under the first.
+// Each try has another token, in case the coordinator has a different value under the first. The
+// last token is random, so it is free, but cannot be resumed.
 constexpr std::uint64_t kUploadTries = 8;
 
 // Messages of one chunk keep the commits of other agents short. Where even the quickest round trip
@@ -81,7 +82,8 @@ Result<std::optional<Stub>> RequestClient::Parts::upload(const Key& key, ValueSo
       request.bytes = i == 0 ? *std::move(chunk) : std::move(request.bytes) + *chunk;
     }
     if (request.bytes.empty()) return skipping ? std::nullopt : std::optional(read);
-    if (request.before.size == 0 && chunks.rewind) request.token = token = read.hash.low + attempt;
+    if (request.before.size == 0 && chunks.rewind && attempt + 1 < kUploadTries)
+      request.token = token = read.hash.low + attempt;
     if (!skipping) {
       const Instant sent_at = monotonic_now();
       const Result<UploadResult> result =

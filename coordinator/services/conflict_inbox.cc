@@ -8,6 +8,7 @@
 #include "base/glob.h"
 #include "base/limits.h"
 #include "coordinator/limits.h"
+#include "crdt/stub.h"
 
 namespace waggle {
 namespace {
@@ -16,6 +17,13 @@ namespace {
 std::size_t side_bytes(const ParkedConflict& conflict) {
   std::size_t bytes = 0;
   for (const ConflictSide& side : conflict.sides) bytes += value_bytes(side);
+  return bytes;
+}
+
+std::uint64_t detached_side_bytes(const ParkedConflict& conflict) {
+  std::uint64_t bytes = 0;
+  for (const ConflictSide& side : conflict.sides)
+    if (side.value) bytes += stub_of(&*side.value).value_or(Stub()).size;
   return bytes;
 }
 
@@ -43,10 +51,20 @@ void add_sides(ParkedConflict& conflict, std::vector<ConflictSide> sides) {
 
 }  // namespace
 
+void ConflictInbox::add_to_totals(const ParkedConflict& conflict) {
+  bytes_ += value_bytes(conflict);
+  detached_bytes_ += detached_side_bytes(conflict);
+}
+
+void ConflictInbox::subtract_from_totals(const ParkedConflict& conflict) {
+  bytes_ -= value_bytes(conflict);
+  detached_bytes_ -= detached_side_bytes(conflict);
+}
+
 void ConflictInbox::restore(ParkedConflict conflict) {
   const ConflictId id = conflict.id;
   by_key_[conflict.key] = id;
-  bytes_ += value_bytes(conflict);
+  add_to_totals(conflict);
   by_id_.emplace(id, std::move(conflict));
 }
 
@@ -84,17 +102,17 @@ const ParkedConflict& ConflictInbox::park(ParkedConflict conflict, std::vector<R
     by_key_[conflict.key] = id;
     add_sides(conflict, std::move(sides));
     const ParkedConflict& parked = by_id_.emplace(id, std::move(conflict)).first->second;
-    bytes_ += value_bytes(parked);
+    add_to_totals(parked);
     rows.emplace_back(ConflictRow{swarm_, id, parked});
     return parked;
   }
   // What stood at first is side A for good; only what is new comes in.
   ParkedConflict& parked = by_id_.at(waits->second);
-  bytes_ -= value_bytes(parked);
+  subtract_from_totals(parked);
   if (parked.ancestor != conflict.ancestor) parked.ancestor.reset();
   sides.erase(sides.begin());
   add_sides(parked, std::move(sides));
-  bytes_ += value_bytes(parked);
+  add_to_totals(parked);
   rows.emplace_back(ConflictRow{swarm_, parked.id, parked});
   return parked;
 }
@@ -115,11 +133,11 @@ const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
   if (needed > freed && (side_bytes(parked) + needed - freed > limits::kConflictBytes ||
                          bytes_ + needed - freed > limits::kConflictsBytes))
     return nullptr;
-  bytes_ -= value_bytes(parked);
+  subtract_from_totals(parked);
   *earlier = update.sides.back();
   if (parked.ancestor != update.ancestor || value_bytes(parked) > limits::kConflictBytes)
     parked.ancestor.reset();
-  bytes_ += value_bytes(parked);
+  add_to_totals(parked);
   rows.emplace_back(ConflictRow{swarm_, parked.id, parked});
   return &parked;
 }
@@ -127,7 +145,7 @@ const ParkedConflict* ConflictInbox::replace_side(const ParkedConflict& update,
 void ConflictInbox::close(ConflictId id, std::vector<Row>& rows) {
   const auto found = by_id_.find(id);
   WAGGLE_CHECK(found != by_id_.end());
-  bytes_ -= value_bytes(found->second);
+  subtract_from_totals(found->second);
   by_key_.erase(found->second.key);
   by_id_.erase(found);
   rows.emplace_back(ConflictRow{swarm_, id, std::nullopt});

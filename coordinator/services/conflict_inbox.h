@@ -22,6 +22,7 @@ class ConflictInbox {
 
   [[nodiscard]] std::size_t size() const { return by_id_.size(); }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }  // of all their values
+  [[nodiscard]] std::uint64_t detached_bytes() const { return detached_bytes_; }
   [[nodiscard]] const ParkedConflict* find(ConflictId id) const;
   [[nodiscard]] const ParkedConflict* of_key(const Key& key) const;
   // True iff another side of that key, with a value of so many bytes, can be taken in.
@@ -46,10 +47,14 @@ class ConflictInbox {
                                                         ConflictId after) const;
 
  private:
+  void add_to_totals(const ParkedConflict& conflict);
+  void subtract_from_totals(const ParkedConflict& conflict);
+
   const SwarmId swarm_;
   std::map<ConflictId, ParkedConflict> by_id_;
   std::map<Key, ConflictId> by_key_;
   std::size_t bytes_ = 0;  // of all values
+  std::uint64_t detached_bytes_ = 0;
 };
 
 }  // namespace waggle

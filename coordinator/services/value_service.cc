@@ -54,8 +54,10 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
   if (!upload.received.same_value(request.before)) return upload.received;
   if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
   if (ledger_.full()) return failed(Code::kOverloaded, ledger_.state_full_text());
-  if (Violation text = check_quota(request.bytes.size()))
+  if (Violation text = check_quota(request.bytes.size())) {
+    if (found != uploads_.end()) abandon(found);  // it would keep the swarm full
     return failed(Code::kOverloaded, *std::move(text));
+  }
   if (found == uploads_.end()) {
     const auto last_use = [](const auto& one) { return one.second.used_wall_millis; };
     if (uploads_.size() >= kUploadsMax) abandon(std::ranges::min_element(uploads_, {}, last_use));
@@ -73,17 +75,20 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
   return uploads_.insert_or_assign(name, upload).first->second.received;
 }
 
-Violation ValueService::check_quota(std::uint64_t more) const {
+std::uint64_t ValueService::quota() const {
   const CoordinatorOptions& options = step_.options();
-  // Without a disk, the values are in memory after all.
-  const bool in_memory =
-      options.level == Level::kMemory && options.state_bytes_max < options.detached_bytes_max;
-  const std::uint64_t limit = in_memory ? options.state_bytes_max : options.detached_bytes_max;
-  if (bytes() + more <= limit) return std::nullopt;
+  return options.level == Level::kMemory
+             ? std::min(options.state_bytes_max, options.detached_bytes_max)
+             : options.detached_bytes_max;
+}
+
+Violation ValueService::check_quota(std::uint64_t more) const {
+  if (bytes() + more <= quota()) return std::nullopt;
   return fmt::format(
       "the swarm's detached values and unfinished uploads have {} bytes, and at most {} are "
-      "allowed; delete keys or raise {}",
-      bytes(), limit, in_memory ? "limits.state_bytes_max" : "limits.detached_bytes_max");
+      "allowed; delete keys or raise limits.{}",
+      bytes(), quota(),
+      quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
 
 void ValueService::store(const UploadName& name, const Upload* upload) {
@@ -150,17 +155,41 @@ void ValueService::on_purged(const Key& key) {
 
 // ---- references --------------------------------------------------------------------------------
 
+ValueService::UploadRange ValueService::uploads_of(const Session& session, const Key& key) const {
+  return {uploads_.lower_bound({key, uploader_of(session), 0}),
+          uploads_.upper_bound({key, uploader_of(session), UINT64_MAX})};
+}
+
 std::optional<std::uint64_t> ValueService::find_id(const Session& session, const Key& key,
                                                    const Stub& stub) const {
-  for (auto upload = uploads_.lower_bound({key, uploader_of(session), 0});
-       upload != uploads_.end() && std::get<Key>(upload->first) == key &&
-       std::get<AgentId>(upload->first) == uploader_of(session);
-       ++upload)
-    if (upload->second.received.same_value(stub)) return upload->second.received.id;
+  for (const auto& [name, upload] : uploads_of(session, key))
+    if (upload.received.same_value(stub)) return upload.received.id;
   // Otherwise the answer would tell a writer what the key holds.
   if (!session.rights->allows(Act::kRead, key.value())) return std::nullopt;
   const std::optional<Stub> current = stub_of(register_in(ledger_.find(key).get()));
   return current && current->same_value(stub) ? std::optional(current->id) : std::nullopt;
+}
+
+Outcome ValueService::await_upload(const Session& session, const Key& key, const Stub& stub) const {
+  if (stub.size > quota())
+    return ledger_.refusal(key, Code::kRejected, Reason::kStateFull,
+                           fmt::format("the value for '{}' has {} bytes, but the swarm's detached "
+                                       "values may have only {} in all",
+                                       key.value(), stub.size, quota()));
+  std::uint64_t arrived = 0;
+  for (const auto& [name, upload] : uploads_of(session, key))
+    arrived = std::max(arrived, std::min(upload.received.size, stub.size));
+  Outcome later = ledger_.unchanged();
+  if (Violation text = check_quota(stub.size - arrived)) {
+    later.code = Code::kOverloaded;
+    later.reason = Reason::kStateFull;
+    later.text = *std::move(text);
+  } else {
+    later.code = Code::kUnavailable;
+    later.retry_millis = kQueuedRetryMillis;  // starts the upload
+    later.text = "a large value is being uploaded";
+  }
+  return later;
 }
 
 std::optional<Outcome> ValueService::bind(const Session& session, Mutation& mutation) {
@@ -174,13 +203,7 @@ std::optional<Outcome> ValueService::bind(const Session& session, Mutation& muta
           fmt::format(
               "the value for '{}' was not uploaded, or its upload has expired; put it again",
               entry.key.value()));
-    if (!id) {
-      Outcome later = ledger_.unchanged();
-      later.code = Code::kUnavailable;
-      later.retry_millis = kQueuedRetryMillis;
-      later.text = check_quota(kValueChunkBytes).value_or("a large value is being uploaded");
-      return later;
-    }
+    if (!id) return await_upload(session, entry.key, *stub);
     std::get<PutOp>(entry.op).bytes =
         to_register({stub->content, stub->size, stub->hash, *id}).bytes;
     entry.signature.reset();  // it covers the stub, not the value

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <ranges>
 #include <tuple>
 #include <vector>
 
@@ -43,7 +44,9 @@ class ValueService final : public SwarmService {
   void on_purged(const Key& key);
 
   // What counts against limits.detached_bytes_max.
-  [[nodiscard]] std::uint64_t bytes() const { return ledger_.state().detached_bytes() + uploaded_; }
+  [[nodiscard]] std::uint64_t bytes() const {
+    return ledger_.state().detached_bytes() + conflicts_.detached_bytes() + uploaded_;
+  }
   // Says why, if the swarm has no room for that many more detached bytes.
   [[nodiscard]] Violation check_quota(std::uint64_t more) const;
   // Call it before the ledger finishes the group.
@@ -61,9 +64,16 @@ class ValueService final : public SwarmService {
     std::int64_t used_wall_millis = 0;
   };
   using Uploads = std::map<UploadName, Upload>;
+  using UploadRange = std::ranges::subrange<Uploads::const_iterator>;
 
+  // Without a disk, the values are in memory after all, and the state's limit applies too.
+  [[nodiscard]] std::uint64_t quota() const;
   [[nodiscard]] Status check_upload(const Session& session, const UploadRequest& request) const;
   [[nodiscard]] Result<Stub> append(const UploadName& name, const UploadRequest& request);
+  [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key) const;
+  // The answer to a put whose value is still queued at its agent.
+  [[nodiscard]] Outcome await_upload(const Session& session, const Key& key,
+                                     const Stub& stub) const;
   // The id under which the store has the stub's bytes for this session.
   [[nodiscard]] std::optional<std::uint64_t> find_id(const Session& session, const Key& key,
                                                      const Stub& stub) const;

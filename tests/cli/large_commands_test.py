@@ -156,7 +156,9 @@ class Conflicts(LargeCase):
 
     def test_a_large_side_that_loses_leaves_the_disk(self):
         self.park()
+        self.assertEqual(self.counter("detached_bytes_largest"), len(SECOND))
         self.out("conflict", "resolve", "C1", "--value", "neither")
+        self.assertEqual(self.counter("detached_bytes_largest"), 0)
         self.out("compact", "--history")
         self.assert_value("k", b"neither")
         self.assertEqual(self.files_holding(SECOND), [])
@@ -293,7 +295,8 @@ class Stores(LargeCase):
         self.assertEqual(self.counter("detached_bytes_largest"), len(FIRST))
         self.refused(5, "limits.detached_bytes_max", "state", "put", "second", "--timeout", "2s",
                      "--file", self.file("second", SECOND))
-        self.put("plain", b"still fits")
+        self.assertEqual(self.counter("detached_bytes_largest"), len(FIRST))
+        self.put("plain", SMALL, "--detach")
         self.out("state", "rm", "first")
         self.put("second", SECOND)
         self.assert_value("second", SECOND)

@@ -247,6 +247,26 @@ class LargeValuesTest(SwarmCase):
             self.assertEqual([next(changes).key, next(changes).key], ["k", "ready"])
         self.assertSame(bob.get("k"), LARGE)
 
+    def test_a_queued_value_waits_for_room_unless_it_can_never_fit(self):
+        self.server.end()
+        self.serve(config='[limits]\ndetached_bytes_max = "4MiB"\n')
+        ada, bob = self.join(data=self.data), self.join("bob")
+        self.assertRaisesRegex(waggle.Rejected, "may have only", ada.put, "k", LARGE + LARGE)
+        bob.put("first", LARGE)
+        ada.nowait.put("k", LARGE)
+        self.until(lambda: "detached_bytes_max" in str(ada.status()), "the delay")
+        bob.put("small", bytes(MIB // 2), detach=True)
+        bob.delete("first")
+        self.assertSame(bob.get_record("k", at_least=ada.put("end", 1).revision).value, LARGE)
+
+    def test_many_abandoned_uploads_do_not_block_a_key(self):
+        ada = self.join()
+        for number in range(10):
+            start = LARGE[:MIB] + bytes([number])
+            self.assertRaises(OSError, ada.put_file, "k", HookedFile(start + LARGE, break_file))
+        ada.put("k", LARGE)
+        self.assertSame(ada.get("k"), LARGE)
+
     def test_an_uncached_value_is_a_clear_error_offline(self):
         bob = self.join("bob")
         bob.put("large", LARGE)
