@@ -44,8 +44,8 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     // A register has no positions, so the coordinator must know that the edit is an append. An
     // empty array becomes a list instead.
     const Register* const held = appends ? register_in(read->record.get()) : nullptr;
-    const MutationKind kind =
-        held != nullptr && held->bytes != "[]" ? MutationKind::kAppend : MutationKind::kPlain;
+    MutationKind kind = appends ? MutationKind::kPlain : MutationKind::kComputed;
+    if (held != nullptr && held->bytes != "[]") kind = MutationKind::kAppend;
     if (entries->empty() || !std::holds_alternative<ExpectUnchanged>(entries->front().expect))
       return client.write(*std::move(entries), timeout_millis, read->at, kind);
     // A write that changes nothing keeps ExpectUnchanged, and commits only to renew a time to live.
@@ -53,7 +53,7 @@ Result<Outcome> update_key(RequestClient& client, const Key& key, const MakeEntr
     if (!same)
       entries->front().expect = ExpectVersion{read->record ? read->record->version : Revision{}};
     Result<Outcome> outcome =
-        client.write(*std::move(entries), timeout_millis, same ? read->at : std::nullopt);
+        client.write(*std::move(entries), timeout_millis, same ? read->at : std::nullopt, kind);
     const bool overtaken = outcome && outcome->conflict == ConflictKind::kVersionMismatch;
     if (!overtaken || std::chrono::steady_clock::now() >= deadline) return outcome;
     pause_for(milliseconds(random_seed() % backoff));

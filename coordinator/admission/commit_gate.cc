@@ -267,8 +267,10 @@ Violation CommitGate::check_detached(Origin origin, const Candidate& change) con
   const bool is_partial =
       change.op != nullptr && !is_one_of<PutOp, ReplaceOp, SettleOp>(*change.op);
   const OriginRules& rules = rules_of(origin);
-  if ((is_partial || rules.whole_values) && ledger_.state().detached_bytes() > 0 &&
-      stub_of(register_in(ledger_.find(*change.key).get())))
+  // An offer has no type until its round ends. It may stand for many rounds, while the key changes.
+  const bool is_open_offer = origin == Origin::kRound && !change.type;
+  if ((is_partial || (rules.whole_values && !is_open_offer)) &&
+      ledger_.state().detached_bytes() > 0 && stub_of(register_in(ledger_.find(*change.key).get())))
     return fmt::format("'{}': {}", key, kOnlyWholeWrites);
   if (rules.whole_values && (large || asked || step_.detaches(key, {})))
     return fmt::format("'{}': {} cannot have detached values; use put", key, rules.name);

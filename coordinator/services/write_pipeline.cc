@@ -403,7 +403,10 @@ std::uint64_t WritePipeline::bytes_to_detach(const Mutation& mutation) const {
     const auto* put = std::get_if<PutOp>(&entry.op);
     if (put == nullptr || put->content == ContentType::kDetached) continue;
     const std::string& key = entry.key.value();
-    if (is_task_key(key) ? !mutation.fence && put->bytes.size() > kInlineTaskMemberBytes
+    const auto is_report = [&] {
+      return mutation.fence && register_in(ledger_.find(entry.key).get()) != nullptr;
+    };
+    if (is_task_key(key) ? put->bytes.size() > kInlineTaskMemberBytes && !is_report()
                          : step_.detaches(key, entry.metadata))
       bytes += put->bytes.size();
   }
@@ -457,6 +460,11 @@ std::optional<Outcome> WritePipeline::check_earlier_refusals(const Session& sess
 
 Outcome WritePipeline::apply_to_keys(const Session& session, const Mutation& mutation,
                                      Author& author) {
+  // A replica cannot patch a stub. A writer that has fetched the value must get the same answer.
+  if (mutation.kind == MutationKind::kComputed)
+    for (const Entry& entry : mutation.entries)
+      if (stub_of(register_in(ledger_.find(entry.key).get())))
+        return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, kOnlyWholeWrites);
   if (std::ranges::none_of(mutation.entries, puts_stub))
     return keys_.apply(session, mutation, author);
   Mutation bound = mutation;
