@@ -57,6 +57,9 @@ class ValueFiller {
     for (const auto& [key, stub, index] : request.chunks) {
       Result<std::string> chunk = read_({swarm_, key, stub.id, index});
       if (!chunk) return std::unexpected(std::move(chunk.error()));
+      // The request was charged against the rate limit by the size that it stated.
+      if (chunk->size() > (stub.large() ? kValueChunkBytes : stub.size))
+        return std::unexpected(value_is_gone(key));
       bytes += chunk->size();
       result.chunks.push_back(*std::move(chunk));
       if (bytes >= kValueResultBytes) break;
@@ -124,7 +127,8 @@ Message with_values(Message message, const SwarmId& swarm, std::uint64_t feature
   } else if (auto* chunk = get_if<DeltaChunk>(&message)) {
     filled = filler.fill(chunk->changes);
   } else if (auto* update = get_if<SubscriptionUpdate>(&message)) {
-    filled = filler.fill(update->changes);
+    // No request would get the error. The reader joins again, and gets it when it subscribes.
+    if (!filler.fill(update->changes)) return NoSession{session_of(message)};
   }
   if (filled) return message;
   return ErrorReply{session_of(message), request_of(message), filled.error().code,

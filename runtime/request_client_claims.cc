@@ -96,8 +96,8 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   const auto fetch = [&](const Key& key, const Stub& stub) {
     return fetcher(key, stub, timeout_millis)(0);
   };
-  if (Status whole = *answer ? attach_results(**answer, fetch) : Status(); !whole)
-    return std::unexpected(std::move(whole.error()));
+  // The claim is held in any case, and the grant names the results that it lacks.
+  if (*answer && !attach_results(**answer, fetch)) (*answer)->detached_results.clear();
   return *std::move(answer);
 }
 

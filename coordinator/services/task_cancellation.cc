@@ -10,6 +10,7 @@
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
+#include "protocol/detached.h"
 
 namespace waggle::coord {
 namespace {
@@ -53,7 +54,7 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   std::size_t bytes = 0;
   for (const std::string& other : dependents) {
     cancel_one(other, actor_of(session), changes);
-    bytes += wire_size(changes.back());
+    bytes += attached_size(changes.back());
     if (bytes < kCancellationBytes && changes.size() < Ledger::kChangesPerChunk / 2) continue;
     ledger_.commit_for_session(std::exchange(changes, {}));
     bytes = 0;

@@ -13,6 +13,7 @@
 #include "memory/database/rocksdb_doctor.h"
 #include "memory/rows/store_keys.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
+#include "protocol/all_messages.h"
 #include "protocol/detached.h"
 #include "protocol/messages/admin.h"
 #include "protocol/messages/queries.h"
@@ -336,6 +337,22 @@ BOOST_AUTO_TEST_CASE(a_large_value_does_not_count_as_known_to_its_writer) {
   BOOST_REQUIRE(ask<SubmitResult>("a", Submit{welcome.session, welcome.epoch, {}, {both}}));
   BOOST_TEST(state().find(Key("inline"))->as_put);
   BOOST_TEST(!state().find(Key("k"))->as_put);
+}
+
+BOOST_AUTO_TEST_CASE(a_fetch_cannot_understate_the_size_that_it_is_charged_for) {
+  Stub stub = put_text("d/k", "value");
+  stub.size = 1;
+  BOOST_TEST(!fetch("d/k", stub).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(an_update_whose_value_is_gone_makes_an_older_reader_join_again) {
+  put_text("d/k", "value");
+  SubscriptionUpdate update;
+  update.changes = {{Key("d/k"), state().find(Key("d/k"))}};
+  const auto gone = [](const ValuePlace& place) -> Result<std::string> {
+    return std::unexpected(value_is_gone(place.key));
+  };
+  BOOST_TEST(holds_alternative<NoSession>(with_values(std::move(update), SwarmId("s"), 0, gone)));
 }
 
 BOOST_AUTO_TEST_CASE(the_history_reads_a_replaced_value_until_the_log_has_passed_it) {
