@@ -302,13 +302,16 @@ Status Store::queue_chunk(const ChunkRow& row) {
 Status Store::erase_queued(std::uint64_t first, std::uint64_t end) {
   const std::string from = store_keys::chunk({{}, {}, first});
   const std::string to = store_keys::chunk({{}, {}, end});
-  if (database_->scan(kDetachedFamily, from, to,
-                      [](auto, auto) -> Status { return failed(Code::kCommitted, {}); }))
-    return {};  // there are none
+  const auto is_empty = [this](std::string_view begin, std::string_view limit) {
+    const auto stop = [](auto, auto) -> Status { return failed(Code::kCommitted, {}); };
+    return database_->scan(kDetachedFamily, begin, limit, stop).has_value();
+  };
+  if (is_empty(from, to)) return {};
   const rocksdb::Status status =
       database_->db().DeleteRange({}, database_->family(kDetachedFamily), from, to);
   if (!status.ok()) return failed(Code::kUnavailable, options_.path + ": " + status.ToString());
-  return database_->compact(kDetachedFamily);
+  // A compaction would rewrite the other queued values each time.
+  return is_empty({}, {}) ? database_->compact(kDetachedFamily) : Status();
 }
 
 CommitResult Store::commit(const Batch& batch) {

@@ -84,7 +84,7 @@ class RocksdbStore : public CommitStore {
   // For an agent's queued values. Like read_chunk(), any thread may call these. A chunk is durable
   // with the next synced commit.
   [[nodiscard]] virtual Status queue_chunk(const ChunkRow& row) = 0;
-  // Erases the queued values whose ids are in [first, end), and frees their space.
+  // Erases the queued values whose ids are in [first, end), and frees the space with the last.
   [[nodiscard]] virtual Status erase_queued(std::uint64_t first, std::uint64_t end) = 0;
   // Any thread may ask.
   [[nodiscard]] virtual TaskFailures::Causes failing_tasks() const = 0;
