@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "protocol/calls/writes.h"
+#include "protocol/row.h"
 #include "runtime/transfer_options.h"
 #include "runtime/value_stream.h"
 

@@ -18,6 +18,7 @@
 #include "agent/agent.h"
 #include "base/prng.h"
 #include "coordinator/coordinator.h"
+#include "protocol/calls/writes.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/client.h"
 #include "tests/sim/flooder.h"
