@@ -81,9 +81,9 @@ void add_inbox_notices(const ToolCall& call, const Json& inbox, Json::Array& not
 
 Json model_result(const ToolCall& call, Json result, const AgentId& agent, Json::Array notices) {
   const bool refused = is_failure(result);
+  if (!refused) result = page_of(call, std::move(result));
   bool has_large_value = false;
-  Arguments shown(without_stubs(refused ? std::move(result) : page_of(call, std::move(result)),
-                                has_large_value));
+  Arguments shown(without_stubs(result, has_large_value));
   if (has_large_value) shown.set("note", kLargeValueNote);
   if (refused) shown.set("text", advice_for_model(*call.operation, shown.text("text")));
   if (!refused && call.operation->lists_agents) shown.set("you", agent.value());
