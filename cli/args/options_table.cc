@@ -150,11 +150,14 @@ void add_local_commands(CLI::App& app, Commands& commands) {
       parameters_of("task_claim", {{"count", kPositive, "--count N",
                                     "Stop after N tasks [when none is ready within --wait]"},
                                    {"workers", kPositive, "--workers N", "Run N tasks at once [1]"},
+                                   {"grace", kDuration, "--grace TIME",
+                                    "After SIGTERM, let running tasks finish for this long [0s]"},
                                    {"keep_output", kFlag, "--keep-output",
                                     "Store the command's standard output as the task's result"},
                                    program}),
       "The command gets the task and its dependencies' `results` as JSON on standard input, and\n"
-      "WAGGLE_TASK, WAGGLE_FENCE_TOKEN, WAGGLE_CHECKPOINT and TRACEPARENT in its environment.\n"
+      "WAGGLE_TASK, WAGGLE_ATTEMPT, WAGGLE_FENCE_TOKEN, WAGGLE_CHECKPOINT and TRACEPARENT in its\n"
+      "environment.\n"
       "Exit code 0 marks the task done; any other fails the attempt. The command may also run\n"
       "`waggle task done` itself. It is stopped if the claim is lost or the deadline passes.\n"
       "Exit codes: 0 all done, 1 a command failed, 3 or 6 there was no task.\n"

@@ -19,6 +19,7 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "cli/process/output.h"
+#include "cli/process/process_tree.h"
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
@@ -35,6 +36,10 @@ constexpr milliseconds kWatchdogDelay{500};  // lets a running worker act first
 // The coordinator can announce a revoked claim only to a session that it has heard from lately.
 constexpr milliseconds kRenewalIntervalMax{2'000};
 constexpr milliseconds kRevocationPoll{100};
+// A service manager also signals the command, so a failure this shortly before or after an
+// interrupt is attributed to it.
+constexpr milliseconds kBeforeInterrupt{100};
+constexpr milliseconds kAfterInterrupt{1'000};
 constexpr int kRetryPauseMillis = 200;
 constexpr std::int64_t kGiveBackMillis = 2'000;
 // Linux refuses to start a program with an environment entry above 128 KiB.
@@ -138,6 +143,11 @@ milliseconds ClaimedRun::ttl() const {
   return milliseconds(request_.ttl_millis);
 }
 
+int ClaimedRun::signal() const {
+  if (signal_ != 0) return signal_;
+  return draining_since_ ? SIGTERM : line_.signal();
+}
+
 int ClaimedRun::signalled() const {
   return kSignalled + signal();
 }
@@ -199,14 +209,15 @@ int ClaimedRun::run(const std::vector<std::string>& command, Environment environ
 int ClaimedRun::attend() {
   const milliseconds interval = std::min(ttl() / 3, kRenewalIntervalMax);
   auto renew_at = Clock::now() + interval;
-  Clock::time_point kill_at = Clock::time_point::max();
-  Signals& signals = line_.signals();
+  kill_at_ = Clock::time_point::max();
+  const Signals& signals = line_.signals();
   std::optional<int> code;
-  const Watchdog watchdog(own_group_ ? -child_ : child_, watchdog_deadline());
+  ProcessTree processes(child_, own_group_);
+  const Watchdog watchdog(processes, watchdog_deadline());
   while (true) {
     const auto look_at = Clock::now() + (code ? milliseconds(20) : kRevocationPoll);
     const auto until =
-        std::min({lost_ ? kill_at : std::min(renew_at, deadline_), kill_at, look_at});
+        std::min({lost_ ? kill_at_ : std::min(renew_at, deadline_), kill_at_, look_at});
     const auto left = std::chrono::duration_cast<milliseconds>(until - Clock::now());
     pollfd wait[] = {{signals.fd(), POLLIN, 0}, {ended_fd_, POLLIN, 0}};
     (void)poll(wait, ended_fd_ >= 0 && !code ? 2 : 1,
@@ -214,15 +225,8 @@ int ClaimedRun::attend() {
     if (const std::optional<int> result = reap_children(child_)) code = code_of(*result);
     if (!lost_ && watchdog.fired())
       lose("it expired while this process was suspended or waited for a slow link");
-    if (code && !others_live()) return *code;
-    if (const int signal = signals.take(); signal != 0) {
-      passed_ = signal;
-      // Who sits at the terminal reaches the command too.
-      const bool told = !own_group_ && signals.from_terminal();
-      if (!told) send(signal);
-      // HUP may mean something else to the command than its end.
-      if (!told && signal != SIGHUP && std::exchange(signal_, signal) != 0) kill_at = Clock::now();
-    }
+    if (const int signal = next_signal(); signal != 0) pass_on(signal, processes);
+    if (code && !others_live(processes)) return *code;
     if (lost_ && cause_ == ClaimEndCause::kCancelled && Clock::now() >= renew_at) {
       // It is refused, but keeps the task's place in its group.
       (void)client_.claim(request_to(ClaimVerb::kRenew), kRetryPauseMillis);
@@ -238,15 +242,53 @@ int ClaimedRun::attend() {
       watchdog.set_deadline(watchdog_deadline());
       renew_at = Clock::now() + (renewed_ || over_ ? interval : milliseconds(200));
       if (lost_) {
-        send(SIGTERM);
-        kill_at = std::min(kill_at, Clock::now() + kStopGrace);
+        processes.signal(SIGTERM);
+        kill_after(kStopGrace);
       }
     }
-    if (Clock::now() >= kill_at) {
-      send(SIGKILL);
-      kill_at = Clock::time_point::max();
+    if (Clock::now() >= kill_at_) {
+      processes.signal(SIGKILL);
+      kill_at_ = Clock::now() + kRevocationPoll;  // one of them may have been forking
     }
   }
+}
+
+// The signal to act on now, or 0. A grace time delays the first SIGTERM.
+int ClaimedRun::next_signal() {
+  Signals& signals = line_.signals();
+  const int taken = signals.take();
+  if (taken == 0 || signals.duplicate())
+    return signal_ == 0 && draining_since_ && Clock::now() >= *draining_since_ + grace_ ? SIGTERM
+                                                                                        : 0;
+  if (taken != SIGTERM || grace_.count() == 0 || signal() != 0) return taken;
+  draining_since_ = Clock::now();
+  if (!json_) say("stopping after the current task");
+  return 0;
+}
+
+void ClaimedRun::pass_on(int signal, ProcessTree& processes) {
+  passed_ = signal;
+  if (!own_group_ && line_.signals().from_terminal()) return;  // the command got it too
+  if (signal == SIGHUP) {  // it need not mean that the command should end
+    (void)kill(own_group_ ? -child_ : child_, signal);
+    return;
+  }
+  processes.signal(signal);
+  if (draining_since_) kill_after(kStopGrace);
+  if (std::exchange(signal_, signal) != 0) kill_after({});
+}
+
+void ClaimedRun::pause(milliseconds time) {
+  pollfd interrupt{line_.signals().fd(), POLLIN, 0};
+  (void)poll(&interrupt, 1, static_cast<int>(time.count()));
+  if (const int signal = next_signal(); signal != 0) signal_ = signal;
+}
+
+bool ClaimedRun::interrupted(int code) {
+  const bool terminated = code == kSignalled + SIGTERM || code == kSignalled + SIGINT;
+  if (signal() == 0) pause(terminated ? kAfterInterrupt : kBeforeInterrupt);
+  return signal_ != 0 ||
+         (draining_since_ && (terminated || Clock::now() < *draining_since_ + kAfterInterrupt));
 }
 
 int ClaimedRun::code_of(int result) {
@@ -256,12 +298,14 @@ int ClaimedRun::code_of(int result) {
 }
 
 // Children of the command that it left behind, now ours (PR_SET_CHILD_SUBREAPER).
-bool ClaimedRun::others_live() const {
-  if (!own_group_ || (!lost_ && signal_ == 0)) return false;
+bool ClaimedRun::others_live(ProcessTree& processes) {
+  if (!lost_ && (!own_group_ || signal_ == 0)) return false;
   pid_t ended = 0;
   while ((ended = waitpid(-child_, nullptr, WNOHANG)) > 0) {
   }
-  return ended == 0;
+  if (ended == 0) return true;
+  kill_after(kStopGrace);  // a daemon that ignores the signal must not hold this process up
+  return processes.signal(0);
 }
 
 ClaimedRun::Clock::time_point ClaimedRun::watchdog_deadline() const {
@@ -315,9 +359,7 @@ void ClaimedRun::retry(std::int64_t wait_millis, const std::function<bool()>& at
   const milliseconds patience(std::min(wait_millis, limits::kClaimMillisMax));
   const auto deadline = std::max(lasts_until_, Clock::now() + patience);
   while (!attempt() && signal_ == 0 && Clock::now() < deadline) {
-    pollfd interrupt{line_.signals().fd(), POLLIN, 0};
-    (void)poll(&interrupt, 1, kRetryPauseMillis);
-    signal_ = line_.signals().take();
+    pause(milliseconds(kRetryPauseMillis));
     if (signal_ != 0) return;
   }
 }
@@ -343,8 +385,8 @@ bool ClaimedRun::release(bool finished) {
   return result.has_value();
 }
 
-void ClaimedRun::send(int signal) const {
-  (void)kill(own_group_ ? -child_ : child_, signal);
+void ClaimedRun::kill_after(milliseconds time) {
+  kill_at_ = std::min(kill_at_, Clock::now() + time);
 }
 
 }  // namespace waggle::cli

@@ -2,13 +2,12 @@
 
 // A claim that a command is run under: `waggle claim run`, `waggle task run`. While the command
 // runs the claim is renewed; when it is lost, the command is ended (TERM, 5 s later KILL), and with
-// it what it started. At a terminal only the command itself is: there it shares the group of the
-// terminal, so that it may read from it. A watchdog stops the command if this process is killed or
-// suspended.
+// it what it started. A watchdog stops the command if this process is killed or suspended.
 
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +25,7 @@
 namespace waggle::cli {
 
 struct CommandLine;
+class ProcessTree;
 
 // What a holder calls itself: as it was given, or this host and process. Errors: kRejected.
 [[nodiscard]] Result<std::string> label_of(const std::string& given);
@@ -74,13 +74,19 @@ class ClaimedRun {
                         ChildFiles files = {});
   // Stops the next command at this time, unless the function of ended_by() lets it continue.
   void set_deadline(std::chrono::steady_clock::time_point deadline) { deadline_ = deadline; }
+  // The first SIGTERM is passed on only after this time.
+  void set_grace(std::chrono::milliseconds grace) { grace_ = grace; }
+  // Whether a signal explains why the command has just failed. Waits briefly for one.
+  [[nodiscard]] bool interrupted(int code);
+  // Returns early if a signal arrives.
+  void pause(std::chrono::milliseconds time);
   // Asked when a renewal is refused: whether the claim ended as it should, by the command itself.
   // Asked again at every renewal interval; the command is stopped once the answer is false.
   void ended_by(std::function<bool()> command) { ended_by_command_ = std::move(command); }
   // While the command ran, so that it was ended.
   [[nodiscard]] bool lost() const { return lost_; }
   [[nodiscard]] ClaimEndCause cause() const { return cause_; }
-  [[nodiscard]] int signal() const { return signal_ != 0 ? signal_ : line_.signal(); }
+  [[nodiscard]] int signal() const;
   [[nodiscard]] int signalled() const;
   // Whether the last command could be started.
   [[nodiscard]] bool started() const { return started_; }
@@ -101,12 +107,14 @@ class ClaimedRun {
   [[nodiscard]] std::chrono::milliseconds ttl() const;
   [[nodiscard]] int attend();
   [[nodiscard]] int code_of(int result);
-  [[nodiscard]] bool others_live() const;
+  [[nodiscard]] int next_signal();
+  void pass_on(int signal, ProcessTree& processes);
+  [[nodiscard]] bool others_live(ProcessTree& processes);
   void renew();
   void lose(const std::string& why, ClaimEndCause cause = ClaimEndCause::kLost);
   [[nodiscard]] ClaimRequest request_to(ClaimVerb verb) const;
   [[nodiscard]] Clock::time_point watchdog_deadline() const;
-  void send(int signal) const;
+  void kill_after(std::chrono::milliseconds time);
 
   RequestClient& client_;
   const Config& config_;
@@ -117,6 +125,9 @@ class ClaimedRun {
   LeavesLine line_;
   Clock::time_point lasts_until_;
   Clock::time_point deadline_ = Clock::time_point::max();
+  Clock::time_point kill_at_ = Clock::time_point::max();
+  std::chrono::milliseconds grace_{0};
+  std::optional<Clock::time_point> draining_since_;
   std::string checkpoint_;  // how far the last holder came
   pid_t child_ = -1;
   int ended_fd_ = -1;

@@ -17,6 +17,7 @@
 #include "cli/process/repository.h"
 #include "cli/process/worker_pool.h"
 #include "features/claims/claim_record.h"
+#include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "features/tasks/task.h"
 #include "ops/builders.h"
@@ -34,6 +35,8 @@ constexpr std::int64_t kIdleWaitMillis = 250;
 constexpr std::int64_t kSlotWaitMillis = limits::kTaskStopMillis + 1'000;
 // An absent coordinator may delay the stop of a command past its deadline by only this much.
 constexpr std::int64_t kOverdueCheckMillis = 1'000;
+// Follows an ending that costs no attempt, and so has no backoff.
+constexpr std::chrono::seconds kFreeEndingPause{1};
 
 // Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
@@ -64,11 +67,16 @@ class TaskWorker {
         wait_millis_(request.wait_millis),
         run_(client, config, signals, std::move(request), line.json) {
     run_.ended_by([this] { return command_may_continue(); });
+    run_.set_grace(std::chrono::milliseconds(
+        std::min(line.arguments.millis("grace"), limits::kClaimMillisMax)));
   }
 
   int work() {
     bool all_done = true;
+    std::string_view outcome;
     while (reserve_task()) {
+      if (outcome == "given back" || outcome == "lost") run_.pause(kFreeEndingPause);
+      if (run_.signal() != 0) return run_.signalled();
       const Result<ClaimResult> taken = take_task();
       if (run_.signal() != 0) return run_.signalled();
       if (!taken) return fail(taken.error(), line_.json);
@@ -76,7 +84,7 @@ class TaskWorker {
       if (none && (tally_.worked || index_ > 0)) break;
       if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line_.json);
       tally_.worked = true;
-      const std::string_view outcome = run_attempt(*taken);
+      outcome = run_attempt(*taken);
       print_outcome(outcome);
       all_done = all_done && outcome == "done";
       if (run_.signal() != 0) return run_.signalled();
@@ -118,23 +126,27 @@ class TaskWorker {
     }
   }
 
-  // The task's record with the results of its dependencies.
-  std::string input_of(const ClaimResult& taken) {
-    std::string document = taken.task ? taken.task->bytes : "{}";
-    if (taken.results.empty() && taken.results_omitted.empty()) return document;
+  // The task's record with the results of its dependencies. Only a result that no attempt of this
+  // worker could fetch may be missing.
+  Result<std::string> input_of(const ClaimResult& taken) {
     ClaimResult whole = taken;
-    std::erase_if(whole.results_omitted, [&](const std::string& id) {
+    for (const std::string& id : taken.results_omitted) {
       const Result<FoundDocument> found =
           find_document(client_, "task", kTaskKeys, id, client_options(config_));
       const Result<Task> task =
           found ? recover_task(id, found->text) : std::unexpected(found.error());
-      if (!task)
+      if (task) {
+        whole.results[id] = task->result ? to_json(*task->result) : "null";
+        std::erase(whole.results_omitted, id);
+      } else if (task.error().code == Code::kDenied || task.error().code == Code::kNotFound) {
         say(fmt::format("task '{}' runs without the result of '{}': {}", attempt_.task_id, id,
                         task.error().text));
-      if (task && task->result) whole.results[id] = to_json(*task->result);
-      return task.has_value();
-    });
-    Json input = parse_json(document).value_or(Json());
+      } else {
+        return failed(task.error().code,
+                      fmt::format("cannot fetch the result of '{}': {}", id, task.error().text));
+      }
+    }
+    Json input = parse_json(taken.task ? taken.task->bytes : "{}").value_or(Json());
     add_dependency_results(input, whole);
     return input.dump();
   }
@@ -144,6 +156,7 @@ class TaskWorker {
     if (line_.arguments.has("as"))
       environment = holder_environment(name_.value(), !config_.key.empty());
     environment.emplace_back("WAGGLE_TASK", attempt_.task_id);
+    environment.emplace_back("WAGGLE_ATTEMPT", std::to_string(attempt_.earlier_failures + 1));
     environment.emplace_back("WAGGLE_TASK_TOKEN", std::to_string(run_.token().value()));
     if (task && !task->traceparent.empty())
       environment.emplace_back("TRACEPARENT", task->traceparent);
@@ -160,9 +173,11 @@ class TaskWorker {
     if (claimed && claimed->deadline_millis > 0)
       attempt_.deadline = Clock::now() + std::chrono::milliseconds(claimed->deadline_millis);
     run_.set_deadline(attempt_.deadline);
+    const Result<std::string> text = input_of(taken);
+    if (!text) return end_without_input(text.error());
     const bool keeps_output = line_.arguments.flag("keep_output");
     OutputCapture output(keeps_output ? limits::kTaskBytes + 1 : 0, limits::kTaskOutputBytes);
-    const int input = output.started() ? memory_file(input_of(taken)) : -1;
+    const int input = output.started() ? memory_file(*text) : -1;
     if (input < 0) {
       fatal_exit_code_ =
           fail({Code::kInternal,
@@ -184,11 +199,17 @@ class TaskWorker {
       return "lost";
     }
     if (!run_.started()) fatal_exit_code_ = code;
-    if (code != 0 && (run_.signal() != 0 || !run_.started())) return give_back();
+    if (code != 0 && (!run_.started() || run_.interrupted(code))) return give_back();
     if (code != 0) return report_failure(code, output.finish().end);
     const OutputCapture::Output kept = keeps_output ? output.finish() : OutputCapture::Output();
     if (kept.complete) return report_success(kept.start);
     return report_exit(*task_failed_report("the command's output was lost", true));
+  }
+
+  std::string_view end_without_input(const Error& error) {
+    say(error.text);
+    return is_transient(error.code) ? give_back()
+                                    : report_exit(*task_failed_report(error.text, true));
   }
 
   std::string_view report_failure(int code, std::string_view output) {

@@ -34,6 +34,14 @@ int Signals::take() {
   signalfd_siginfo info{};
   if (read(fd_, &info, sizeof info) != static_cast<ssize_t>(sizeof info)) return 0;
   from_terminal_ = info.ssi_code == SI_KERNEL;
+  const auto now = std::chrono::steady_clock::now();
+  duplicate_ = info.ssi_signo == number_ && info.ssi_pid != sender_ &&
+               now < taken_at_ + std::chrono::seconds(1);
+  if (!duplicate_) {
+    number_ = info.ssi_signo;
+    sender_ = info.ssi_pid;
+    taken_at_ = now;
+  }
   return static_cast<int>(info.ssi_signo);
 }
 

@@ -7,6 +7,7 @@
 //
 // Lives as long as the process: what was blocked is not unblocked again.
 
+#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <string_view>
@@ -27,10 +28,18 @@ class Signals {
   // Of the one that was taken last: it was typed (^C, ^\), or the terminal went away, so the whole
   // group in the foreground got it.
   [[nodiscard]] bool from_terminal() const { return from_terminal_; }
+  // True if the last one only repeats what another process has just sent. That happens when a
+  // service manager signals every process, and our parent forwards the signal too.
+  [[nodiscard]] bool duplicate() const { return duplicate_; }
 
  private:
   int fd_;
   bool from_terminal_ = false;
+  bool duplicate_ = false;
+  // Of the last signal that was no duplicate.
+  std::uint32_t number_ = 0;
+  std::uint32_t sender_ = 0;
+  std::chrono::steady_clock::time_point taken_at_;
 };
 
 // Holds back TERM, INT and HUP while it exists, so that a command can say goodbye. One that came

@@ -36,26 +36,26 @@ bool wait_for_dismissal(Watchdog::Deadline deadline) {
 }
 
 // Runs after fork() in a threaded program, so it may make only async-signal-safe calls.
-[[noreturn]] void run_watchdog(int channel, pid_t target, Watchdog::Deadline deadline) {
+[[noreturn]] void run_watchdog(int channel, ProcessTree& target, Watchdog::Deadline deadline) {
   (void)setpgid(0, 0);  // signals for the parent's job must not reach the watchdog
   (void)dup2(channel, STDIN_FILENO);
   closefrom(STDIN_FILENO + 1);
   if (wait_for_dismissal(deadline)) _exit(0);
 
   (void)send(STDIN_FILENO, "!", 1, MSG_NOSIGNAL);
-  (void)kill(target, SIGTERM);
+  target.exclude(getpid());
+  target.signal(SIGTERM);
   const auto kill_at = std::chrono::steady_clock::now() + kStopGrace;
-  while (std::chrono::steady_clock::now() < kill_at) {
+  while (std::chrono::steady_clock::now() < kill_at + kStopGrace) {
     (void)poll(nullptr, 0, kTargetPollMillis);
-    if (kill(target, 0) != 0) _exit(0);
+    if (!target.signal(std::chrono::steady_clock::now() < kill_at ? 0 : SIGKILL)) break;
   }
-  (void)kill(target, SIGKILL);
   _exit(0);
 }
 
 }  // namespace
 
-Watchdog::Watchdog(pid_t target, Deadline deadline) {
+Watchdog::Watchdog(ProcessTree& target, Deadline deadline) {
   int ends[2] = {-1, -1};
   if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == 0) process_ = fork();
   if (process_ == 0) run_watchdog(ends[1], target, deadline);
@@ -64,6 +64,7 @@ Watchdog::Watchdog(pid_t target, Deadline deadline) {
         fmt::format("WARNING: cannot start the watchdog: {}; the command will keep running if this "
                     "process is killed",
                     std::strerror(errno)));
+  target.exclude(process_);
   socket_ = ends[0];
   if (ends[1] >= 0) close(ends[1]);
 }

@@ -7,6 +7,8 @@
 
 #include <sys/types.h>
 
+#include "cli/process/process_tree.h"
+
 namespace waggle::cli {
 
 inline constexpr std::chrono::seconds kStopGrace{5};
@@ -15,9 +17,8 @@ class Watchdog {
  public:
   using Deadline = std::chrono::steady_clock::time_point;
 
-  // `target` is a process id or a negated process group id, as for kill(2). Prints a warning if
-  // the watchdog cannot start.
-  Watchdog(pid_t target, Deadline deadline);
+  // Prints a warning if the watchdog cannot start.
+  Watchdog(ProcessTree& target, Deadline deadline);
   // Dismisses the watchdog and leaves the target alone.
   ~Watchdog();
   Watchdog(const Watchdog&) = delete;

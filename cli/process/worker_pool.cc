@@ -31,7 +31,7 @@ int supervise(std::map<pid_t, std::size_t> workers, WorkerTally& tally, Signals&
   while (!workers.empty()) {
     pollfd interrupt{signals.fd(), POLLIN, 0};
     (void)poll(&interrupt, 1, kReapMillis);
-    if (const int signal = signals.take(); signal != 0)
+    if (const int signal = signals.take(); signal != 0 && !signals.duplicate())
       for (const auto& [pid, index] : workers) (void)kill(pid, signal);
     std::erase_if(workers, [&](const auto& worker) {
       int status = 0;
