@@ -195,7 +195,7 @@ class AgentBase(FileOperations[R]):
 
     def _pool(self, function: object, can: Sequence[str] | None, of: str, ttl: Duration,
               wake: Callable[[], object], *, workers: int, wait: Duration | None,
-              count: int | None, stop: StopEvent | None) -> Pool:
+              count: int | None, grace: Duration, stop: StopEvent | None) -> Pool:
         if not callable(function):
             raise Rejected(f"work() needs a function, not {type(function).__name__}")
 
@@ -203,7 +203,7 @@ class AgentBase(FileOperations[R]):
             return _CallBuilder().task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True,
                                              caller=f"~worker-{uuid.uuid4().hex}")
 
-        return Pool(self._session, claim_call, workers=workers, wait=wait, count=count,
+        return Pool(self._session, claim_call, workers=workers, wait=wait, count=count, grace=grace,
                     patience=self._report_patience(ttl), stop=stop, wake=wake)
 
     def _report_patience(self, ttl: Duration) -> float:
@@ -211,11 +211,13 @@ class AgentBase(FileOperations[R]):
         return seconds(ttl) + self.timeout
 
     @contextlib.contextmanager
-    def _fetching_result(self, task: Task) -> Iterator[None]:
+    def _fetching_result(self, task: Task, dependency: str) -> Iterator[None]:
+        """Lets the work start without a result only if no attempt of this worker could get it."""
         try:
             yield
-        except (Denied, NotFound):
-            pass
+            task.results_omitted.remove(dependency)
+        except (Denied, NotFound) as error:
+            log.warning("task '%s' runs without the result of '%s': %s", task.id, dependency, error)
         except (Timeout, Unavailable):
             task._note_interrupt()  # an outage is not a failure of the work
             raise

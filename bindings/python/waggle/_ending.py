@@ -1,10 +1,10 @@
-"""Ends an attempt as the life cycle in docs/features/tasks.md requires.
+"""Ends an attempt as the life cycle in docs/features/workers.md requires.
 
 It is driven by the session's results, so it completes even if nobody waits for it any more.
 """
 
-import asyncio
 import time
+import traceback
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future
 from typing import Any
@@ -15,6 +15,8 @@ from .values import make_call
 
 _STOP_OUTCOMES = {"cancelled": "cancelled", "deadline": "timed out", "lost": "lost",
                   "interrupted": "given back"}
+_CLAIM_ENDED = ("stale_token", "closed", "claimed")
+_STORED_LENGTH = 4096  # the library shortens a failure further, to its limits in bytes
 
 
 class Ending:
@@ -23,6 +25,7 @@ class Ending:
         self.outcome: Future[str] = Future()
         self.outcome.set_running_or_notify_cancel()
         self.refusal: Exception | None = None  # why the result was not stored
+        self.denied = False  # the worker may not report, so it must take no more tasks
         self.changed_at = time.monotonic()
         self._task = task
         self._session = task._session
@@ -34,8 +37,7 @@ class Ending:
             self._complete()
         elif task.stop_reason:
             self._release(_STOP_OUTCOMES[task.stop_reason])
-        # Cancelling is how asyncio ends work that takes too long, which must not repeat for ever.
-        elif task._interrupted or not isinstance(error, (Exception, asyncio.CancelledError)):
+        elif task._interrupted:
             self._release("given back")
         else:
             self._fail(error, retry=not isinstance(error, PermanentFailure))
@@ -62,27 +64,30 @@ class Ending:
             self._fail(self.refusal, retry=not invalid and result.get("reason") != "too_large")
 
     def _fail(self, error: BaseException, *, retry: bool) -> None:
-        arguments = {"why": _describe(error), "retry": retry}
-
-        def without_delay() -> None:
-            self._report("task_fail", "failed", self._report_refused, **arguments)
+        def briefly() -> None:
+            self._report("task_fail", "failed", self._report_refused, why=_describe(error)[:200],
+                         retry=retry)
 
         def refused(result: Mapping[str, Any]) -> None:
-            if result["code"] == "rejected":  # retry_after is out of range
-                without_delay()
+            if result["code"] == "rejected":  # retry_after or the size is out of range
+                briefly()
             else:
                 self._report_refused(result)
 
         try:
-            self._report("task_fail", "failed", refused, **arguments,
+            self._report("task_fail", "failed", refused, why=_describe(error), retry=retry,
+                         output=_traceback(error),
                          retry_after=self._task.retry_after if retry else None)
         except (TypeError, ValueError, OverflowError):  # retry_after is not a duration
-            without_delay()
+            briefly()
 
     def _report_refused(self, result: Mapping[str, Any]) -> None:
         if self._task._reported:
             self.refusal = None
             self._finish(self._task._reported)
+        elif result["code"] == "denied" and result.get("reason") not in _CLAIM_ENDED:
+            self.refusal, self.denied = error_from(result), True
+            self._release("unknown")
         else:
             cause = self._task.stop_reason if self._task.lost else None
             closed = result.get("reason") == "closed"
@@ -129,9 +134,16 @@ class Ending:
 
 def _describe(error: BaseException) -> str:
     try:
-        return repr(error)[:200]
+        return repr(error)[:_STORED_LENGTH]
     except Exception:
         return type(error).__name__
+
+
+def _traceback(error: BaseException) -> str | None:
+    try:
+        return "".join(traceback.format_exception(error))[-_STORED_LENGTH:]
+    except Exception:
+        return None
 
 
 def _failure(error: WaggleError) -> dict[str, Any]:

@@ -5,6 +5,7 @@ import dataclasses
 import os
 import signal
 import threading
+import traceback
 from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
@@ -12,18 +13,19 @@ from typing import Any
 
 @dataclasses.dataclass(eq=False)
 class _Listener:
-    callback: Callable[[], None]
+    callback: Callable[[int], None]
     defers_exit: bool
     deferred: BaseException | None = None
 
 
 _listeners: list[_Listener] = []
 _replaced: dict[int, Any] = {}  # the program's handlers, by signal
+_forking = threading.local()
 
 
 @contextlib.contextmanager
-def on_interrupt(callback: Callable[[], None], *, defers_exit: bool = False) -> Iterator[None]:
-    """Calls back from the signal handler. Does nothing outside the main thread.
+def on_interrupt(callback: Callable[[int], None], *, defers_exit: bool = False) -> Iterator[None]:
+    """Calls back from the handler, with the signal. Does nothing outside the main thread.
 
     With `defers_exit`, the first signal that would end the program does so after the block.
     """
@@ -43,16 +45,22 @@ def on_interrupt(callback: Callable[[], None], *, defers_exit: bool = False) -> 
     finally:
         with contextlib.suppress(ValueError):  # in a forked child
             _listeners.remove(listener)
-        if not _listeners:
+        if not _listeners and threading.current_thread() is threading.main_thread():
             _restore()
     if listener.deferred:
         raise listener.deferred
 
 
+def is_from_signal(error: BaseException) -> bool:
+    """Whether a handler of SIGINT or SIGTERM raised it, and not the code that it interrupted."""
+    frames = traceback.walk_tb(error.__traceback__)
+    return any(frame.f_code is _handle.__code__ for frame, _ in frames)
+
+
 def _handle(number: int, frame: FrameType | None) -> None:
     handler = _replaced.get(number, signal.SIG_DFL)
     for listener in _listeners.copy():
-        listener.callback()
+        listener.callback(number)
     if handler not in (signal.SIG_DFL, signal.default_int_handler):
         handler(number, frame)
         return
@@ -72,4 +80,16 @@ def _restore() -> None:
             signal.signal(number, handler)
 
 
+def _block_signals() -> None:
+    """A new child would lose a signal that reached our handler before _restore()."""
+    ours = set(_replaced)
+    _forking.blocked = ours - signal.pthread_sigmask(signal.SIG_BLOCK, ours)
+
+
+def _unblock_signals() -> None:
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, getattr(_forking, "blocked", ()))
+
+
 os.register_at_fork(after_in_child=_restore)
+os.register_at_fork(before=_block_signals, after_in_parent=_unblock_signals,
+                    after_in_child=_unblock_signals)

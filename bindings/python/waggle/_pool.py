@@ -1,23 +1,34 @@
 """The state of one call of work(). It never waits, so both kinds of agent can drive it."""
 
 import collections
-import contextlib
+import dataclasses
 import math
+import signal
+import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Protocol
 
 from ._ending import Ending
+from ._interrupts import is_from_signal
 from ._session import Results, Session, log
 from .claims import Task
-from .errors import Conflict, NotFound, Rejected, Timeout, Unavailable, WaggleError
+from .errors import (Conflict, NotFound, PermanentFailure, Rejected, TaskStopped, Timeout,
+                     Unavailable, WaggleError)
 from .values import Call, Duration, checked, seconds
 
 STEP_SECONDS = 0.1  # the longest time between two steps
 _BUSY_WAIT_SECONDS = 0.25  # while running tasks may still make others ready
 _LONGEST_WAIT_SECONDS = 3600.0
 _RETRY_SECONDS = 0.5
+_FREE_ENDING_PAUSE_SECONDS = 1.0
+# A service manager also signals the work's child processes, so a failure this shortly before or
+# after an interrupt is attributed to it.
+_BEFORE_INTERRUPT_SECONDS = 0.1
+_AFTER_INTERRUPT_SECONDS = 1.0
+_STOP_SECONDS = 5.0  # how long work may take to stop
+_ABANDONED_MAX = 32
 
 
 class StopEvent(Protocol):
@@ -26,17 +37,26 @@ class StopEvent(Protocol):
     def is_set(self) -> bool: ...
 
 
+@dataclasses.dataclass
+class _Attempt:
+    ending: Ending | None = None
+    failure: tuple[BaseException, float] | None = None  # with its time
+    warn_at: float | None = None  # that the work has not stopped
+
+
 class Pool:
     def __init__(self, session: Session, claim_call: Callable[[float], Call], *, workers: int,
-                 wait: Duration | None, count: int | None, patience: float,
+                 wait: Duration | None, count: int | None, grace: Duration, patience: float,
                  stop: StopEvent | None, wake: Callable[[], object]) -> None:
         """`claim_call` takes a wait. `wake` asks for a step, from any thread."""
         for name, number in (("workers", workers), ("count", 1 if count is None else count)):
             if not isinstance(number, int) or number < 1:
                 raise Rejected(f"{name} must be a whole number above 0, not {number!r}")
         self._wait = math.inf if wait is None else seconds(wait)
-        if not self._wait >= 0:
-            raise Rejected(f"wait must not be negative, not {wait!r}")
+        self._grace = seconds(grace)
+        for name, duration in (("wait", self._wait), ("grace", self._grace)):
+            if not duration >= 0:
+                raise Rejected(f"{name} must not be negative, not {duration!r}")
         session.check_open()
         self._session = session
         self._claim_call = claim_call
@@ -45,11 +65,15 @@ class Pool:
         self._patience = patience
         self._stop_event = stop
         self._wake = wake
-        self._running: dict[Task, Ending | None] = {}
+        self._running: dict[Task, _Attempt] = {}
+        self._abandoned: set[Task] = set()  # their functions still run
+        self._ending = threading.Lock()
         self._outcomes: collections.Counter[str] = collections.Counter()
         self._claim: tuple[int, Future[Results]] | None = None
         self._claim_is_last = self._completed_since_claim = False
         self._idle_since = self._claim_at = time.monotonic()
+        self._interrupted_at = self._grace_ends_at = math.inf
+        self.signalled = False
         self._stopping = self._announced_stop = self._announced_outage = False
         self._error: BaseException | None = None
 
@@ -63,23 +87,34 @@ class Pool:
             raise self._error
         return self._outcomes
 
+    def on_signal(self, number: int) -> None:
+        drains = number == signal.SIGTERM and not self.signalled
+        self.signalled = True
+        if drains:
+            self._drain()
+        else:
+            self.stop()
+
     def stop(self) -> None:
         """May be called from a signal handler."""
         self._stopping = True
-        for task, ending in list(self._running.items()):
-            if not ending:
+        for task, attempt in list(self._running.items()):
+            if not attempt.ending:
                 task._stop("interrupted")
         self._wake()
 
     def step(self) -> Task | None:
-        """Returns a task to start. Its work must run inside attempt()."""
+        """Returns a task to start. Call end() after its work."""
         if self._session.closed or self._session.failure:
             self._error = self._error or self._session.failure
-            self._stopping = True
-        if self._stop_event and self._stop_event.is_set():
-            self._stopping = True
-        self._collect_outcomes()
-        if self._stopping:
+        if not self._stopping:
+            if self._stop_event and self._stop_event.is_set():
+                self._drain()
+            if (self._session.closed or self._session.failure
+                    or time.monotonic() >= self._grace_ends_at):
+                self.stop()
+        self._advance_attempts()
+        if self._stopping or self._error or self._interrupted_at < math.inf:
             self._wind_down()
             return None
         task = self._take_answer()
@@ -90,68 +125,121 @@ class Pool:
                 self._ask(0)
         return task
 
-    @contextlib.contextmanager
-    def attempt(self, task: Task) -> Iterator[None]:
-        """Reports what happens in the block, and swallows its exception."""
-        try:
-            yield
-        except BaseException as error:
-            if isinstance(error, (KeyboardInterrupt, SystemExit)):
-                self._error = self._error or error
-                self.stop()
-            elif not task.stop_reason:
-                log.warning("task '%s' failed", task.id, exc_info=error)
-            self.end(task, error)
-        else:
-            self.end(task, None)
-
     def end(self, task: Task, error: BaseException | None) -> None:
-        """Does nothing if the attempt has ended already."""
-        if task in self._running and not self._running[task]:
-            self._running[task] = ending = Ending(task, error)
-            ending.outcome.add_done_callback(lambda _: self._wake())
-            if error is None:
-                self._completed_since_claim = True
-                self._wake()
+        """Takes what the work raised, from any thread."""
+        if error is not None and is_from_signal(error):
+            self._error = self._error or error
+            self.stop()
+        attempt = self._running.get(task)
+        if error is not None and attempt and not task.stop_reason:
+            log.warning("task '%s' failed", task.id, exc_info=error)
+            if not isinstance(error, PermanentFailure):
+                attempt.failure = error, time.monotonic()
+        if not (attempt and attempt.failure) or self._stopping:
+            self._report(task, error)
+        self._abandoned.discard(task)
+        self._wake()
 
     def close(self) -> None:
         """Asks the work that still runs to stop, and gives up the wait for a task."""
         self.stop()
+        self._stop_claiming()
+        for task, attempt in self._running.items():
+            if attempt.failure:
+                self._report(task, attempt.failure[0])
+
+    def _drain(self) -> None:
+        self._interrupted_at = min(self._interrupted_at, time.monotonic())
+        if self._grace:
+            self._grace_ends_at = self._interrupted_at + self._grace
+        else:
+            self.stop()
+
+    def _advance_attempts(self) -> None:
+        for task, attempt in list(self._running.items()):
+            if attempt.ending:
+                self._collect_outcome(task, attempt.ending)
+            elif attempt.failure:
+                self._settle_failure(task, *attempt.failure)
+            elif task.stop_reason:
+                self._await_stop(task, attempt)
+
+    def _report(self, task: Task, error: BaseException | None) -> bool:
+        """Returns false if the attempt has ended already."""
+        with self._ending:
+            attempt = self._running.get(task)
+            if not attempt or attempt.ending:
+                return False
+            attempt.ending = Ending(task, error)
+        attempt.ending.outcome.add_done_callback(lambda _: self._wake())
+        if error is None and not (task._reported or task.stop_reason):
+            self._completed_since_claim = True
+        return True
+
+    def _settle_failure(self, task: Task, error: BaseException, failed_at: float) -> None:
+        if abs(failed_at - self._interrupted_at) < _AFTER_INTERRUPT_SECONDS:
+            task._note_interrupt()
+        if time.monotonic() >= failed_at + _BEFORE_INTERRUPT_SECONDS:
+            self._report(task, error)
+
+    def _await_stop(self, task: Task, attempt: _Attempt) -> None:
+        """Only a time limit that the user has set lets the pool go on beside the function."""
+        now = time.monotonic()
+        if now >= min(task._deadline, self._grace_ends_at) + _STOP_SECONDS:
+            self._abandon(task)
+        elif attempt.warn_at is None:
+            attempt.warn_at = now + _STOP_SECONDS
+        elif now >= attempt.warn_at:
+            attempt.warn_at = math.inf
+            log.warning("the work on task '%s' has not stopped, and occupies a worker", task.id)
+
+    def _abandon(self, task: Task) -> None:
+        self._abandoned.add(task)
+        if self._report(task, TaskStopped("the work was abandoned")):
+            log.warning("the work on task '%s' has not stopped, and is abandoned", task.id)
+        else:
+            self._abandoned.discard(task)
+        if len(self._abandoned) >= self._workers + _ABANDONED_MAX:
+            self._error = self._error or WaggleError(
+                f"{len(self._abandoned)} abandoned functions still run; restart this worker")
+
+    def _collect_outcome(self, task: Task, ending: Ending) -> None:
+        if ending.outcome.done():
+            outcome = ending.outcome.result()
+        elif self._stopping and time.monotonic() > ending.changed_at + self._patience:
+            outcome = "unknown"
+        else:
+            return
+        del self._running[task]
+        self._outcomes[outcome] += 1
+        self._idle_since = max(self._idle_since, ending.changed_at)
+        if outcome in ("given back", "lost"):
+            self._claim_at = time.monotonic() + _FREE_ENDING_PAUSE_SECONDS
+        if ending.denied:
+            self._error = self._error or ending.refusal
+        if ending.refusal or outcome == "unknown":
+            log.warning("task '%s': %s: %s", task.id, outcome, ending.refusal or "no answer")
+        else:
+            log.info("task '%s': %s", task.id, outcome)
+
+    def _stop_claiming(self) -> None:
+        self._claims_left = 0
         if self._claim:
             (ticket, answer), self._claim = self._claim, None
             self._session.abandon(ticket)
             answer.add_done_callback(lambda late: self._session.discard(late.result()))
 
-    def _collect_outcomes(self) -> None:
-        for task, ending in list(self._running.items()):
-            if not ending:
-                continue
-            if ending.outcome.done():
-                outcome = ending.outcome.result()
-            elif self._stopping and time.monotonic() > ending.changed_at + self._patience:
-                outcome = "unknown"
-            else:
-                continue
-            del self._running[task]
-            self._outcomes[outcome] += 1
-            self._idle_since = max(self._idle_since, ending.changed_at)
-            if ending.refusal or outcome == "unknown":
-                log.warning("task '%s': %s: %s", task.id, outcome, ending.refusal or "no answer")
-            else:
-                log.info("task '%s': %s", task.id, outcome)
-
     def _wind_down(self) -> None:
-        self._claims_left = 0
         if not self._announced_stop:
             self._announced_stop = True
-            self.close()
+            self._stop_claiming()
             if self._running:
                 log.warning("stopping; waiting for the tasks %s",
                             ", ".join(task.id for task in self._running))
 
     def _can_ask_ahead(self) -> bool:
         """A request that follows an unanswered report shares its round trip."""
-        working = list(self._running.values()).count(None)
+        working = sum(not attempt.ending for attempt in self._running.values())
         return (self._completed_since_claim and self._session.connected
                 and working < self._workers and len(self._running) < 2 * self._workers)
 
@@ -182,7 +270,9 @@ class Pool:
             return None
         self._announced_outage = False
         self._claims_left -= 1
-        self._running[task] = None
+        self._running[task] = _Attempt()
+        if self._stopping:  # by a signal during this step
+            task._stop("interrupted")
         return task
 
     def _refused(self, error: WaggleError) -> None:

@@ -130,9 +130,11 @@ class Agent(AgentBase[Reply]):
         with self._block(grant):
             task = Task(self._session, grant)
             try:
-                self._fetch_results(task)
-                yield task
+                with on_interrupt(task._note_interrupt):
+                    self._fetch_results(task)
+                    yield task
             except BaseException as error:
+                task._interrupted |= isinstance(error, KeyboardInterrupt)
                 Ending(task, error)
                 raise
             ending = Ending(task, None)
@@ -145,20 +147,21 @@ class Agent(AgentBase[Reply]):
 
     def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
              of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-             count: int | None = None, stop: StopEvent | None = None
+             count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0
              ) -> collections.Counter[str]:
         """Runs `function` on tasks, in up to `workers` threads. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
-        is set, or on SIGINT or SIGTERM. It always waits for the running functions first.
+        is set, or on SIGINT or SIGTERM. It waits for the running functions first. SIGTERM and
+        `stop` leave them the time of `grace` to finish before they are told to stop.
         """
         if inspect.iscoroutinefunction(function):
             raise Rejected("a coroutine function needs an AsyncAgent")
         wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # safe in a signal handler
         pool = self._pool(function, can, of, ttl, partial(wakeups.put, None), workers=workers,
-                          wait=wait, count=count, stop=stop)
-        with on_interrupt(pool.stop, defers_exit=True), contextlib.closing(pool):
+                          wait=wait, count=count, grace=grace, stop=stop)
+        with on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool):
             while True:
                 if task := pool.step():
                     self._spawn(self._work_on, task, function, pool)
@@ -215,15 +218,21 @@ class Agent(AgentBase[Reply]):
             return result.result()
 
     def _fetch_results(self, task: Task) -> None:
-        for omitted in task._results_omitted:
-            with self._fetching_result(task):
-                task.results[omitted] = self.task_show(omitted).get("result")
+        for omitted in task.results_omitted.copy():
+            with self._fetching_result(task, omitted):
+                task.results[omitted] = self.task_wait(omitted, wait=0)["tasks"][0].get("result")
 
     def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool) -> None:
-        with pool.attempt(task):
+        try:
             self._fetch_results(task)
             if (result := function(task)) is not None:
                 task.result = result
+        except BaseException as error:
+            if self._session.forked:  # the exit of a child process
+                raise
+            pool.end(task, error)
+        else:
+            pool.end(task, None)
 
     def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
         def answer(event: Reply) -> None:

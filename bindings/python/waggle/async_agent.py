@@ -6,6 +6,7 @@ import contextlib
 import copy
 import inspect
 import json
+import sys
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from functools import partial
@@ -175,6 +176,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                     await self._fetch_results(task)
                     yield task
             except BaseException as error:
+                task._interrupted |= isinstance(error, KeyboardInterrupt)
                 Ending(task, error)
                 raise
             ending = Ending(task, None)
@@ -188,14 +190,14 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     async def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
                    of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-                   count: int | None = None, stop: StopEvent | None = None
+                   count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0
                    ) -> collections.Counter[str]:
         """Runs `function` on up to `workers` tasks at once. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
-        is set, when it is cancelled, or on SIGINT or SIGTERM. It always waits for the running
-        functions first.
+        is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
+        first. SIGTERM and `stop` leave them the time of `grace` to finish.
         """
         loop, woken = self._attach(), asyncio.Event()
         running: set[asyncio.Task[None]] = set()
@@ -205,8 +207,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                 loop.call_soon_threadsafe(woken.set)
 
         pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count,
-                          stop=stop)
-        with on_interrupt(pool.stop, defers_exit=True), contextlib.closing(pool):
+                          grace=grace, stop=stop)
+        with on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool):
             try:
                 await self._drive(pool, function, woken, running)
             except asyncio.CancelledError:
@@ -263,20 +265,31 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             return await asyncio.wrap_future(result)
 
     async def _fetch_results(self, task: Task) -> None:
-        for omitted in task._results_omitted:
-            with self._fetching_result(task):
-                task.results[omitted] = (await self.task_show(omitted)).get("result")
+        for omitted in task.results_omitted.copy():
+            with self._fetching_result(task, omitted):
+                ended = await self.task_wait(omitted, wait=0)
+                task.results[omitted] = ended["tasks"][0].get("result")
 
-    async def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool) -> None:
-        with pool.attempt(task), cancelled_on_stop(task):
-            try:
+    async def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool,
+                       driver: asyncio.Task[Any] | None) -> None:
+        error, handled_before = None, sys.exception()
+        try:
+            with cancelled_on_stop(task):
                 await self._fetch_results(task)
                 if (result := await _resolved(function(task))) is not None:
                     task.result = result
-            except asyncio.CancelledError as error:
-                if self._ends_handler(error):  # for example, because the loop shuts down
-                    task._stop("interrupted")
-                raise
+        except BaseException as raised:
+            error = raised
+        if error is not None and self._ends_handler(error) and driver and driver.cancelling():
+            task._stop("interrupted")  # the loop shuts down
+        # sys.exit() in a task that the work has started ends the loop, and asyncio.run() cancels
+        # all tasks while it handles that exception. This is a crash, and not a requested stop.
+        if (error is not None and task.stop_reason == "interrupted" and not pool.signalled
+                and isinstance(crash := sys.exception(), SystemExit)
+                and crash is not handled_before):
+            pool.stop()
+            task.stop_reason, error = None, crash
+        pool.end(task, error)
 
     async def _drive(self, pool: Pool, function: Callable[[Task], Any], woken: asyncio.Event,
                      running: set[asyncio.Task[None]]) -> None:
@@ -289,7 +302,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         while True:
             woken.clear()
             if task := pool.step():
-                runner = asyncio.create_task(self._work_on(task, function, pool))
+                runner = asyncio.create_task(
+                    self._work_on(task, function, pool, asyncio.current_task()))
                 running.add(runner)
                 runner.add_done_callback(partial(ended, task))
             if pool.finished:

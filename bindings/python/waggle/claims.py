@@ -1,5 +1,7 @@
 """What the `with` blocks of hold() and next_task() work on."""
 
+import math
+import time
 from collections.abc import Callable
 from typing import Any, Literal, TypeAlias
 
@@ -53,12 +55,15 @@ class Task(Claim):
         self.title: str = grant["task"].get("title", "")
         self.body: Any = grant["task"].get("body")
         self.results: dict[str, Any] = grant.get("results", {})  # of its dependencies, by id
+        self.results_omitted: list[str] = list(grant.get("results_omitted", ()))  # not readable
+        self.outcomes: dict[str, dict[str, str]] = grant.get("outcomes", {})  # with `always`
+        self.attempt: int = grant["task"].get("attempts", 0) + 1
         self.traceparent: str | None = grant["task"].get("traceparent")
         self.retry_after: Duration | None = None  # replaces the backoff if the work raises
         self.result: Any = None
         self.writes: dict[str, Any] = {}
         self.stop_reason: StopReason | None = None  # set once the work should stop
-        self._results_omitted: list[str] = grant.get("results_omitted", [])
+        self._deadline: float = time.monotonic() + grant["task"].get("deadline_ms", math.inf) / 1000
         self._interrupted = False  # an exception then does not count as an attempt
         self._reported: str | None = None  # the outcome, if the work reported it itself
         self._on_stop: Callable[[], None] | None = None
@@ -82,7 +87,7 @@ class Task(Claim):
             if self._on_stop:
                 self._on_stop()
 
-    def _note_interrupt(self) -> None:
+    def _note_interrupt(self, signal: int = 0) -> None:
         self._interrupted = True
 
     def _note_report(self, outcome: str) -> None:

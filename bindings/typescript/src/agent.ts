@@ -22,6 +22,7 @@ import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, type Offers, type StateRequest } from "./offers.js";
 import { Subscriptions } from "./subscriptions.js";
+import { Supervisor } from "./supervisor.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
@@ -58,6 +59,8 @@ export interface WorkOptions extends Pick<TaskOptions, "can" | "of" | "ttl"> {
   count?: number;
   /** Stops the work, and returns its tasks without counting an attempt. */
   signal?: AbortSignal;
+  /** After SIGTERM or `signal`, running tasks may take this long to finish. The default is 0. */
+  grace?: Duration;
 }
 
 type TaskLease = Lease<Replies["task_claim"]>;
@@ -189,27 +192,35 @@ export class Agent extends Client {
    */
   async work<Body = Json>(
     work: (task: Task<Body>) => Input | void | Promise<Input | void>,
-    { workers = 1, count = Infinity, wait = 0, signal, ...wanted }: WorkOptions = {},
+    { workers = 1, count = Infinity, wait = 0, grace = 0, signal, ...wanted }: WorkOptions = {},
   ): Promise<Outcomes> {
     if (typeof work !== "function") throw new Rejected("work() needs a function");
     const { closed, report } = this.connection;
     closed.throwIfAborted();
     const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
-    const stop = new Scope(signal, this.claiming.signal);
+    const supervisor = new Supervisor(
+      { workers, grace: grace === Infinity ? grace : millis(grace) },
+      this.claiming.signal,
+      report,
+    );
+    const unsubscribe = onAbort(signal, () => supervisor.drain(signal?.reason));
+    const stop = supervisor.claiming;
     const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
     const attempt = async (lease: TaskLease, completing: () => void) => {
-      const ending = await this.attempt(lease, work, { interrupted: stop.signal, completing });
+      const ending = await this.attempt(lease, work, { supervisor, completing });
       if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
       return ending.outcome;
     };
-    const worker = { stop: () => stop.abort(), close: () => this.close() };
+    const worker = { stop: (name: string) => supervisor.onSignal(name), close: () => this.close() };
     try {
       const run = () => runPool(claim, attempt, limits, stop.signal);
       const outcomes = await stoppingOnSignals(worker, run);
       if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;
+      if (supervisor.failure) throw supervisor.failure;
       return outcomes;
     } finally {
-      stop.detach();
+      unsubscribe();
+      supervisor.close();
     }
   }
 
@@ -335,12 +346,12 @@ export class Agent extends Client {
   private async attempt<Body, T extends Input | void>(
     lease: TaskLease,
     work: (task: Task<Body>) => T | Promise<T>,
-    options: Omit<AttemptOptions, "closed">,
+    options: Omit<AttemptOptions, "closed" | "report">,
   ): Promise<Ending<T>> {
-    const [{ grant }, { closed }] = [lease, this.connection];
+    const [{ grant }, { closed, report }] = [lease, this.connection];
     if (grant.task.deadline_ms) void lease.enforceDeadline(grant.task.deadline_ms);
     this.openTasks.set(grant.pattern, lease);
-    const ending = await new Attempt(this, grant, lease, { ...options, closed }).run(work);
+    const ending = await new Attempt(this, grant, lease, { ...options, closed, report }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
     return ending;
   }

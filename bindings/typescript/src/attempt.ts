@@ -1,4 +1,4 @@
-// One attempt at a task, following the life cycle in docs/features/tasks.md.
+// One attempt at a task, following the life cycle in docs/features/workers.md.
 
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import type { Lease, Task } from "./claims.js";
@@ -13,6 +13,7 @@ import {
 } from "./errors.js";
 import type { Operations } from "./generated/operations.js";
 import type { Replies } from "./generated/types.js";
+import type { Supervisor } from "./supervisor.js";
 import { type Duration, type Input, keyedValues, valueOf } from "./values.js";
 
 export type Outcome =
@@ -25,13 +26,18 @@ export interface AttemptOptions {
   completing?: () => void;
   /** Aborts the work, which counts as an attempt. */
   cancelled?: AbortSignal | undefined;
-  /** Aborts the work, which does not count. Until then, a report is retried without a limit. */
-  interrupted?: AbortSignal;
+  /** That of work(). Until it stops the work, a report is retried without a limit. */
+  supervisor?: Supervisor;
+  /** Takes warnings. */
+  report: (error: unknown) => void;
   /** Aborted when the agent has been closed. */
   closed: AbortSignal;
 }
 
-const REASON_LENGTH = 200; // in code points
+const STORED_LENGTH = 4096; // the server shortens a failure further, to its limits in bytes
+const BRIEF_LENGTH = 200;
+const CAUSES_MAX = 4;
+const NOT_HELD = ["stale_token", "closed", "claimed"];
 const STOP_OUTCOMES = { cancelled: "cancelled", deadline: "timed out", lost: "lost" } as const;
 
 function claimHasEnded(error: unknown): error is WaggleError {
@@ -39,11 +45,16 @@ function claimHasEnded(error: unknown): error is WaggleError {
 }
 
 /** The work can throw anything, including values that String() refuses. */
-function describe(error: unknown): string {
+function describe(error: unknown): { why: string; output?: string } {
   try {
-    return [...String(error).slice(0, 2 * REASON_LENGTH)].slice(0, REASON_LENGTH).join("");
+    const stacks: unknown[] = [];
+    for (let one = error; one instanceof Error && stacks.length <= CAUSES_MAX; one = one.cause)
+      stacks.push(one.stack);
+    const text = String(error) === "[object Object]" ? JSON.stringify(error) : String(error);
+    const output = stacks.join("\nCaused by: ") || text;
+    return { why: text.slice(0, STORED_LENGTH), output: output.slice(-STORED_LENGTH) };
   } catch {
-    return "the work threw a value that cannot be converted to text";
+    return { why: "the work threw a value that cannot be converted to text" };
   }
 }
 
@@ -61,7 +72,8 @@ export class Attempt {
   async run<Body, T extends Input | void>(
     work: (task: Task<Body>) => T | Promise<T>,
   ): Promise<Ending<T>> {
-    const { cancelled, interrupted } = this.options;
+    const { cancelled, supervisor } = this.options;
+    const interrupted = supervisor?.working.signal;
     const scope = new Scope(this.lease.signal, cancelled, interrupted);
     let task: Task<Body> | undefined;
     try {
@@ -69,10 +81,15 @@ export class Attempt {
       await abortable(this.lease.confirmed, scope.signal);
       scope.signal.throwIfAborted();
       task = prepared;
-      return await this.complete(await work(task), task);
+      const running = Promise.resolve(work(task));
+      const result = supervisor?.watch(running, task, this.grant.task.deadline_ms) ?? running;
+      return await this.complete(await result, task);
     } catch (error) {
-      const counts = task && !this.lease.signal.aborted && !interrupted?.aborted;
       const retry = !(error instanceof PermanentFailure);
+      const excused = task
+        ? retry && !scope.signal.aborted && (await supervisor?.excusesFailure())
+        : scope.signal.aborted || isTemporary(error);
+      const counts = !excused && !this.lease.signal.aborted && !interrupted?.aborted;
       const ended = counts ? this.fail(error, retry, task?.retryAfter) : this.release();
       return { outcome: await ended, error };
     } finally {
@@ -84,12 +101,18 @@ export class Attempt {
   private async taskFor<Body>(signal: AbortSignal): Promise<Task<Body>> {
     const { task_id: id, pattern, token, task } = this.grant;
     const results: Task["results"] = { ...this.grant.results };
+    const resultsOmitted: string[] = [];
     for (const omitted of this.grant.results_omitted ?? []) {
-      const shown = await this.agent.taskShow(omitted).catch((error) => {
+      try {
+        const { tasks } = await this.agent.taskWait(omitted, { wait: 0, signal });
+        results[omitted] = tasks[0]?.result ?? null;
+      } catch (error) {
         // Only a result that no attempt could fetch may be missing.
-        if (!(error instanceof Denied || error instanceof NotFound)) throw error;
-      });
-      if (shown?.result !== undefined) results[omitted] = shown.result;
+        if (signal.aborted || !(error instanceof Denied || error instanceof NotFound)) throw error;
+        resultsOmitted.push(omitted);
+        const text = `task '${id}' runs without the result of '${omitted}': ${error.message}`;
+        this.options.report(new WaggleError(text, error.reply));
+      }
     }
     const checkpoint = valueOf(this.grant.checkpoint ?? {});
     const { title, traceparent } = task;
@@ -103,6 +126,9 @@ export class Attempt {
       title,
       body,
       results,
+      resultsOmitted,
+      outcomes: this.grant.outcomes ?? {},
+      attempt: (task.attempts ?? 0) + 1,
       traceparent,
       writes: {},
     };
@@ -146,13 +172,23 @@ export class Attempt {
     const own = await this.lease.ownReport;
     if (own) return own;
     const { task_id: id, token } = this.grant;
-    const report = { token, why: describe(error), retry, retry_after: retry ? delay : undefined };
+    const { why, output } = describe(error);
+    const report = { token, why, output, retry, retry_after: retry ? delay : undefined };
+    const brief = { token, why: why.slice(0, BRIEF_LENGTH), retry };
     try {
-      await this.persist(() => this.agent.taskFail(id, report));
+      await this.persist(() => this.agent.taskFail(id, report)).catch((refusal) => {
+        if (!(refusal instanceof Rejected)) throw refusal;
+        // The delay or the size is out of range.
+        return this.persist(() => this.agent.taskFail(id, brief));
+      });
       return "failed";
     } catch (refusal) {
       if (isTemporary(refusal)) return "unknown";
-      if (refusal instanceof Rejected && delay !== undefined) return this.fail(error, retry);
+      if (refusal instanceof Denied && !NOT_HELD.includes(refusal.reason ?? "")) {
+        this.options.supervisor?.giveUp(refusal);
+        await this.release();
+        return "unknown";
+      }
       return (await this.wasReported()) ? "failed" : this.release(refusal);
     }
   }
@@ -172,13 +208,13 @@ export class Attempt {
 
   /** Repeats a call for as long as the claim can last. */
   private async persist<T>(call: () => Promise<T>): Promise<T> {
-    const { closed, interrupted } = this.options;
+    const { closed, supervisor } = this.options;
     const until = performance.now() + this.grant.ttl_ms;
     for (let failures = 1; ; failures++) {
       try {
         return await call();
       } catch (error) {
-        const patient = performance.now() < until || (interrupted && !interrupted.aborted);
+        const patient = performance.now() < until || supervisor?.working.signal.aborted === false;
         if (!isTemporary(error) || closed.aborted || !patient) throw error;
         this.inDoubt ||= error instanceof Timeout;
       }

@@ -4,7 +4,7 @@ import type { Outcome } from "./attempt.js";
 import { backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { Denied, isTemporary, WaggleError } from "./errors.js";
 import type { EventHub } from "./events.js";
-import type { GrantReply } from "./generated/types.js";
+import type { DependencyOutcome, GrantReply } from "./generated/types.js";
 import type { Json } from "./json.js";
 import type { MemberCalls } from "./member_calls.js";
 import type { Session } from "./membership.js";
@@ -26,6 +26,12 @@ export interface Task<Body = Json> extends Claim {
   readonly body: Body;
   /** The results of the tasks that it waited for, by id. */
   readonly results: Record<string, Json>;
+  /** The dependencies whose results this worker may not read. */
+  readonly resultsOmitted: string[];
+  /** How each dependency ended, by id, if the task was added with `always`. */
+  readonly outcomes: Record<string, DependencyOutcome>;
+  /** The number of this attempt, from 1. */
+  readonly attempt: number;
   /** The W3C trace context of whoever added it. */
   readonly traceparent: string | undefined;
   /** JSON values by key. They are committed together with the result. */

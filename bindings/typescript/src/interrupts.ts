@@ -9,7 +9,7 @@ interface NodeProcess {
 }
 
 export interface Worker {
-  stop(): void;
+  stop(signal: string): void;
   /** Returns its tasks. */
   close(): Promise<void>;
 }
@@ -23,7 +23,7 @@ let deferred: string | undefined; // the signal that would have ended the proces
 function onSignal(signal: string): void {
   const repeated = deferred !== undefined;
   if (process?.listenerCount(signal) === 1) deferred = signal;
-  for (const worker of running) worker.stop();
+  for (const worker of running) worker.stop(signal);
   if (repeated) void exit(signal);
 }
 
@@ -43,7 +43,7 @@ export async function stoppingOnSignals<T>(worker: Worker, run: () => Promise<T>
   // Ours runs first, while the program's once() listeners can still be counted.
   if (running.size === 0) for (const signal of SIGNALS) process.prependListener(signal, onSignal);
   running.add(worker);
-  if (deferred) worker.stop();
+  if (deferred) worker.stop(deferred);
   try {
     return await run();
   } finally {

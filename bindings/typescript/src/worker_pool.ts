@@ -1,7 +1,7 @@
 // The loop of work(): claims tasks while there is room for them.
 
 import type { Outcome } from "./attempt.js";
-import { backOff } from "./cancellation.js";
+import { backOff, pause } from "./cancellation.js";
 import { Conflict, isTemporary, NotFound, Rejected } from "./errors.js";
 
 export type Outcomes = Partial<Record<Outcome, number>>;
@@ -14,6 +14,7 @@ export interface PoolLimits {
 }
 
 const BUSY_WAIT = 250; // while running tasks may still make others ready
+const FREE_ENDING_PAUSE = 1_000;
 const LONGEST_WAIT = 3_600_000;
 
 export async function runPool<Grant>(
@@ -30,6 +31,7 @@ export async function runPool<Grant>(
   const working = new Set<Grant>(); // without those whose result is being reported
   let completedSinceClaim = false;
   let idleSince = performance.now();
+  let claimAt = 0;
   let wake: (() => void) | undefined;
   const start = (grant: Grant) => {
     working.add(grant);
@@ -41,6 +43,7 @@ export async function runPool<Grant>(
     const ended: Promise<void> = attempt(grant, completing).then((outcome) => {
       outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
       idleSince = performance.now();
+      if (outcome === "given back" || outcome === "lost") claimAt = idleSince + FREE_ENDING_PAUSE;
       working.delete(grant);
       running.delete(ended);
       wake?.();
@@ -49,6 +52,10 @@ export async function runPool<Grant>(
   };
   try {
     for (let started = 0, failures = 0; started < count && !stop.aborted;) {
+      if (performance.now() < claimAt) {
+        await pause(claimAt - performance.now(), stop);
+        continue;
+      }
       const full = running.size >= workers;
       // A request that follows an unanswered report shares its round trip.
       const asksAhead = completedSinceClaim && working.size < workers && running.size < 2 * workers;
