@@ -214,6 +214,10 @@ void AgentDesk::start_due_calls() {
   if (!runtime_->post(StatusCommand{pause_})) pause_ = {};
 }
 
+void AgentDesk::warn(const std::string& text) {
+  runtime_->inspect([&](const Agent&) { call_back(Alarm{text}); });
+}
+
 void AgentDesk::report_unstarted() {
   std::unique_lock lock(mutex_);
   const std::vector<CommandFailed> failures = std::exchange(unstarted_, {});

@@ -103,6 +103,8 @@ class AgentDesk {
   void schedule(const Delivery& delivery);
   void start_due_calls();
   void report_unstarted();
+  // Calls on_warning on the agent's thread, which must not be the caller.
+  void warn(const std::string& text);
   void answer(RequestId request, const Delivery& delivery);
   void settle(RequestId request, WriteResult result);
   void call_back(const Delivery& delivery);
@@ -116,7 +118,7 @@ class AgentDesk {
   const AgentEvents events_;
   const std::string coordinator_;
   const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();
-  RunningTasks running_tasks_;
+  RunningTasks running_tasks_{[this](const std::string& text) { warn(text); }};
   bool hands_over_changes_ = false;
   bool batches_ = false;  // in interval mode
 

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -27,6 +28,9 @@ class RunningTasks {
     bool superseded = false;                // this agent has claimed the task again
   };
 
+  using Warn = std::function<void(const std::string&)>;
+  explicit RunningTasks(Warn warn) : warn_(std::move(warn)) {}
+
   [[nodiscard]] std::stop_source add(const std::string& id, std::uint64_t token);
   [[nodiscard]] State state(std::uint64_t token) const;
   void remove(std::uint64_t token);
@@ -34,8 +38,10 @@ class RunningTasks {
   void note_report(std::string_view id, TaskOutcome outcome);
   // `text` is that of the ClaimLost.
   void note_loss(std::uint64_t token, std::string_view text);
+  void warn(const std::string& text) const { warn_(text); }
 
  private:
+  const Warn warn_;
   mutable std::mutex mutex_;
   std::map<std::uint64_t, State> by_token_;
   // A loss can arrive before the thread that got the grant has added it.

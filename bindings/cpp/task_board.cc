@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <exception>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,8 +13,11 @@
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/proposed_values.h"
 #include "bindings/cpp/running_tasks.h"
+#include "bindings/cpp/stop_timer.h"
 #include "features/claims/claim_record.h"
+#include "features/tasks/limits.h"
 #include "features/tasks/task.h"
+#include "features/tasks/task_filter.h"
 #include "ops/builders.h"
 #include "ops/waits.h"
 #include "protocol/work_keys.h"
@@ -22,6 +27,18 @@ namespace waggle {
 namespace {
 
 constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
+// A service manager also signals the work's child processes, so a failure this shortly before or
+// after an interrupt is attributed to it.
+constexpr std::chrono::milliseconds kBeforeInterrupt{100};
+constexpr std::chrono::seconds kAfterInterrupt{1};
+constexpr std::chrono::seconds kWorkStopTime{5};
+// Follows an ending that costs no attempt, and so has no backoff.
+constexpr std::chrono::seconds kFreeEndingPause{1};
+
+bool is_outage(StatusCode code) {
+  return code == StatusCode::kTimeout || code == StatusCode::kUnavailable ||
+         code == StatusCode::kOverloaded || code == StatusCode::kUnknown;
+}
 
 Result<std::string> document_of(const TaskDraft& draft) {
   Json::Object out;
@@ -43,6 +60,7 @@ Result<std::string> document_of(const TaskDraft& draft) {
   if (!draft.group.empty()) out["group"] = draft.group;
   if (draft.concurrency != 0) out["concurrency"] = draft.concurrency;
   if (!draft.traceparent.empty()) out["traceparent"] = draft.traceparent;
+  if (draft.always) out["always"] = true;
   return to_json(std::move(out));
 }
 
@@ -72,19 +90,23 @@ std::expected<TaskEnd, WorkFailure> run_catching(const TaskWork& work, const Hel
 // One run of a task's work, and its report.
 class TaskBoard::Attempt {
  public:
-  Attempt(SwarmAgent& agent, HeldTask task, std::chrono::milliseconds ttl)
+  Attempt(SwarmAgent& agent, HeldTask task, const WantedTask& wanted)
       : agent_(agent),
         task_(std::move(task)),
-        ttl_(ttl),
+        ttl_(wanted.ttl),
+        grace_(bounded(wanted.grace)),
         stop_(agent.running_tasks().add(task_.id, task_.token)) {}
   ~Attempt() { agent_.running_tasks().remove(task_.token); }
   Attempt(const Attempt&) = delete;
   Attempt& operator=(const Attempt&) = delete;
 
-  TaskOutcome run(const TaskWork& work, const std::stop_token& interrupt) {
-    const std::stop_callback forward(interrupt, [this] { stop_.request_stop(); });
-    if (stop_.stop_requested()) return release(TaskOutcome::kGivenBack);
-    const auto end = run_catching(work, task_, stop_.get_token());
+  Expected<TaskOutcome> run(const TaskWork& work, const std::stop_token& interrupt) {
+    const Expected<void> fetched = TaskBoard(agent_).fetch_results(task_);
+    if (stop_.stop_requested() || interrupt.stop_requested() ||
+        (!fetched && is_outage(fetched.error().code)))
+      return release(TaskOutcome::kGivenBack);
+    if (!fetched) return fail({fetched.error().text});
+    const auto end = supervise(work, interrupt);
     const RunningTasks::State now = state();
     if (now.reported) return *now.reported;
     // The agent would sign the report with the token of the newer attempt.
@@ -95,23 +117,46 @@ class TaskBoard::Attempt {
   }
 
  private:
+  // Afterwards, a stop is requested if a failure must not count.
+  std::expected<TaskEnd, WorkFailure> supervise(const TaskWork& work,
+                                                const std::stop_token& interrupt) {
+    std::atomic<bool> survived_interrupt = false;
+    const StopTimer survival(interrupt, kAfterInterrupt, [&] { survived_interrupt = true; });
+    const StopTimer grace(interrupt, grace_, [this] { stop_.request_stop(); });
+    const StopTimer warning(stop_.get_token(), kWorkStopTime, [this] {
+      agent_.running_tasks().warn(
+          fmt::format("the work on task '{}' has not stopped, and occupies a worker", task_.id));
+    });
+    auto end = run_catching(work, task_, stop_.get_token());
+    if (!end && end.error().retry && interrupt.stop_possible() && !survived_interrupt &&
+        !sleep_unless_stopped(kBeforeInterrupt, interrupt))
+      stop_.request_stop();
+    return end;
+  }
+
   [[nodiscard]] RunningTasks::State state() const {
     return agent_.running_tasks().state(task_.token);
   }
 
-  TaskOutcome fail(const WorkFailure& failure) {
-    return send(*cli::task_failed_report(failure.why, failure.retry), TaskOutcome::kFailed);
+  Expected<TaskOutcome> fail(const WorkFailure& failure) {
+    const bool overflows = failure.output.empty() && failure.why.size() > limits::kTaskWhyBytes;
+    return send(*cli::task_failed_report(failure.why, failure.retry, std::nullopt,
+                                         overflows ? failure.why : failure.output),
+                TaskOutcome::kFailed);
   }
 
-  TaskOutcome send(const std::string& report, TaskOutcome outcome) {
+  Expected<TaskOutcome> send(const std::string& report, TaskOutcome outcome) {
     const Expected<WriteResult> written =
         agent_.commit(WriteGroup().put_json(key_of(task_.id), report), ttl_ + kTaskTimeout);
     if (!written) return TaskOutcome::kUnknown;
     if (written->ok()) return outcome;
     if (written->reason == "closed") return release(TaskOutcome::kCancelled);
-    if (written->reason == "stale_token" || outcome != TaskOutcome::kDone)
-      return release(TaskOutcome::kLost);
-    return fail({written->text, /*retry=*/written->reason != "too_large"});
+    if (written->reason == "stale_token") return release(TaskOutcome::kLost);
+    if (outcome == TaskOutcome::kDone)
+      return fail({written->text, /*retry=*/written->reason != "too_large"});
+    const TaskOutcome released = release(TaskOutcome::kLost);
+    if (written->code != StatusCode::kDenied || written->reason == "claimed") return released;
+    return failure(StatusCode::kDenied, written->text);
   }
 
   // Also frees the group place of a cancelled task.
@@ -123,8 +168,9 @@ class TaskBoard::Attempt {
   }
 
   SwarmAgent& agent_;
-  const HeldTask task_;
+  HeldTask task_;
   const std::chrono::milliseconds ttl_;
+  const std::chrono::milliseconds grace_;
   std::stop_source stop_;
 };
 
@@ -149,7 +195,30 @@ Expected<std::string> TaskBoard::add(const TaskDraft& task) {
 }
 
 Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
-  return take(wanted, /*keep_place=*/false);
+  Expected<HeldTask> task = take(wanted, /*keep_place=*/false);
+  const Expected<void> fetched = task ? fetch_results(*task) : Expected<void>();
+  if (fetched) return task;
+  (void)give_back(task->id);
+  return std::unexpected(fetched.error());
+}
+
+// Only a result that no attempt of this worker could fetch may be missing.
+Expected<void> TaskBoard::fetch_results(HeldTask& task) {
+  for (const std::string& id : std::exchange(task.results_omitted, {})) {
+    const Expected<std::vector<TaskView>> ended = wait({id}, {});
+    if (ended) {
+      for (const TaskView& view : *ended)
+        task.results_json[id] = view.result_json.empty() ? "null" : view.result_json;
+      continue;
+    }
+    const auto& [code, text] = ended.error();
+    if (code != StatusCode::kDenied && code != StatusCode::kNotFound)
+      return failure(code, fmt::format("cannot fetch the result of '{}': {}", id, text));
+    task.results_omitted.push_back(id);
+    agent_.running_tasks().warn(
+        fmt::format("task '{}' runs without the result of '{}': {}", task.id, id, text));
+  }
+  return {};
 }
 
 Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask& wanted,
@@ -159,7 +228,10 @@ Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask
     return failure(StatusCode::kTimeout, "the worker was interrupted");
   Expected<HeldTask> task = take(wanted, /*keep_place=*/true, interrupt);
   if (!task) return std::unexpected(std::move(task.error()));
-  return Attempt(agent_, *std::move(task), wanted.ttl).run(work, interrupt);
+  Expected<TaskOutcome> outcome = Attempt(agent_, *std::move(task), wanted).run(work, interrupt);
+  if (outcome == TaskOutcome::kGivenBack || outcome == TaskOutcome::kLost)
+    sleep_unless_stopped(kFreeEndingPause, interrupt);
+  return outcome;
 }
 
 Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place,
@@ -182,6 +254,9 @@ Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place,
     task.title = read->title;
     if (read->body) task.body_json = to_json(*read->body);
     task.attempts = read->attempts;
+    task.attempt = read->attempts + 1;
+    for (const auto& [id, ended] : dependency_outcomes(held->task_json.value_or("")))
+      task.outcomes[id] = {ended.state, ended.why};
     task.traceparent = read->traceparent;
     task.deadline = std::chrono::milliseconds(read->deadline_millis);
   }
@@ -304,6 +379,27 @@ Expected<std::vector<TaskView>> TaskBoard::tasks() const {
   std::vector<TaskView> views;
   for (const StateItem& item : list->items)
     if (Expected<TaskView> view = view_of(item)) views.push_back(*std::move(view));
+  return views;
+}
+
+Expected<std::vector<TaskView>> TaskBoard::find(const TaskSelection& selection) const {
+  const Expected<ItemList> list = agent_.list(key_of(selection.ids.empty() ? "*" : selection.ids));
+  if (!list) return std::unexpected(list.error());
+  TaskFilter filter;
+  if (selection.stage) filter.stage.emplace_back(name_of(*selection.stage));
+  filter.title = selection.title;
+  filter.why = selection.why;
+  filter.group = selection.group;
+  filter.needs = selection.needs;
+  filter.by = selection.by;
+  std::multimap<Revision, const StateItem*> by_age;
+  for (const StateItem& item : list->items)
+    if (const Result<Task> task = recover_task(task_id_of(item.key), item.bytes);
+        task && filter.matches(*task, to_text(task->state)))
+      by_age.emplace(task->added, &item);
+  std::vector<TaskView> views;
+  for (const auto& [added, item] : by_age)
+    if (Expected<TaskView> view = view_of(*item)) views.push_back(*std::move(view));
   return views;
 }
 

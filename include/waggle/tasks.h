@@ -40,6 +40,7 @@ struct TaskDraft {
   std::string group = {};  // of which at most `concurrency` tasks run at once
   unsigned concurrency = 0;
   std::string traceparent = {};  // W3C trace context for the worker
+  bool always = false;           // also runs if a task in `after` did not succeed
 };
 
 struct WantedTask {
@@ -47,6 +48,12 @@ struct WantedTask {
   std::string ids = "*";                  // only tasks whose ids match
   std::chrono::milliseconds ttl{30'000};  // of the claim, which the agent renews by itself
   std::chrono::milliseconds wait{0};      // in line, when none is ready
+  std::chrono::milliseconds grace{0};     // for run_next()'s work to finish after an interrupt
+};
+// How a dependency ended.
+struct DependencyEnd {
+  std::string state;  // "done", "dead", "cancelled", "blocked", or "open" after a retry
+  std::string why;    // empty: none
 };
 struct HeldTask {
   std::string id;
@@ -56,9 +63,11 @@ struct HeldTask {
   unsigned attempts = 0;                                 // that failed before
   std::optional<std::string> checkpoint = {};            // how far an earlier worker came
   std::map<std::string, std::string> results_json = {};  // of the tasks in `after`, by id
-  std::vector<std::string> results_omitted = {};         // too large to include, or not readable
+  std::vector<std::string> results_omitted = {};         // those that this worker may not read
   std::string traceparent = {};
   std::chrono::milliseconds deadline{0};
+  unsigned attempt = 1;                                // the number of this one
+  std::map<std::string, DependencyEnd> outcomes = {};  // by id, if the task has `always`
 };
 
 struct TaskEnd {
@@ -69,13 +78,14 @@ struct TaskEnd {
 // Why work did not succeed.
 struct WorkFailure {
   std::string why;
-  bool retry = true;  // false: the task is dead at once
+  bool retry = true;        // false: the task is dead at once
+  std::string output = {};  // its last 4 KiB are stored
 };
 // The work on one task. It should return soon after a stop is requested.
 using TaskWork =
     std::function<std::expected<TaskEnd, WorkFailure>(const HeldTask&, std::stop_token)>;
 
-// How an attempt ended. docs/features/tasks.md describes the life cycle.
+// How an attempt ended. docs/features/workers.md describes the life cycle.
 enum class TaskOutcome : std::uint8_t {
   kDone,
   kFailed,
@@ -110,6 +120,17 @@ struct TaskView {
   std::string blocked_by = {};  // from wait(): the dead task that this open one waits for
 };
 
+// The filters of `waggle task ls`. An empty field matches every task.
+struct TaskSelection {
+  std::optional<TaskStage> stage = {};
+  std::string ids = {};    // a pattern
+  std::string title = {};  // text in the title
+  std::string why = {};    // text in the reason or the output of the last failure
+  std::string group = {};
+  std::string needs = {};  // one of the task's capabilities
+  std::string by = {};     // the agent that added it
+};
+
 class TaskBoard {
  public:
   // Borrows the agent, which has to live as long.
@@ -120,12 +141,16 @@ class TaskBoard {
   [[nodiscard]] Expected<std::string> add(const TaskDraft& task);
   // The next one that this worker can do. It is renewed until it ends; if it is lost,
   // AgentEvents::on_claim_lost tells of "~task/ID". Failures: kNotFound when none is ready,
-  // kTimeout when none was within `wait`.
+  // kTimeout when none was within `wait`. If a dependency's result cannot be fetched, the task is
+  // given back and that failure is returned.
   [[nodiscard]] Expected<HeldTask> claim(const WantedTask& wanted = {});
   // Claims a task as claim() does, runs `work` on this thread, and reports its result, failure or
   // exception. A stop is requested if the task is cancelled, misses its deadline or is lost, or
-  // through `interrupt`. Work that fails after an interrupt does not count as an attempt.
-  // Failures: those of claim(); kTimeout also if it is interrupted before it has a task.
+  // through `interrupt` once `wanted.grace` has passed. Work that fails after that stop does not
+  // count as an attempt. It pauses for a second before it returns kGivenBack or kLost, unless it is
+  // interrupted.
+  // Failures: those of claim(); kTimeout also if it is interrupted before it has a task; kDenied if
+  // this agent may not report on the task.
   [[nodiscard]] Expected<TaskOutcome> run_next(const TaskWork& work, const WantedTask& wanted = {},
                                                const std::stop_token& interrupt = {});
   // Failures: kDenied when it is not held any more, so that somebody else may do it; kConflict when
@@ -153,12 +178,15 @@ class TaskBoard {
   // As this agent's copy has them. Failures: kNotFound.
   [[nodiscard]] Expected<TaskView> task(std::string_view id) const;
   [[nodiscard]] Expected<std::vector<TaskView>> tasks() const;
+  // The matching tasks of this agent's copy, oldest first.
+  [[nodiscard]] Expected<std::vector<TaskView>> find(const TaskSelection& selection) const;
 
  private:
   class Attempt;
 
   [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool keep_place,
                                         const std::stop_token& stop = {});
+  [[nodiscard]] Expected<void> fetch_results(HeldTask& task);
   Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);
   Expected<void> put(std::string_view id, const std::string& json);
   [[nodiscard]] Expected<TaskView> view_of(const StateItem& item) const;
