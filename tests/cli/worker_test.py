@@ -1,5 +1,6 @@
 """`waggle task run` when claims are lost, the coordinator is down or the worker itself dies."""
 
+import os
 import pathlib
 import shlex
 import signal
@@ -68,6 +69,56 @@ class Workers(program.Case):
         worker = self.busy_worker(f"{WAGGLE} task done t >&2; sleep 5")
         (self.directory / "go").touch()
         self.assertEqual(worker.wait(), 0, worker.messages)
+
+    def worker_with_scattered_command(self) -> tuple[program.Process, list[int]]:
+        (self.directory / "wait.sh").write_text(WAIT)
+        worker = self.worker(f"setsid sh wait.sh & timeout 60 sh wait.sh & "
+                             f"{WAGGLE} claim run k -- sh wait.sh; true", "--count", 1)
+        return worker, self.await_processes(3)
+
+    def await_processes(self, count: int) -> list[int]:
+        self.until(lambda: len(self.pids.read_text().split()) == count, "the processes start")
+        return list(map(int, self.pids.read_text().split()))
+
+    def test_a_stop_reaches_other_process_groups(self) -> None:
+        worker, pids = self.worker_with_scattered_command()
+        self.release()
+        worker.wait_for_message("t: lost")
+        self.assertFalse(any(map(is_running, pids)))
+
+    def test_the_watchdog_reaches_other_process_groups(self) -> None:
+        worker, pids = self.worker_with_scattered_command()
+        worker.signal(signal.SIGKILL)
+        self.until(lambda: not any(map(is_running, pids)), "the processes end")
+
+    def test_a_stop_reaches_orphans_but_not_those_of_earlier_tasks(self) -> None:
+        self.out("task", "add", "work", "--id", "first", "--priority", 1)
+        (self.directory / "wait.sh").write_text(WAIT)
+        worker = self.worker("(setsid sh wait.sh &); until [ -s pids ]; do sleep 0.02; done; "
+                             "[ $WAGGLE_TASK = first ] || sleep 60", "--count", 2)
+        earlier, own = self.await_processes(2)
+        self.release()
+        worker.wait_for_message("t: lost")
+        self.assertEqual((is_running(earlier), is_running(own)), (True, False))
+        os.kill(earlier, signal.SIGKILL)
+
+    def test_a_second_signal_ends_the_grace_time_of_a_pool(self) -> None:
+        pool = self.worker(WAIT, "--workers", 2, "--grace", "1h")
+        self.await_processes(1)
+        pool.signal(signal.SIGTERM)
+        pool.wait_for_message("stopping after the current task")
+        pool.signal(signal.SIGTERM)
+        self.assertEqual(pool.wait(), 128 + signal.SIGTERM)
+        self.assertIn("t: given back", pool.messages)
+
+    def test_a_signal_that_also_comes_through_the_pool_counts_once(self) -> None:
+        pool = self.worker(f"echo $PPID >> pids; {WAIT}; sleep 0.3",
+                           "--workers", 2, "--grace", "1h")
+        os.kill(self.await_processes(2)[0], signal.SIGTERM)
+        pool.wait_for_message("stopping after the current task")
+        pool.signal(signal.SIGTERM)
+        (self.directory / "go").touch()
+        pool.wait_for_message("t: done")
 
     def test_killing_the_worker_stops_the_command(self):
         self.busy_worker("sleep 0.2", ttl="1h").signal(signal.SIGKILL)

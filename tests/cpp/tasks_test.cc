@@ -15,6 +15,27 @@ using namespace waggle;
 using namespace waggle::test;
 using std::chrono::milliseconds;
 
+BOOST_AUTO_TEST_CASE(a_dead_task_is_found_by_its_output_and_lets_an_always_task_run) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  TaskBoard board(*ada);
+  take(board.add({.title = "Upload", .id = "z"}));
+  take(board.add({.title = "clean up", .after = {"z"}, .id = "a", .always = true}));
+  take(board.run_next([](const HeldTask&, const std::stop_token&) {
+    return std::unexpected(WorkFailure{"broken", false, "no space left"});
+  }));
+  BOOST_TEST(take(board.claim()).outcomes.at("z").why == "broken");
+  const auto found = [&](const TaskSelection& selection) {
+    std::string ids;
+    for (const TaskView& view : take(board.find(selection))) ids += view.id;
+    return ids;
+  };
+  BOOST_TEST(found({.title = "up", .by = "ada"}) == "za");
+  BOOST_TEST(found({.why = "no space"}) == "z");
+  BOOST_TEST(found({.stage = TaskStage::kOpen}) == "a");
+  BOOST_TEST(found({.stage = TaskStage::kDead, .ids = "a*"}).empty());
+}
+
 BOOST_AUTO_TEST_CASE(a_task_is_added_claimed_and_done_with_its_effect) {
   const auto hive = serve();
   const auto ada = join(member(*hive, "ada"));

@@ -1,4 +1,4 @@
-# The life-cycle table of docs/features/tasks.md, against every kind of worker.
+# The life-cycle table of docs/features/workers.md, against every kind of worker.
 add_executable(waggle_lifecycle_worker workers/cpp_worker.cc)
 target_link_libraries(waggle_lifecycle_worker PRIVATE waggle)
 waggle_use_precompiled(waggle_pch waggle_lifecycle_worker)

@@ -1,6 +1,7 @@
 """work() as a pool, and the blocks of next_task(). tests/lifecycle has what all workers share."""
 
 import asyncio
+import multiprocessing
 import signal
 import sys
 import threading
@@ -27,6 +28,15 @@ def work(task):
     print("working", file=sys.stderr)
     time.sleep(600)
 waggle.Agent("eve", sys.argv[1], timeout=40).work(work)
+"""
+EXITING_SUBTASK = """
+import asyncio, sys, waggle
+async def parse():
+    sys.exit(2)
+async def main():
+    async with waggle.AsyncAgent("eve", sys.argv[1], timeout=40) as eve:
+        await eve.work(lambda task: asyncio.gather(parse()))
+asyncio.run(main())
 """
 
 
@@ -118,6 +128,80 @@ class Work(program.Case):
         with self.assertLogs("waggle"):
             self.assertEqual(self.ada.work(work, count=3), {"failed": 3})
 
+    def test_every_exception_counts_and_is_stored_with_its_traceback(self) -> None:
+        def work(task: waggle.Task) -> None:
+            raise kinds[task.id]
+
+        kinds = {kind.__name__: kind for kind in (KeyboardInterrupt, GeneratorExit, BaseException)}
+        self.add(*kinds)
+        with self.assertLogs("waggle"):
+            self.assertEqual(self.ada.work(work), {"failed": 3})
+        self.assertIn("raise kinds", self.ada.task_show("BaseException").failures[0]["output"])
+
+    def test_a_block_that_exits_counts_unless_a_signal_caused_it(self) -> None:
+        self.add("a")
+        handler = signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+        self.addCleanup(signal.signal, signal.SIGTERM, handler)
+        with self.assertRaises(SystemExit), self.ada.next_task():
+            signal.raise_signal(signal.SIGTERM)
+        with self.assertRaises(SystemExit), self.ada.next_task(wait=PATIENCE):
+            sys.exit(2)
+        self.assertEqual(self.ada.task_wait("a", wait=PATIENCE).tasks[0]["why"], "SystemExit(2)")
+
+    def test_an_exit_that_ends_the_event_loop_counts(self) -> None:
+        self.add("a")
+        worker = self.start("-c", EXITING_SUBTASK, self.endpoint, program=sys.executable)
+        self.assertEqual(worker.wait(), 2)
+        self.assertEqual(self.state("a"), ("dead", 1))
+
+    def test_asyncio_work_that_cancels_itself_counts(self) -> None:
+        async def work(task: waggle.Task) -> None:
+            asyncio.current_task().cancel()
+            await asyncio.sleep(PATIENCE)
+
+        async def run() -> dict[str, int]:
+            async with waggle.AsyncAgent("eve", self.endpoint, timeout=PATIENCE) as eve:
+                return await eve.work(work, count=2)
+
+        self.add("a")
+        with self.assertLogs("waggle"):
+            self.assertEqual(asyncio.run(run()), {"failed": 1})
+
+    def test_a_forked_child_can_be_terminated_at_once(self) -> None:
+        def work(task: waggle.Task) -> None:
+            for _ in range(10):
+                child = multiprocessing.get_context("fork").Process(target=time.sleep, args=[20])
+                child.start()
+                child.terminate()
+                child.join()
+                self.assertEqual(child.exitcode, -signal.SIGTERM)
+
+        self.add("a")
+        self.assertEqual(self.ada.work(work), {"done": 1})
+
+    def test_work_does_not_start_until_a_missing_result_has_been_fetched(self) -> None:
+        def without_results(session: object, grant: waggle.Reply) -> waggle.Task:
+            return waggle.Task(session, {**grant, "results": {}, "results_omitted": ["a"]})
+
+        self.add("a")
+        self.ada.work(lambda task: "x" * 2000)
+        self.ada.task_add("b", task_id="b", after=["a"], backoff=0)
+        errors = [waggle.Timeout("away"), waggle.Stale("gone"), mock.DEFAULT]
+        with (mock.patch("waggle._pool.Task", without_results), self.assertLogs("waggle"),
+              mock.patch.object(self.ada, "task_wait", wraps=self.ada.task_wait,
+                                side_effect=errors)):
+            outcomes = self.ada.work(lambda task: [task.results, task.results_omitted])
+        self.assertEqual(outcomes, {"given back": 1, "failed": 1, "done": 1})
+        self.assertEqual(self.ada.task_show("b").result, [{"a": "x" * 2000}, []])
+
+    def test_too_many_abandoned_functions_end_the_pool(self) -> None:
+        self.ada.task_add("hang", deadline="200ms")
+        released = threading.Event()
+        self.addCleanup(released.set)
+        with (mock.patch.multiple("waggle._pool", _STOP_SECONDS=0, _ABANDONED_MAX=0),
+              self.assertLogs("waggle"), self.assertRaisesRegex(waggle.WaggleError, "restart")):
+            self.ada.work(lambda task: released.wait(PATIENCE))
+
     def test_a_refused_write_fails_only_the_attempt(self) -> None:
         self.ada.task_add("a", task_id="a", backoff="1h")
         self.out("claim", "take", "k", "--ttl", "10m")
@@ -162,7 +246,7 @@ class Work(program.Case):
         self.add("a")
         self.assertRaises(waggle.Rejected, self.ada.work, None)
         self.assertRaises(waggle.Rejected, self.ada.work, asyncio.sleep)
-        for wrong in ({"workers": 0}, {"count": 1.5}, {"wait": -1}, {"ttl": 0}):
+        for wrong in ({"workers": 0}, {"count": 1.5}, {"wait": -1}, {"ttl": 0}, {"grace": -1}):
             self.assertRaises(waggle.Rejected, self.ada.work, str, **wrong)
         self.assertEqual(self.state("a"), ("ready", 0))
 

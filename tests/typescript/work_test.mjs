@@ -132,6 +132,21 @@ await scenario(
   },
 );
 
+await scenario("work does not start until a missing result has been fetched", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("job", { task_id: "a" });
+  const a = await ada.nextTask(() => "x".repeat(2000));
+  await ada.taskAdd("job", { task_id: "b", after: ["a"], backoff: 0 });
+  const [claim, wait] = [ada.taskClaim.bind(ada), ada.taskWait.bind(ada)];
+  const errors = [new waggle.Timeout("away"), new waggle.Stale("gone")];
+  ada.taskClaim = async (args) => ({ ...(await claim(args)), results: {}, results_omitted: ["a"] });
+  ada.taskWait = (...args) => (errors.length > 0 ? Promise.reject(errors.shift()) : wait(...args));
+  const outcomes = await ada.work((task) => [task.results, task.resultsOmitted]);
+  assert.deepEqual(outcomes, { "given back": 1, failed: 1, done: 1 });
+  assert.deepEqual((await ada.taskShow("b")).result, [{ a }, []]);
+  assert.equal(swarm.errors.splice(0).length, 1);
+});
+
 await scenario("an aborted wait leaves the queue", async (swarm) => {
   const ada = await swarm.agent("ada");
   await ada.claim("plan");

@@ -1,9 +1,10 @@
-"""A worker for ../table_test.py.    usage: asyncio_worker.py ENDPOINT TIMEOUT TTL"""
+"""A worker for ../table_test.py.    usage: asyncio_worker.py ENDPOINT TIMEOUT TTL GRACE COUNT"""
 
 import asyncio
 import contextlib
 import functools
 import pathlib
+import subprocess
 import sys
 
 import waggle
@@ -36,14 +37,30 @@ async def work(agent: waggle.AsyncAgent, task: waggle.Task) -> object:
             return "x" * 20_000_000
         case "garbled":
             return object()
+        case "exit":
+            sys.exit(2)
+        case "ramble":
+            raise RuntimeError("0" * 3000)
+        case "child":
+            await asyncio.to_thread(subprocess.run, ["sh", "child.sh"], check=True)
+        case "ignore":
+            await wait_for_go()
+            task.check()
+        case "return":
+            with open("runs", "a") as runs:
+                print(file=runs)
+            return await agent.claim_release(task.pattern, token=task.token)
+        case "look":
+            return f"{task.attempt} {task.outcomes['before']['state']} {task.results_omitted[0]}"
     await wait_for_go()
     pathlib.Path("finished").touch()
     return 7
 
 
-async def main(endpoint: str, timeout: str, ttl: str) -> None:
+async def main(endpoint: str, timeout: str, ttl: str, grace: str, count: str) -> None:
     async with waggle.AsyncAgent("worker", endpoint, timeout=timeout) as agent:
-        outcomes = await agent.work(functools.partial(work, agent), count=1, ttl=ttl)
+        outcomes = await agent.work(functools.partial(work, agent), count=int(count), ttl=ttl,
+                                    grace=f"{grace}ms")
         print("t:", *outcomes, file=sys.stderr)
         await asyncio.to_thread(sys.stdin.read)
 

@@ -1,10 +1,12 @@
-// A worker for ../table_test.py.    usage: node typescript_worker.mjs PACKAGE URL TIMEOUT TTL
+// A worker for ../table_test.py.
+// usage: node typescript_worker.mjs PACKAGE URL TIMEOUT TTL GRACE COUNT
 
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const [module, url, timeout, ttl] = process.argv.slice(2);
+const [module, url, timeout, ttl, grace, count] = process.argv.slice(2);
 const { Agent, PermanentFailure } = await import(module);
 const agent = await Agent.connect({ url, id: "worker", timeout });
 
@@ -12,7 +14,7 @@ async function until(condition) {
   while (!condition()) await sleep(10);
 }
 
-async function work({ id, title, signal }) {
+async function work({ id, pattern, title, signal, attempt, outcomes, resultsOmitted }) {
   writeFileSync("started", "");
   if (title === "hang") {
     await until(() => signal.aborted);
@@ -26,11 +28,21 @@ async function work({ id, title, signal }) {
   if (title === "large") return "x".repeat(300_000);
   if (title === "huge") return "x".repeat(20_000_000);
   if (title === "garbled") return new Map();
+  if (title === "exit") throw undefined;
+  if (title === "ramble") throw new Error("0".repeat(3000));
+  if (title === "child") throw new Error(await once(spawn("sh", ["child.sh"]), "exit"));
+  if (title === "ignore") throw new Error(await until(() => existsSync("go")));
+  if (title === "return") {
+    appendFileSync("runs", "\n");
+    return agent.claimRelease(pattern);
+  }
+  if (title === "look") return `${attempt} ${outcomes.before.state} ${resultsOmitted}`;
   await until(() => existsSync("go"));
   writeFileSync("finished", "");
   return 7;
 }
 
-console.error("t:", ...Object.keys(await agent.work(work, { count: 1, ttl })));
+const options = { count: Number(count), grace: Number(grace), ttl };
+console.error("t:", ...Object.keys(await agent.work(work, options)));
 await once(process.stdin.resume(), "end");
 await agent.close();
