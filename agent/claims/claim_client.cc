@@ -9,6 +9,7 @@
 
 #include "agent/answer_time.h"
 #include "base/glob.h"
+#include "base/json/document_fields.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_list.h"
@@ -61,6 +62,14 @@ bool covers_any(const std::string& pattern, const std::vector<Entry>& entries) {
 bool is_task_report(const Pending& write) {
   return (write.mutation.fence || write.awaits_claim) &&
          is_task_key(write.mutation.entries.front().key.value());
+}
+
+// A report, a retry or a cancellation. Unlike a new task, each affects which others are ready.
+bool changes_task(const Pending& write) {
+  const Entry& entry = write.mutation.entries.front();
+  if (!is_task_key(entry.key.value())) return false;
+  const auto* put = std::get_if<PutOp>(&entry.op);
+  return put == nullptr || is_task_report(write) || !member_text(put->bytes, "state").empty();
 }
 
 }  // namespace
@@ -123,8 +132,7 @@ std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) co
   const bool takes_task = call.takes() && is_task_key(pattern);
   const Pending* const last = outbox_.last_unanswered([&](const Pending& write) {
     if (token && write.mutation.fence == token) return true;
-    // A report can make any other task ready.
-    if (takes_task && is_task_report(write)) return true;
+    if (takes_task && changes_task(write)) return true;
     return covers_any(pattern, write.mutation.entries);
   });
   return last != nullptr ? std::optional(last->call) : std::nullopt;
@@ -175,14 +183,17 @@ void ClaimClient::advance() {
       own_.unchain(std::exchange(call.chained, {}), step_.now());
   if (calls_.size() == started_.size()) return;
   Patterns unanswered;
+  // A release can free a place in a group, and so make any task ready.
+  bool releasing = own_.gives_back_task();
   std::map<std::string_view, std::string_view> wanted;  // the caller that has asked for a pattern
   for (const Call& call : calls_)
     if (call.started && call.takes()) wanted.try_emplace(call.command.pattern, call.command.caller);
   for (auto call = calls_.begin(); call != calls_.end();) {
     const ClaimCommand& command = call->command;
-    const bool its_turn = !call->started && !unanswered.overlaps(command.pattern) &&
-                          (!awaits_write(*call) || report_before(*call)) &&
-                          !own_.gives_back(command.pattern);
+    const bool awaits_release = releasing && call->takes() && is_task_key(command.pattern);
+    const bool its_turn =
+        !call->started && !awaits_release && !unanswered.overlaps(command.pattern) &&
+        (!awaits_write(*call) || report_before(*call)) && !own_.gives_back(command.pattern);
     if (its_turn) {
       const std::string* const holder = holder_of(command.pattern);
       const auto asker = wanted.find(command.pattern);
@@ -198,6 +209,7 @@ void ClaimClient::advance() {
       if (call->started && call->takes()) wanted.try_emplace(command.pattern, command.caller);
     }
     if (!call->waits && !call->takes_any_task()) unanswered.add(command.pattern);
+    releasing = releasing || command.verb == ClaimVerb::kRelease;
     ++call;
   }
 }

@@ -3,8 +3,9 @@
 // Runs the application's claim requests, and keeps two promises that the coordinator cannot keep:
 //
 // - Order. Requests can be lost and repeated, and writes take another path. So a request is sent
-//   only after earlier requests and writes on the same keys have been answered. A request
-//   for the next task need not wait for reports: it is chained to them with ClaimRequest::after.
+//   only after earlier requests and writes on the same keys have been answered. A request for a
+//   task also follows all earlier releases and changes of tasks. One for the next task need not
+//   wait for reports: it is chained to them with ClaimRequest::after.
 // - One holder. The coordinator grants a claim to the whole agent, so callers that share the agent
 //   wait for each other here.
 //

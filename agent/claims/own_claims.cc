@@ -83,6 +83,13 @@ bool OwnClaims::gives_back(const std::string& pattern) const {
   });
 }
 
+bool OwnClaims::gives_back_task() const {
+  return std::ranges::any_of(giving_back_, [&](RequestId number) {
+    const auto asking = asking_.find(number);
+    return asking != asking_.end() && is_task_key(asking->second.request.pattern);
+  });
+}
+
 Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now) {
   if (Status valid = check(command); !valid) return valid;
   const bool takes = command.verb == ClaimVerb::kTake;

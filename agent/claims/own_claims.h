@@ -46,6 +46,7 @@ class OwnClaims {
   [[nodiscard]] bool is_take(RequestId number) const;
   // True while a claim that was granted too late is being given back.
   [[nodiscard]] bool gives_back(const std::string& pattern) const;
+  [[nodiscard]] bool gives_back_task() const;
   // Gives up the take that answers `command`, and returns its number. A grant that has been made
   // is released under `number`.
   [[nodiscard]] RequestId withdraw(RequestId command, RequestId number, Instant now,

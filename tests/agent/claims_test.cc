@@ -758,6 +758,20 @@ BOOST_AUTO_TEST_CASE(a_request_for_one_task_waits_for_reports_but_not_for_other_
   BOOST_TEST(bench.up<ClaimRequest>()->pattern == "~task/next");
 }
 
+BOOST_AUTO_TEST_CASE(a_request_for_a_task_waits_for_the_release_of_another) {
+  for (const char* wanted : {"~task/next", "~task/next-*"}) {
+    Holder bench;
+    bench.hold("~task/t", 5);
+    bench.ask(ClaimVerb::kRelease, "~task/t");
+    const ClaimRequest release = *bench.up<ClaimRequest>();
+    bench.ask(ClaimVerb::kTake, wanted);
+    BOOST_TEST(bench.up<ClaimRequest>() == nullptr);
+    bench.answer(release, Code::kCommitted, 5);
+    BOOST_REQUIRE(bench.up<ClaimRequest>() != nullptr);
+    BOOST_TEST(bench.up<ClaimRequest>()->pattern == wanted);
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_premature_chained_request_is_repeated_as_soon_as_the_report_is_answered) {
   for (const Code code : {Code::kGap, Code::kCommitted}) {
     Reporter bench;
