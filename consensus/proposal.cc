@@ -40,8 +40,11 @@ Status read_share(const DocumentFields& fields, const char* name, std::uint32_t&
 }
 
 Status read_threshold(const DocumentFields& fields, BallotRule& rule) {
-  static const std::map<std::string, std::uint32_t, std::less<>> kWords = {
-      {"simple", 510}, {"supermajority", 660}, {"strong", 750}, {"unanimous", 1000}};
+  static const std::map<std::string, std::uint32_t, std::less<>> kWords = {{"simple", 510},
+                                                                           {"majority", 510},
+                                                                           {"supermajority", 660},
+                                                                           {"strong", 750},
+                                                                           {"unanimous", 1000}};
   const Json* value = fields.find("threshold");
   if (value == nullptr) return {};
   if (const std::string* word = value->text())
@@ -52,7 +55,8 @@ Status read_threshold(const DocumentFields& fields, BallotRule& rule) {
   const std::optional<std::uint32_t> share = thousandths(*value, 1);
   if (!share || *share == 0)
     return fields.wrong(
-        "threshold", "a share above 0 and up to 1, or simple, supermajority, strong or unanimous",
+        "threshold",
+        "a share above 0 and up to 1, or majority, simple, supermajority, strong or unanimous",
         *value);
   rule.threshold_permille = *share;
   return {};
@@ -356,9 +360,9 @@ Result<std::vector<std::uint32_t>> choice_of(const Proposal& proposal, const Reg
       std::string known;
       for (const ProposalOption& option : proposal.options)
         known += fmt::format("{}{}", known.empty() ? "" : ", ", option.name);
-      return failed(Code::kRejected, fmt::format("vote: expected abstain, or distinct options in "
-                                                 "order of preference from: {}; got '{}'",
-                                                 known, vote.bytes.substr(0, 256)));
+      return failed(Code::kRejected,
+                    fmt::format("vote: expected abstain, or distinct options from: {}; got '{}'",
+                                known, vote.bytes.substr(0, 256)));
     }
     choice.push_back(at);
   }

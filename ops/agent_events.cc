@@ -1,5 +1,7 @@
 #include "ops/agent_events.h"
 
+#include <fmt/format.h>
+
 #include "ops/record_json.h"
 #include "protocol/messages/rounds.h"
 
@@ -17,6 +19,39 @@ Reply error_reply(const Error& error, const Json& id) {
   return {out.set("code", to_text(error.code)).set("text", error.text), error.code, error.text};
 }
 
+std::string round_advice(const SyncReport& report) {
+  if (exit_code(report.code) != 0) return report.text;
+  std::string missing;
+  for (const AgentId& agent : report.missing)
+    missing += (missing.empty() ? "" : ", ") + agent.value();
+  const auto text_or = [&](const std::string& text) {
+    return report.text.empty() ? text : report.text;
+  };
+  switch (report.outcome) {
+    case RoundOutcome::kResolved:
+    case RoundOutcome::kUnchanged:
+      return {};
+    case RoundOutcome::kNoAgents:
+      return text_or("no member is attached");
+    case RoundOutcome::kTimeout:
+      return text_or("no member answered in time; missing: " + missing);
+    case RoundOutcome::kPartial:
+      if (report.failed.size() == report.missing.size()) return report.text;
+      return fmt::format("partial: {} did not answer in time and could have changed the outcome",
+                         missing);
+    case RoundOutcome::kNoQuorum:
+      return text_or("no quorum: no value had enough votes; the offers remain for the next round");
+    case RoundOutcome::kParked:
+      return "a conflict needs a decision; see `waggle conflict ls`";
+    case RoundOutcome::kMoved:
+      return "a key was written during the round or is claimed; run the round again once `waggle "
+             "claim ls` shows no claim on it";
+    case RoundOutcome::kRejected:
+      return text_or("some offers could not be used");
+  }
+  return {};
+}
+
 Reply round_reply(Json body, const SyncReport& report) {
   Reply reply{std::move(body), report.code, report.text};
   add_report(reply.body, report);
@@ -24,7 +59,7 @@ Reply round_reply(Json body, const SyncReport& report) {
   reply.code = Code::kConflict;
   if (report.outcome == RoundOutcome::kTimeout) reply.code = Code::kTimeout;
   if (report.outcome == RoundOutcome::kNoAgents) reply.code = Code::kUnavailable;
-  if (reply.message.empty()) reply.message = to_text(report.outcome);
+  if (reply.message.empty()) reply.message = round_advice(report);
   return reply;
 }
 

@@ -18,6 +18,8 @@ namespace waggle::cli {
 [[nodiscard]] Json event_json(std::string_view name, const Json& id);
 
 [[nodiscard]] Reply error_reply(const Error& error, const Json& id = {});
+// Why a round failed, and what to do. Empty if it succeeded.
+[[nodiscard]] std::string round_advice(const SyncReport& report);
 // Appends the report to `body`. The reply fails unless the round succeeded.
 [[nodiscard]] Reply round_reply(Json body, const SyncReport& report);
 [[nodiscard]] Json lagged_json(const Cursor& from, const Cursor& to);

@@ -10,6 +10,7 @@
 #include "cli/commands/commands.h"
 #include "cli/process/output.h"
 #include "cli/process/signals.h"
+#include "ops/agent_events.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "ops/value_json.h"
@@ -72,34 +73,11 @@ std::string key_details(const SyncReport& report) {
 
 // Why it did not go well, and what to do.
 std::string advice(const SyncReport& report, const Config& config) {
-  if (exit_code(report.code) != 0) return report.text;
-  switch (report.outcome) {
-    case RoundOutcome::kResolved:
-    case RoundOutcome::kUnchanged:
-      return {};
-    case RoundOutcome::kNoAgents:
-      return fmt::format(
-          "no member of swarm '{}' is attached; `waggle agent ls --swarm {}` lists its agents",
-          config.swarm, config.swarm);
-    case RoundOutcome::kTimeout:
-      return report.text.empty()
-                 ? fmt::format("no member answered in time; missing: {}", names(report.missing))
-                 : report.text;
-    case RoundOutcome::kPartial:
-      if (report.failed.size() == report.missing.size()) return report.text;
-      return fmt::format("partial: {} did not answer in time and could have changed the outcome",
-                         names(report.missing));
-    case RoundOutcome::kNoQuorum:
-      if (!report.text.empty()) return report.text;
-      return "no quorum: no value had enough votes; the offers remain for the next round";
-    case RoundOutcome::kParked:
-      return "a conflict needs a decision; see `waggle conflict ls`";
-    case RoundOutcome::kMoved:
-      return "a key was written during the round or is claimed; run the round again";
-    case RoundOutcome::kRejected:
-      return report.text.empty() ? "some offers could not be used" : report.text;
-  }
-  return {};
+  if (exit_code(report.code) != 0 || report.outcome != RoundOutcome::kNoAgents)
+    return round_advice(report);
+  return fmt::format(
+      "no member of swarm '{0}' is attached; `waggle agent ls --swarm {0}` lists its agents",
+      config.swarm);
 }
 
 class Synchroniser {

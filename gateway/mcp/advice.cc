@@ -1,6 +1,7 @@
 #include "gateway/mcp/advice.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -43,6 +44,22 @@ std::size_t token_length(std::string_view text) {
   return end == std::string_view::npos ? text.size() : end + 1;
 }
 
+// The advice "write it as TYPE" does not tell a model which actions do that.
+std::string actions_for_type(std::string_view text) {
+  static constexpr std::pair<std::string_view, std::string_view> kActions[] = {
+      {"counter", "incr"},
+      {"set", "add or remove"},
+      {"flag", "on or off"},
+      {"map", "setfield or rmfield"},
+      {"list", "append, insert or erase"},
+      {"text", "append, insert or erase"},
+      {"register", "put"}};
+  for (const auto& [type, actions] : kActions)
+    if (text.contains(fmt::format("{}, or delete the key to change its type", type)))
+      return fmt::format(" (this type is written with {})", actions);
+  return {};
+}
+
 }  // namespace
 
 std::string advice_for_model(const Operation& operation, std::string_view text) {
@@ -70,6 +87,7 @@ std::string advice_for_model(const Operation& operation, std::string_view text) 
     advice += text.substr(0, length);
     text.remove_prefix(length);
   }
+  advice += actions_for_type(advice);
   if (needs_user) advice += " (no tool can run commands or set their options; tell the user)";
   return advice;
 }

@@ -1,5 +1,6 @@
 #include "gateway/mcp/tool_call.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -110,6 +111,13 @@ Status extract_paging(ToolCall& call) {
   if (!paging) return std::unexpected(paging.error());
   call.paging = *paging;
   limit_waits(*paging, call.paging);
+  // One item beyond the page shows whether another page follows.
+  if (call.operation->paged_by_offset && !call.operation->size_limit.empty()) {
+    const std::uint64_t size = paging->has("limit") ? paging->natural("limit") : kPageSize;
+    const std::uint64_t most = UINT32_MAX;
+    call.arguments.set(call.operation->size_limit,
+                       std::min(paging->natural("offset"), most) + std::min(size, most) + 1);
+  }
   return {};
 }
 
@@ -145,6 +153,33 @@ void unquote_lists(ToolCall& call) {
   }
 }
 
+// The actions of a tool share one schema, so a model may use the name that another action has.
+Status rename_synonym(ToolCall& call, std::string_view synonym, std::string_view name) {
+  const std::vector<Parameter>& parameters = call.operation->parameters;
+  const auto meant = std::ranges::find(parameters, name, &Parameter::name);
+  if (meant == parameters.end() || has_parameter(*call.operation, synonym) ||
+      !is_given(call.arguments, synonym))
+    return {};
+  if (is_given(call.arguments, name))
+    return wrong(fmt::format(R"(here "{0}" is another name for "{1}"; put everything in "{1}")",
+                             synonym, name));
+  const Json value = *call.arguments.find(synonym);
+  const bool wraps = meant->type == ParameterType::kKeys && value.text() != nullptr;
+  call.arguments.set(name, wraps ? Json(Json::Array{value}) : value);
+  call.arguments.erase(synonym);
+  return {};
+}
+
+// Repeats the validation with the tool's parameters, so that the error lists those.
+Error refusal_in_tool(const ToolCall& call, const AgentId& agent, Error error) {
+  Operation in_tool = *call.operation;
+  in_tool.parameters = action_parameters(in_tool);
+  if (const auto request = make_request(in_tool, call.arguments.json(), agent); !request)
+    error = request.error();
+  error.text += R"( ("describe":true shows help))";
+  return error;
+}
+
 }  // namespace
 
 bool is_given(const Arguments& arguments, std::string_view name) {
@@ -173,6 +208,9 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   if (call.describe) return call;
   read_waits_as_seconds(call.arguments);
   if (const Status valid = extract_paging(call); !valid) return std::unexpected(valid.error());
+  for (const Status& valid :
+       {rename_synonym(call, "key", "keys"), rename_synonym(call, "output", "result")})
+    if (!valid) return std::unexpected(valid.error());
   unquote_lists(call);
   normalize_names(call.arguments, client.resolve_path);
   add_gateway_defaults(call);
@@ -183,8 +221,7 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
   // Validation needs only some agent's id. The agent validates the call again under its own.
   const AgentId agent = client.agent.empty() ? AgentId("agent") : client.agent;
   const Result<Request> request = make_request(**action, call.arguments.json(), agent);
-  if (!request)
-    return failed(request.error().code, request.error().text + R"( ("describe":true shows help))");
+  if (!request) return std::unexpected(refusal_in_tool(call, agent, request.error()));
   if (const Status valid = check_group_entries(*request); !valid)
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;

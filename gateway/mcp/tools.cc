@@ -38,7 +38,8 @@ std::vector<Tool> everyday_tools() {
           {"claim(path|pattern,wait?)", "claim_renew(path|pattern|task_id,token)",
            "claim_release(path|pattern|task_id,token)", "claim_handover(path|pattern,token,to)"}),
       grouped("task_read", "Read the task queue.",
-              {"task_list(all?)", "task_show(task_id)", "task_wait(task_id): get results"}),
+              {"task_list(all?,stage?,title?)", "task_show(task_id)",
+               "task_wait(task_id): get results"}),
       grouped("task_write", "Add or work on tasks. Report each claimed task done or failed.",
               {"task_add(title,body?,needs?,after?): needs capabilities, after task ids",
                "task_claim(can?,wait?): the next ready one", "task_done(task_id,token,result?)",
@@ -51,7 +52,8 @@ std::vector<Tool> everyday_tools() {
               {"proposal_list(all?)", "proposal_show(proposal_id)"}),
       grouped("proposal_write", "Decide by vote.",
               {"propose(title,options?,open_for?): open for 30s by default",
-               "vote(proposal_id,vote): for, against, abstain or ranked options",
+               "vote(proposal_id,vote): for, against, abstain or the options you accept; their "
+               "order counts only with method runoff",
                "cancel(proposal_id)"}),
       grouped("sync", "Reconcile agents' local values: each offers, then one syncs.",
               {"offer(key,value)", "withdraw(key)", "sync(keys|all)"}),
@@ -119,7 +121,10 @@ std::vector<Parameter> action_parameters(const Operation& action) {
     return one.is_cli_only || one.name == "stub" || one.name == "keep_place" ||
            one.name == "survive_rejoin";
   });
-  for (const Parameter& added : gateway_parameters(action)) parameters.push_back(added);
+  for (const Parameter& added : gateway_parameters(action)) {
+    std::erase_if(parameters, [&](const Parameter& one) { return one.name == added.name; });
+    parameters.push_back(added);
+  }
   if (action.names_claim)
     parameters.emplace_back("task_id", ParameterType::kString, "", "A task instead of keys");
   return parameters;

@@ -65,7 +65,7 @@ Status build_vote(Request& request) {
   }
   const Json& vote = *arguments.find("vote");
   if (vote.text() == nullptr && vote.array() == nullptr)
-    return wrong_type("vote", "for, against, abstain, or a list of options, the best first", vote);
+    return wrong_type("vote", "for, against, abstain, or a list of options", vote);
   set_document_write(request, vote_key(request.arguments.text("proposal_id"), request.agent),
                      vote.text() != nullptr ? PutOp{ContentType::kText, *vote.text()}
                                             : PutOp{ContentType::kJson, vote.canonical()});
@@ -119,7 +119,7 @@ std::vector<Operation> proposal_rows() {
                 .free_text()
                 .may_be_empty(),
             {"threshold", kJson, "--threshold SHARE",
-             "simple, supermajority, strong, unanimous or a fraction [simple: 0.51]"},
+             "simple or majority, supermajority, strong, unanimous or a fraction [simple: 0.51]"},
             {"cast", kFlag, "--cast",
              "Apply the threshold to votes cast, not to the whole electorate"},
             {"participation", kNumber, "--participation SHARE",
@@ -161,8 +161,9 @@ std::vector<Operation> proposal_rows() {
        .needs_agent = true,
        .parameters =
            {id,
-            Parameter{"vote", kValue, "VOTE",
-                      "for, against, abstain, or options in order of preference"}
+            Parameter{
+                "vote", kValue, "VOTE",
+                "for, against, abstain, or the acceptable options; in a runoff, the best first"}
                 .required(),
             Parameter{"agent", kString, "--id AGENT", "The voting agent"}.required().cli_only(),
             Parameter{"data", kString, "--data DIR", "The agent's data directory, if it has one"}

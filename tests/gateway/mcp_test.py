@@ -187,9 +187,30 @@ class McpTest(McpCase):
         if schema.get("items"):
             self.check_portable(schema["items"])
 
+    def test_common_synonyms_are_accepted(self) -> None:
+        self.assertTrue(
+            self.call("proposal_write", action="propose", title="t", threshold="majority")["ok"])
+        self.call("sync", action="offer", key="total", value=1)
+        self.assertEqual(self.call("sync", action="sync", key="total")["outcome"], "resolved")
+        self.call("task_write", action="task_add", title="t", task_id="t")
+        self.assertEqual(self.call("task_write", action="task_claim")["attempt"], 1)
+        done = {"action": "task_done", "task_id": "t", "output": "fine"}
+        self.assertIn("another name", self.call("task_write", **done, result=1)["text"])
+        self.assertTrue(self.call("task_write", **done)["ok"])
+        (task,) = self.call("task_read", action="task_list", stage="done")["tasks"]
+        self.assertEqual(task["result"], "fine")
+
+    def test_a_refusal_names_a_call_that_helps(self) -> None:
+        self.assertIn("wait", self.call("changes", seconds=5)["text"])
+        self.call("state_write", action="add", key="tags", elements=["a"])
+        self.assertIn("add or remove", self.call("state_write", action="incr", key="tags")["text"])
+        self.out("claim", "take", "total")
+        self.call("sync", action="offer", key="total", value=1)
+        self.assertIn("`claim_list`", self.call("sync", action="sync", keys=["total"])["text"])
+
     def test_the_tool_list_is_small_and_portable(self):
         tools = self.request("tools/list")["tools"]
-        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 17_250)
+        self.assertLess(len(json.dumps(tools, separators=(",", ":"))), 17_750)
         for tool in tools:
             self.assertIs(tool["inputSchema"]["additionalProperties"], False)
             for name, schema in tool["inputSchema"]["properties"].items():
