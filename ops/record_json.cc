@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "base/json/document_fields.h"
+#include "base/parse_number.h"
 #include "base/text.h"
 #include "features/tasks/task_queue.h"
 #include "features/tree/conflicts.h"
@@ -106,6 +108,10 @@ void add_outcome(Json& out, const Outcome& outcome) {
 }
 
 void add_dependency_results(Json& out, const ClaimResult& grant) {
+  const std::string_view task = grant.task ? std::string_view(grant.task->bytes) : "";
+  out.set("attempt", parse_number<std::uint64_t>(member_text(task, "attempts")).value_or(0) + 1);
+  if (const std::string_view outcomes = member_text(task, "outcomes"); !outcomes.empty())
+    out.set("outcomes", parse_json(outcomes).value_or(Json()));
   Json results;
   for (const auto& [id, text] : grant.results) results.set(id, parse_json(text).value_or(Json()));
   if (!results.is_null()) out.set("results", std::move(results));
@@ -115,9 +121,10 @@ void add_dependency_results(Json& out, const ClaimResult& grant) {
 
 void add_claim_result(Json& out, const ClaimResult& result) {
   out.set("pattern", result.pattern).set("ok", exit_code(result.code) == 0);
-  if (const Result<Json> task = parse_json(result.task ? result.task->bytes : ""); task) {
+  if (Result<Json> task = parse_json(result.task ? result.task->bytes : ""); task) {
     out.set("task_id", result.pattern.substr(kTaskKeys.size()));
-    out.set("task", *task);
+    task->erase("outcomes");
+    out.set("task", *std::move(task));
     add_dependency_results(out, result);
   }
   out.set("code", to_text(result.code));

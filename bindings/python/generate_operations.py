@@ -109,7 +109,8 @@ def method(row: Schema) -> str:
     for index, (name, schema) in enumerate(schemas.items()):
         if name in required or name in leading:
             continue
-        if name in POSITIONAL or (index == 0 and not required):
+        is_filter = name == "why" and not required
+        if (name in POSITIONAL and not is_filter) or (index == 0 and not required):
             positional.append(declaration(name, schema, False))
         elif name != "base64":  # bytes values are encoded automatically
             named.append(declaration(name, schema, False))

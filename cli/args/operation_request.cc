@@ -43,6 +43,18 @@ std::string_view select_delete(Arguments& arguments) {
   return "delete_prefix";
 }
 
+// And `task retry` without a task.
+std::string_view select_retry(Arguments& arguments) {
+  if (arguments.has("task_id") || arguments.json().members().empty()) return "task_retry";
+  arguments.erase("all");
+  return "task_retry_all";
+}
+
+Status check_retry_options(Arguments& arguments) {
+  if (arguments.json().members().size() == 1) return {};
+  return wrong("give either TASK, or --all or filters such as --title");
+}
+
 Status parse_object_elements(Arguments& arguments) {
   Json::Array objects;
   for (const std::string& word : arguments.texts("elements")) {
@@ -231,6 +243,7 @@ ArgumentHooks hooks_of(const Operation& operation) {
       {"erase", {.expand = set_erased_type}},
       {"claim", {.expand = warn_of_literal_paths}},
       {"task_add", {.expand = add_trace_context}},
+      {"task_retry", {.select = select_retry, .expand = check_retry_options}},
       {"task_wait", {.timeout_parameter = "wait"}},
       {"message_send", {.expand = arrange_message_words, .load = load_message_body}},
       {"node_create", {.load = load_node_content}},
@@ -306,7 +319,8 @@ std::expected<Request, int> request_from(const CommandLine& line,
   for (const Parameter& parameter : operation.parameters)
     if (parameter.is_cli_only) arguments.erase(parameter.name);
   if (line.arguments.has("command")) {  // `claim run` and `task run`
-    for (const char* name : {"command", "count", "workers", "keep_output"}) arguments.erase(name);
+    for (const char* name : {"command", "count", "workers", "grace", "keep_output"})
+      arguments.erase(name);
   }
   const AgentId agent(operation.needs_agent ? line.arguments.text("agent") : std::string());
   Result<Request> request = make_request(operation, arguments.json(), agent);

@@ -1,6 +1,7 @@
 #include "cli/commands/operation_command.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <optional>
 #include <utility>
@@ -8,6 +9,8 @@
 #include <fmt/format.h>
 
 #include "base/base64.h"
+#include "base/limits.h"
+#include "base/parse_number.h"
 #include "cli/args/operation_request.h"
 #include "cli/process/output.h"
 #include "cli/process/value_files.h"
@@ -16,10 +19,21 @@
 #include "protocol/actor.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
+#include "protocol/calls/waits.h"
 #include "protocol/sealed.h"
 
 namespace waggle::cli {
 namespace {
+
+// Lets `waggle why` see which task or claim a nested `task wait` keeps from ending.
+void name_enclosing_claim(Request& request) {
+  auto* wait = request.command ? get_if<AwaitCommand>(&*request.command) : nullptr;
+  const char* token = std::getenv("WAGGLE_FENCE_TOKEN");
+  if (wait == nullptr || token == nullptr || wait->query.subject != AwaitSubject::kTasks) return;
+  if (const auto number = parse_number<std::uint64_t>(token);
+      number && *number <= limits::kNumberMax)
+    wait->query.after = Revision(*number);
+}
 
 std::string plain_cell(const Json* value) {
   if (value == nullptr || value->is_null()) return "-";
@@ -112,7 +126,8 @@ CommandFunctions functions_of(const Operation& operation) {
       {"task_retry", {.member = ""}},
       {"task_cancel", {.member = ""}},
       {"task_wait", {.run = run_task_wait}},
-      {"task_list", {.print = print_tasks}},
+      {"task_list", {.run_text = print_tasks}},
+      {"task_retry_all", {.print = print_retried_tasks}},
       {"task_show", {.print = print_task}},
       {"message_send", {.run = run_message_send}},
       {"message_receive", {.print = print_messages}},
@@ -245,6 +260,7 @@ int run_operation(const CommandLine& line, const Config& config) {
   std::optional<ValueSource> large;
   auto request = request_from(line, &large);
   if (!request) return request.error();
+  name_enclosing_claim(*request);
   // An option such as --purge selects another operation than the one on the line.
   const CommandFunctions functions = functions_of(*request->operation);
   if (functions.run_request != nullptr) return functions.run_request(line, config, *request);

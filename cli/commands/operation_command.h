@@ -39,7 +39,7 @@ int print_claim_waiters(const Arguments& reply);
 // Text output of a successful reply.
 int print_compaction(const Invocation& call, const Arguments& reply);
 int print_agents(const Invocation& call, const Arguments& reply);
-int print_tasks(const Invocation& call, const Arguments& reply);
+int print_retried_tasks(const Invocation& call, const Arguments& reply);
 int print_proposals(const Invocation& call, const Arguments& reply);
 int print_proposal(const Invocation& call, const Arguments& reply);
 int print_receipts(const Invocation& call, const Arguments& reply);
@@ -62,6 +62,7 @@ int print_node_edit(const Invocation& call, const Arguments& reply);
 int print_write(const Invocation& call);
 int print_delete(const Invocation& call);
 int print_status(const Invocation& call);
+int print_tasks(const Invocation& call);
 int print_keys(const Invocation& call);
 int print_diff(const Invocation& call);
 int print_revert(const Invocation& call);

@@ -1,6 +1,7 @@
-// Output of `waggle task ls`, `waggle task show` and `waggle task wait`.
+// Output of `waggle task ls`, `waggle task retry`, `waggle task show` and `waggle task wait`.
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -33,7 +34,12 @@ std::string output_lines(std::string_view output) {
 
 }  // namespace
 
-int print_tasks(const Invocation& call, const Arguments& reply) {
+int print_tasks(const Invocation& call) {
+  Request request = call.request;
+  request.arguments.set("bodies", false);
+  Result<Reply> listed = call.executor.execute(request);
+  if (!listed) return fail(listed.error(), false);
+  const Arguments reply(std::move(listed->body));
   TableRows rows = {{"TASK", "STATE", "PRIORITY", "NEEDS", "ATTEMPTS", "WORKER", "TITLE"}};
   for (const Arguments& task : items_of(reply, "tasks")) {
     const std::string needs = fmt::format("{}", fmt::join(task.texts("needs"), ","));
@@ -42,9 +48,18 @@ int print_tasks(const Invocation& call, const Arguments& reply) {
                     fmt::format("{} of {}", task.natural("attempts"), task.natural("retries") + 1),
                     worker_cell(task), printable(task.text("title"), 60)});
   }
+  const bool all = call.arguments.flag("all");
+  const bool filtered = call.line.arguments.json().members().size() > (all ? 1U : 0U);
+  const char* const unfiltered = all ? "exists" : "is open or dead";
   return print_table(rows, fmt::format("no task {} in swarm '{}'",
-                                       call.arguments.flag("all") ? "exists" : "is open or dead",
-                                       call.options.swarm));
+                                       filtered ? "matches" : unfiltered, call.options.swarm));
+}
+
+int print_retried_tasks(const Invocation& call, const Arguments& reply) {
+  std::string lines;
+  for (const std::string& id : reply.texts("retried")) lines += id + '\n';
+  if (lines.empty()) say(fmt::format("no dead task matches in swarm '{}'", call.options.swarm));
+  return print(lines) ? kExitDone : kExitFailure;
 }
 
 int print_task(const Invocation&, const Arguments& reply) {
@@ -54,7 +69,7 @@ int print_task(const Invocation&, const Arguments& reply) {
   std::string text =
       fmt::format("{}: {}\n{}\n", task.id, reply.text("stage"), printable(task.title, 1024));
   for (const char* name :
-       {"body", "needs", "after", "group", "concurrency", "traceparent", "result"})
+       {"body", "needs", "after", "always", "group", "concurrency", "traceparent", "result"})
     if (const Json* value = reply.find(name))
       text += fmt::format("{}: {}\n", name, printable(value->dump(), 2000));
   text += fmt::format("priority {}, added by {} {}, attempts {} of {}\n", task.priority,

@@ -17,6 +17,7 @@ Result<Document> render_view(Context& context) {
       {"agent_show", agent_show},       {"presence_spaces", presence_spaces},
       {"round_list", round_list},       {"round_show", round_show},
       {"conflict_page", conflict_page}, {"task_page", task_page},
+      {"task_search", task_search},     {"task_list", task_list},
       {"task_links", task_links},       {"claim_page", claim_page},
       {"proposal_page", proposal_page}, {"tree_page", tree_page},
       {"node_page", node_page},         {"claim_waiters", claim_waiters},

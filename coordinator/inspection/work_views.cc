@@ -1,7 +1,9 @@
-// Pages of conflicts, tasks, claims and proposals. Items leave out values and bodies.
+// Pages of conflicts, tasks, claims and proposals. Items leave out values, and only "task_list" has
+// bodies.
 
 #include <algorithm>
 #include <initializer_list>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -14,12 +16,14 @@
 #include "features/claims/claim_record.h"
 #include "features/claims/path_pattern.h"
 #include "features/presence/region.h"
+#include "features/tasks/task_filter.h"
 #include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
 
 constexpr std::size_t kRecordsPerScan = 1024;
+constexpr std::size_t kTasksPerScan = 4096;
 constexpr std::size_t kRelatedItems = 50;  // claims of an agent, or tasks that wait for one
 
 // Returns nothing for a record that the query filters out. `name` is the key without its prefix.
@@ -47,7 +51,7 @@ Document record_page(Context& context, std::string_view keyspace, MakeItem make_
   return page(std::move(items), listing.more ? last : "");
 }
 
-// The id, the state and the named fields of a stored task or proposal.
+// The id, the state and the named fields of a stored proposal.
 std::optional<Document> stored_fields(const std::string& id, const Change& change,
                                       std::initializer_list<const char*> names) {
   const std::optional<Register> stored = register_of(change.record.get());
@@ -68,39 +72,106 @@ bool is_readable(const Context& context, const Key& key) {
   return context.swarm.filter.may_read(*context.reader.rights, key, nullptr);
 }
 
-std::string_view active_stage(const Context& context, const Task& task, bool held) {
-  if (task.state == TaskState::kDead) return "dead";
-  if (held) return "held";
-  const auto& active = context.swarm.tasks.active();
-  if (std::ranges::any_of(task.after, [&](const std::string& id) { return active.contains(id); }))
-    return "waits";
-  return task.retry_wall_millis > context.step.wall_millis() ? "later" : "ready";
+std::string_view stage_of(const Context& context, const Task& task) {
+  if (task.state != TaskState::kOpen) return to_text(task.state);
+  const TaskQueue::Slot& slot = context.swarm.tasks.queue().slots().at(task.id);
+  if (slot.held) return "held";
+  if (slot.waits()) return "waits";
+  return slot.not_before > context.step.now() ? "later" : "ready";
 }
 
-std::optional<Document> task_item(const Context& context, const std::string& id,
-                                  const Change& change) {
+std::string stored_task(const Context& context, const std::string& id) {
+  return register_of(context.swarm.ledger.find(task_key(id)).get()).value_or(Register{}).bytes;
+}
+
+// Nothing if there is no such task, or the reader may not see it.
+std::optional<Task> visible_task(const Context& context, const std::string& id) {
+  if (!is_readable(context, task_key(id))) return std::nullopt;
   const auto& active = context.swarm.tasks.active();
-  const Claim* claim = context.swarm.claims.table().find(change.key.value());
-  const auto task = active.find(id);
-  const std::string_view stage =
-      task == active.end() ? "ended" : active_stage(context, task->second, claim != nullptr);
-  if (!context.wants_state(stage) && (context.query.state != "active" || stage == "ended"))
-    return std::nullopt;
-  std::optional<Document> item = stored_fields(id, change, {"title", "priority", "attempts"});
-  if (!item) return item;
-  if (stage != "ended") item->at("state") = text(stage);
-  if (claim != nullptr && may_see_claim(context, claim->pattern)) {
-    item->emplace("holder", holder_name(*claim));
-    item->emplace("agent", text(holding_agent(*claim)));
+  if (const auto found = active.find(id); found != active.end()) return found->second;
+  Result<Task> ended = recover_task(id, stored_task(context, id));
+  return ended ? std::optional(*std::move(ended)) : std::nullopt;
+}
+
+const Claim* visible_claim(const Context& context, const Task& task) {
+  const Claim* claim = context.swarm.claims.table().find(task_key(task.id).value());
+  return claim != nullptr && may_see_claim(context, claim->pattern) ? claim : nullptr;
+}
+
+Document task_item(const Context& context, const Task& task) {
+  Document item{{"id", text(task.id)},
+                {"title", text(task.title)},
+                {"state", text(stage_of(context, task))},
+                {"added_at", json_number(task.added_wall_millis)}};
+  if (task.priority != 0) item["priority"] = json_number(task.priority);
+  if (task.attempts != 0) item["attempts"] = count(task.attempts);
+  if (const Claim* claim = visible_claim(context, task)) {
+    item["holder"] = holder_name(*claim);
+    item["agent"] = text(holding_agent(*claim));
   }
   return item;
 }
 
-// Nothing if there is no such task, or the reader may not see it.
 std::optional<Document> find_task_item(const Context& context, const std::string& id) {
-  const Key key = task_key(id);
-  if (!is_readable(context, key)) return std::nullopt;
-  return task_item(context, id, {key, context.swarm.ledger.find(key)});
+  const std::optional<Task> task = visible_task(context, id);
+  return task ? std::optional(task_item(context, *task)) : std::nullopt;
+}
+
+std::optional<Document> task_item_in_state(const Context& context, const std::string& id,
+                                           const Change& /*change*/) {
+  const auto& active = context.swarm.tasks.active();
+  const auto task = active.find(id);
+  const bool wanted =
+      task == active.end()
+          ? context.wants_state("ended")
+          : context.wants_state("active") || context.wants_state(stage_of(context, task->second));
+  return wanted ? find_task_item(context, id) : std::nullopt;
+}
+
+// The document is a string, because its body may already be nested as deeply as JSON allows.
+Document listed_task(const Context& context, const Task& task, bool bodies) {
+  Document item{{"id", text(task.id)},
+                {"version", count(context.swarm.ledger.find(task_key(task.id))->version.value())},
+                {"stage", text(stage_of(context, task))},
+                {"document", text(bodies ? stored_task(context, task.id) : to_brief_json(task))}};
+  if (const Claim* claim = visible_claim(context, task); claim != nullptr && !claim->stopping) {
+    item["holder"] = text(shown_name(claim->holder.agent));
+    if (!claim->label.empty()) item["label"] = text(claim->label);
+    item["token"] = count(claim->token.value());
+  }
+  return item;
+}
+
+// `state` is a TaskFilter, and `after` the revision that added the last task examined.
+Result<Document> tasks_by_age(Context& context, bool as_documents) {
+  const Result<TaskFilter> filter = read_task_filter(context.query.state);
+  if (!filter) return std::unexpected(filter.error());
+  const Result<std::uint64_t> after = context.after_number();
+  if (!after) return std::unexpected(after.error());
+  const TaskService& tasks = context.swarm.tasks;
+  const bool wants_ended = filter->wants_stage("done") || filter->wants_stage("cancelled");
+  const auto scan = [&](auto at, const auto& end) {
+    Json::Array items;
+    for (std::size_t bytes = 0; at != end; ++at) {
+      if (items.size() == context.limit() || bytes > limits::kChunkBytes ||
+          ++context.scanned > kTasksPerScan)
+        return page(std::move(items), std::to_string(std::prev(at)->first.value()));
+      const std::string& id = at->second;
+      if (!context.wants_name(id) || (!wants_ended && !tasks.active().contains(id))) continue;
+      const std::optional<Task> task = visible_task(context, id);
+      if (!task) continue;
+      bytes += stored_task(context, id).size();
+      if (filter->matches(*task, stage_of(context, *task)))
+        append(items, as_documents ? listed_task(context, *task, filter->bodies)
+                                   : task_item(context, *task));
+    }
+    return page(std::move(items), "");
+  };
+  const auto& by_age = tasks.by_age();
+  const Revision last(*after);
+  if (!filter->newest_first) return scan(by_age.upper_bound(last), by_age.end());
+  return scan(std::make_reverse_iterator(last ? by_age.lower_bound(last) : by_age.end()),
+              by_age.rend());
 }
 
 std::optional<Document> claim_item(const Context&, const std::string& pattern,
@@ -159,7 +230,15 @@ Result<Document> conflict_page(Context& context) {
 }
 
 Result<Document> task_page(Context& context) {
-  return record_page(context, kTaskKeys, task_item);
+  return record_page(context, kTaskKeys, task_item_in_state);
+}
+
+Result<Document> task_search(Context& context) {
+  return tasks_by_age(context, /*as_documents=*/false);
+}
+
+Result<Document> task_list(Context& context) {
+  return tasks_by_age(context, /*as_documents=*/true);
 }
 
 // `match` is the task. Only unfinished tasks count as dependents.
@@ -168,10 +247,8 @@ Result<Document> task_links(Context& context) {
   const Key key = task_key(id);
   if (const Violation denial = context.swarm.filter.check_read(context.reader, key))
     return failed(Code::kDenied, *denial);
-  const std::optional<Register> stored = register_of(context.swarm.ledger.find(key).get());
-  const Result<Task> task = recover_task(id, stored ? stored->bytes : "");
-  std::optional<Document> own = find_task_item(context, id);
-  if (!task || !own)
+  const std::optional<Task> task = visible_task(context, id);
+  if (!task)
     return failed(Code::kNotFound, fmt::format("there is no task '{}'", printable(id, 64)));
   Json::Array after;
   for (const std::string& other : task->after)
@@ -184,7 +261,7 @@ Result<Document> task_links(Context& context) {
     if (auto item = find_task_item(context, other)) append(dependents, *std::move(item));
   }
   context.scanned += task->after.size() + dependent_count;
-  return Document{{"stage", own->at("state")},
+  return Document{{"stage", text(stage_of(context, *task))},
                   {"after", {std::move(after)}},
                   {"dependents", {std::move(dependents)}},
                   {"dependent_count", count(dependent_count)}};

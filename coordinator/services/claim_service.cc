@@ -90,7 +90,7 @@ Claim requested_claim(const Session& session, const ClaimRequest& request) {
   return wanted;
 }
 
-void ClaimService::on_request(const Session& session, const ClaimRequest& request) {
+Status ClaimService::on_request(const Session& session, const ClaimRequest& request) {
   if (request.verb != ClaimVerb::kTake && is_path_claim(request.pattern))
     if (const Claim* held = table_.of_token(request.token);
         held != nullptr && held->pattern == other_spelling(request.pattern)) {
@@ -106,8 +106,10 @@ void ClaimService::on_request(const Session& session, const ClaimRequest& reques
   result.session = session.id;
   result.request = request.request;
   if (result.pattern.empty()) result.pattern = request.pattern;
+  Status answer = result.code == Code::kCommitted ? Status() : failed(result.code, result.text);
   step_.send(session.peer, make_message(std::move(result)));
   serve_waiters();
+  return answer;
 }
 
 ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& request) {

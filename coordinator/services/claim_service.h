@@ -53,7 +53,8 @@ class ClaimService final : public SwarmService {
   void set_delegate(ClaimDelegate& delegate) { delegate_ = &delegate; }
   [[nodiscard]] const Claims& table() const { return table_; }
 
-  void on_request(const Session& session, const ClaimRequest& request);
+  // Sends the answer, and also returns it if it is a refusal.
+  Status on_request(const Session& session, const ClaimRequest& request);
   void on_key_revoked(const Identity& who);
 
   // Commits the claim and starts its lease. Without a checkpoint, the stored one is kept.

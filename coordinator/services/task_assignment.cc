@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "base/json/document_fields.h"
+#include "base/text.h"
 #include "coordinator/services/task_service.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
@@ -77,6 +78,12 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
                                 const std::string& id) {
   Claim claim = wanted.wanted;
   claim.pattern = task_key(id).value();
+  if (!worker.rights->allows(Act::kWrite, claim.pattern))
+    return claim_refusal(
+        Code::kDenied, Reason::kNotAllowed,
+        fmt::format(
+            "this worker may claim the task '{}' but not report on it; allow it to write '{}'", id,
+            claim.pattern));
   claim.token = ledger_.next_token();
   claim.asked = wanted.request;
   queue_.hold(id);
@@ -89,17 +96,43 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
   return attach_document(worker, claims_.grant(std::move(claim), {}));
 }
 
+Json TaskService::outcome_for(const Session& worker, const std::string& id,
+                              std::map<std::string, std::string>& known) const {
+  const auto found = active_.find(id);
+  if (found == active_.end())
+    return Json::object({{"state", done_.contains(id) ? "done" : "cancelled"}});
+  if (const Task& task = found->second; task.state == TaskState::kDead) {
+    std::string why = task.failures.empty() ? "" : task.failures.back().why;
+    // JSON makes control characters six times as long, and all outcomes must fit in one value.
+    if (to_json(Json(why)).size() > 2 * limits::kTaskWhyBytes)
+      why = printable(why, limits::kTaskWhyBytes / 4);
+    return Json::object({{"state", "dead"}, {"why", why}});
+  }
+  const std::string dead = dead_dependency(id, known);
+  if (dead.empty()) return Json::object({{"state", "open"}});
+  const bool readable = worker.rights->allows(Act::kRead, task_key(dead).value());
+  return Json::object(
+      {{"state", "blocked"},
+       {"why", fmt::format("it waits for the dead task '{}'", readable ? dead : "(hidden)")}});
+}
+
 ClaimResult TaskService::attach_document(const Session& worker, ClaimResult taken) const {
   taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
   const auto task = active_.find(task_id_of(taken.pattern));
-  if (task == active_.end()) return taken;
+  if (task == active_.end() || !taken.task) return taken;
   std::size_t bytes = 0;
+  Json outcomes = Json::Object{};
+  std::map<std::string, std::string> known;
   for (const std::string& id : task->second.after) {
     const Key key = task_key(id);
     const std::optional<Register> document = register_of(ledger_.find(key).get());
     if (!document || !worker.rights->allows(Act::kRead, key.value())) {
       taken.results_omitted.push_back(id);
       continue;
+    }
+    if (task->second.always) {
+      outcomes.set(id, outcome_for(worker, id, known));
+      if (!done_.contains(id)) continue;
     }
     const std::string_view stored = member_text(document->bytes, "result");
     const std::optional<Stub> stub = member_stub(document->bytes, "result");
@@ -113,6 +146,10 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
     taken.results[id] = stored.empty() ? "null" : stored;
     bytes += size;
   }
+  // Inside the document, the outcomes also reach the workers of earlier versions.
+  if (task->second.always)
+    if (Result<Json> document = parse_json(taken.task->bytes))
+      taken.task->bytes = to_json(document->set("outcomes", std::move(outcomes)));
   return taken;
 }
 
@@ -169,7 +206,10 @@ void TaskService::serve_waiters() {
     const auto& [waiting, id] = *next;
     const Session* const worker = step_.sessions().by_id(waiting.session);
     if (worker == nullptr) continue;
-    claims_.notify_waiter(waiting, assign(*worker, waiting, id));
+    ClaimResult result = assign(*worker, waiting, id);
+    const bool granted = result.code == Code::kCommitted;
+    claims_.notify_waiter(waiting, std::move(result));
+    if (!granted) continue;
     claims_.await_renewal(task_key(id).value(), waiting.wanted.ttl_millis);
     unconfirmed_.insert(id);
   }

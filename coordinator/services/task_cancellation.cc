@@ -24,18 +24,18 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
                             const Author& author) {
   if (!active_.contains(id)) return not_open(entry.key, id);
   if (auto denied = check_may_cancel(session, entry.key, active_.at(id))) return *std::move(denied);
-  if (const std::set<std::string>& direct = queue_.slots().at(id).waited_for_by;
-      !direct.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
-    const auto shown = std::ranges::find_if(direct, [&](const std::string& other) {
-      return session.rights->allows(Act::kRead, task_key(other).value());
-    });
+  const std::vector<std::string> dependents = dependents_of(id);
+  if (!dependents.empty() && metadata_text(entry.metadata, kDependentsMetadata) != "true") {
+    const auto shown =
+        std::find_if(dependents.rbegin(), dependents.rend(), [&](const std::string& other) {
+          return session.rights->allows(Act::kRead, task_key(other).value());
+        });
     return ledger_.refusal(
         entry.key, Code::kConflict, Reason::kNone,
         fmt::format("other tasks depend on '{}'{}; cancel them first, or cancel it with its "
                     "dependents (task cancel --dependents)",
-                    id, shown == direct.end() ? "" : fmt::format(", including '{}'", *shown)));
+                    id, shown == dependents.rend() ? "" : fmt::format(", including '{}'", *shown)));
   }
-  const std::vector<std::string> dependents = dependents_of(id);
   std::size_t total_bytes = 0;
   for (const std::string& other : dependents)
     total_bytes += wire_size(task_key(other), *ledger_.find(task_key(other)));
@@ -63,7 +63,7 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
   ledger_.commit(std::move(changes), author);
   Outcome outcome = ledger_.committed();
   if (ended_.bytes() > ended_bytes_max()) evict_ended();
-  serve_waiters();  // its group may have room now
+  serve_waiters();  // its group may have room now, or an "always" task be ready
   return outcome;
 }
 
@@ -88,7 +88,9 @@ std::vector<std::string> TaskService::dependents_of(const std::string& id) const
   std::vector<const TaskQueue::Slot*> found{&slots.at(id)};
   for (std::size_t i = 0; i < found.size() && seen.size() <= limits::kCancelledDependents; ++i)
     for (const std::string& next : found[i]->waited_for_by)
-      if (seen.insert(next).second) found.push_back(&slots.at(next));
+      if (const TaskQueue::Slot& slot = slots.at(next);
+          !slot.task.always && seen.insert(next).second)
+        found.push_back(&slot);
   found.erase(found.begin());
   // A task was added after its dependencies.
   std::ranges::sort(found, std::greater(), [](const auto* slot) { return slot->task.added; });
@@ -103,7 +105,11 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
   const auto found = active_.find(id);
   const std::string pattern = task_key(id).value();
   const Claim* const claim = claims_.table().find(pattern);
-  const bool keeps_place = claim != nullptr && !found->second.group.empty();
+  const bool awaited =
+      std::ranges::any_of(queue_.slots().at(id).waited_for_by,
+                          [this](const std::string& other) { return active_.contains(other); });
+  // Neither the next task of its group nor a clean-up may overlap with the cancelled work.
+  const bool keeps_place = claim != nullptr && (!found->second.group.empty() || awaited);
   if (claim != nullptr) {
     changes.push_back(claims_.cancel(*claim, keeps_place));
   } else if (const RecordPtr checkpoint = ledger_.find(claim_key(pattern));

@@ -11,7 +11,9 @@
 
 #include <fmt/format.h>
 
+#include "base/json/document_fields.h"
 #include "base/limits.h"
+#include "base/parse_number.h"
 #include "features/tasks/limits.h"
 #include "protocol/detached.h"
 
@@ -34,6 +36,19 @@ std::size_t memory_bytes(const Change& task, Level level) {
   const std::optional<DetachedValue> split =
       detach(task.key.value(), document, task.record->version, false);
   return wire_size(task) + (split ? split->rest : document).bytes.size() - document.bytes.size();
+}
+
+Revision revision_added(const Record* task) {
+  const Register* const document = register_in(task);
+  if (document == nullptr) return {};
+  return Revision(parse_number<std::uint64_t>(member_text(document->bytes, "added")).value_or(0));
+}
+
+// How much longer an attempt that has missed its deadline may run.
+std::int64_t stop_millis_left(const Task& task, std::int64_t wall_millis) {
+  if (task.failures.empty() || task.failures.back().why != kDeadlinePassed) return 0;
+  const std::int64_t since = wall_millis - task.failures.back().wall_millis;
+  return since >= 0 && since < limits::kTaskStopMillis ? limits::kTaskStopMillis - since : 0;
 }
 
 }  // namespace
@@ -74,7 +89,7 @@ std::string TaskService::dead_dependency(const std::string& id,
                                          std::map<std::string, std::string>& known) const {
   const TaskQueue::Slots& slots = queue_.slots();
   auto at = slots.find(id);
-  if (at == slots.end() || at->second.blockers == 0) return {};
+  if (at == slots.end() || at->second.aside || !at->second.stuck()) return {};
   const auto is_stuck = [&](const std::string& other) { return slots.at(other).stuck(); };
   std::vector<std::string> path;
   while (!at->second.aside && !known.contains(at->first)) {
@@ -131,6 +146,7 @@ void TaskService::evict_ended() {
       step_.wall_millis() - step_.options().ended_task_millis, bytes_max, kEvictionsAtOnce);
   ledger_.commit_in_chunks(due, [this](const std::string& id) {
     done_.erase(id);
+    by_age_.erase(revision_added(ledger_.find(task_key(id)).get()));
     return std::optional(Change{task_key(id), ledger_.system_record(std::nullopt, {})});
   });
 }
@@ -146,7 +162,8 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
   set_deadline(task.id, Instant::never());
   task.retry_after_millis = std::max(report.retry_after_millis.value_or(0), min_delay_millis);
   if (!report.retry || task.attempts > task.retries) {
-    std::ranges::move(queue_.set_aside(task.id), std::back_inserter(blocked_));
+    std::ranges::move(queue_.set_aside(task.id, ready_at(step_.now(), min_delay_millis)),
+                      std::back_inserter(blocked_));
     task.state = TaskState::kDead;
     task.ended_by = by;
     task.ended_wall_millis = step_.wall_millis();
@@ -172,6 +189,7 @@ void TaskService::restore() {
     const std::optional<Register> document = register_of(record.get());
     if (!document) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
+    if (task) by_age_.emplace(task->added, task->id);
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
@@ -198,6 +216,7 @@ void TaskService::restore() {
   for (Task& task : open) {
     enqueue(task, start_time(task, std::max(backoff_of(task), task.retry_after_millis)));
     const Claim* claim = claims_.table().find(task_key(task.id).value());
+    const std::int64_t stop_millis = stop_millis_left(task, step_.wall_millis());
     if (claim != nullptr && task.state == TaskState::kOpen) {
       queue_.hold(task.id);
       if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
@@ -208,13 +227,9 @@ void TaskService::restore() {
       }
     } else if (task.state == TaskState::kDead) {
       ++dead_count_;
-      queue_.set_aside(task.id);
+      queue_.set_aside(task.id, ready_at(step_.now(), stop_millis));
     }
-    if (!task.failures.empty() && task.failures.back().why == kDeadlinePassed) {
-      const std::int64_t since = step_.wall_millis() - task.failures.back().wall_millis;
-      if (since >= 0 && since < limits::kTaskStopMillis)
-        reserve_slot(task, step_.now() + Millis{limits::kTaskStopMillis - since});
-    }
+    if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
     remember(std::move(task));
   }
 }
@@ -276,6 +291,7 @@ void TaskService::on_clear() {
   dead_count_ = 0;
   ended_ = {};
   done_.clear();
+  by_age_.clear();
   blocked_.clear();
   stopping_.clear();
   assignments_.clear();
@@ -286,9 +302,9 @@ void TaskService::on_clear() {
 }
 
 void TaskService::enqueue(const Task& task, Instant not_before) {
-  queue_.add(
-      {task.id, task.needs, task.priority, task.added, task.after, task.group, task.concurrency},
-      not_before);
+  queue_.add({task.id, task.needs, task.priority, task.added, task.after, task.group,
+              task.concurrency, task.always},
+             not_before);
 }
 
 // A parsed body takes many times the memory of its text, so it stays only in the record.

@@ -34,6 +34,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Open and dead tasks by id, without their bodies.
   [[nodiscard]] const std::map<std::string, Task, std::less<>>& active() const { return active_; }
   [[nodiscard]] const TaskQueue& queue() const { return queue_; }
+  // The ids of all retained tasks, by the revision that added each.
+  [[nodiscard]] const std::map<Revision, std::string>& by_age() const { return by_age_; }
 
   // KeyspaceHandler
   [[nodiscard]] bool owns(std::string_view key) const override { return is_task_key(key); }
@@ -61,6 +63,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
 
   // True if the task exists and is neither done, cancelled nor dead.
   [[nodiscard]] bool is_open(const std::string& id) const;
+  [[nodiscard]] bool is_done(const std::string& id) const { return done_.contains(id); }
   // True if it is open and waits for no dead task.
   [[nodiscard]] bool can_progress(const std::string& id) const;
   // The tasks that have come to wait for a dead one since the last call.
@@ -91,14 +94,18 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
                                const Author& author);
   [[nodiscard]] std::optional<Outcome> check_may_cancel(const Session& session, const Key& named,
                                                         const Task& task) const;
-  // All that wait for the task, directly or not. Each comes before those that it waits for.
+  // All that could never start without the task. Each comes before those that it waits for.
   // The search stops beyond limits::kCancelledDependents.
   [[nodiscard]] std::vector<std::string> dependents_of(const std::string& id) const;
   void cancel_one(const std::string& id, const AgentId& by, std::vector<Change>& changes);
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
+  // Refuses a worker that could not report on the task.
   [[nodiscard]] ClaimResult assign(const Session& worker, const WaitingClaim& wanted,
                                    const std::string& id);
   [[nodiscard]] ClaimResult attach_document(const Session& worker, ClaimResult taken) const;
+  // Of a dependency of an "always" task; see DependencyOutcome and dead_dependency().
+  [[nodiscard]] Json outcome_for(const Session& worker, const std::string& id,
+                                 std::map<std::string, std::string>& known) const;
   void set_deadline(const std::string& id, Instant at);  // never: removes it
   // A restart or a stall postpones the deadline here, but the worker stops by its own clock.
   [[nodiscard]] bool is_overdue(const Claim& claim) const;
@@ -133,6 +140,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   Instant next_eviction_alarm_{0};
   EndedTasks ended_;            // active tasks and waits pin those whose results they may need
   std::set<std::string> done_;  // all retained tasks that are done
+  std::map<Revision, std::string> by_age_;
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet

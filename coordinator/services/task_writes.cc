@@ -64,9 +64,7 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
   if (const RecordPtr current = ledger_.find(entry.key); current && current->live()) {
     Outcome outcome = refused(
         Code::kConflict, Reason::kNone,
-        fmt::format(
-            "task '{}' already exists; choose another id, or include \"state\" to report on it",
-            read->id));
+        fmt::format("task '{}' already exists; to add another task, choose another id", read->id));
     outcome.conflict = ConflictKind::kVersionMismatch;
     outcome.committed = current;
     return outcome;
@@ -84,6 +82,7 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
     if (active_.contains(other) || done_.contains(other)) continue;
     const RecordPtr record = ledger_.find(task_key(other));
     const bool exists = record && record->live();
+    if (exists && read->always) continue;
     return refused(Code::kRejected, Reason::kInvalid,
                    fmt::format("task: \"after\": '{}' is {}, so this task could never start", other,
                                exists ? "cancelled" : "not a task in this swarm"));
@@ -105,6 +104,7 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
                                                     entry.metadata)}},
                  author);
   step_.count("tasks_added");
+  by_age_.emplace(task.added, task.id);
   enqueue(task, ready_at(step_.now(), delay));
   remember(std::move(task));
   Outcome outcome = ledger_.committed();

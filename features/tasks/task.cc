@@ -58,6 +58,7 @@ Result<Task> read_given_task(std::string_view id, const DocumentFields& fields) 
        {read_set(fields, "needs", limits::kTaskNeeds, check_capability, task.needs),
         fields.read_whole("priority", -limits::kTaskPriority, limits::kTaskPriority, task.priority),
         read_set(fields, "after", limits::kTaskAfter, check_task_id, task.after),
+        fields.read_flag("always", task.always),
         fields.read_whole("retries", 0, limits::kTaskRetries, task.retries),
         fields.read_whole("backoff_ms", 0, limits::kTaskBackoffMillisMax, task.backoff_millis),
         read_schedule(fields, task)})
@@ -102,6 +103,17 @@ Result<TaskState> task_state_of(std::string_view word) {
                             word.substr(0, 64)));
 }
 
+std::map<std::string, DependencyOutcome> dependency_outcomes(std::string_view granted) {
+  const auto text_in = [](const Json& outcome, std::string_view name) {
+    const Json* const value = outcome.find(name);
+    return value != nullptr && value->text() != nullptr ? *value->text() : std::string();
+  };
+  std::map<std::string, DependencyOutcome> outcomes;
+  if (const Result<Object> all = document_object(kTask, member_text(granted, "outcomes")))
+    for (const auto& [id, one] : *all) outcomes[id] = {text_in(one, "state"), text_in(one, "why")};
+  return outcomes;
+}
+
 Key task_key(std::string_view id) {
   return Key(fmt::format("{}{}", kTaskKeys, id));
 }
@@ -141,7 +153,7 @@ Result<Task> read_task(std::string_view id, const Object& document) {
   static const std::set<std::string, std::less<>> kGiven = {
       "title",   "body",        "needs",       "priority",   "after",
       "retries", "backoff_ms",  "deadline_ms", "not_before", "delay_ms",
-      "group",   "concurrency", "traceparent"};
+      "group",   "concurrency", "traceparent", "always"};
   if (Status shape = check_task_id(id); !shape) return std::unexpected(std::move(shape.error()));
   const DocumentFields fields(kTask, document);
   if (Status known = fields.only(kGiven); !known) return std::unexpected(std::move(known.error()));
@@ -191,6 +203,7 @@ std::string to_json(const Task& task, std::string_view earlier) {
   if (!task.needs.empty()) out["needs"] = json_texts(task.needs);
   if (task.priority != 0) out["priority"] = json_number(task.priority);
   if (!task.after.empty()) out["after"] = json_texts(task.after);
+  if (task.always) out["always"] = true;
   out["retries"] = json_number(task.retries);
   out["backoff_ms"] = json_number(task.backoff_millis);
   if (task.deadline_millis > 0) out["deadline_ms"] = json_number(task.deadline_millis);

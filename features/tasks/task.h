@@ -4,12 +4,14 @@
 // there, the coordinator keeps it. Who works on it holds a claim on its key, and says how it ended
 // by putting a TaskReport there.
 //
-//   given    title, body, needs, priority, after, retries, backoff_ms, deadline_ms,
+//   given    title, body, needs, priority, after, always, retries, backoff_ms, deadline_ms,
 //            not_before or delay_ms, group, concurrency, traceparent
 //   added    by, added_at, added, state; attempts, failures, retry_at, retry_after_ms;
 //            ended_at, ended_by, reported_under, result
+//   granted  outcomes, only in the copy that the worker of an "always" task gets
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -49,7 +51,8 @@ struct Task {
   std::set<std::string> needs;
   std::int32_t priority = 0;
   std::set<std::string> after;
-  std::uint32_t retries = 3;            // so often again after a first attempt
+  bool always = false;        // it also runs if tasks of `after` are dead, cancelled or blocked
+  std::uint32_t retries = 3;  // so often again after a first attempt
   std::int64_t backoff_millis = 1'000;  // before the second attempt; doubled with each further one
   std::int64_t deadline_millis = 0;     // per attempt; 0: none
   std::int64_t not_before_wall_millis = 0;
@@ -84,6 +87,16 @@ struct TaskReport {
   bool retry = true;                               // of kFailed; false: it is dead at once
   std::optional<std::int64_t> retry_after_millis;  // of kFailed: replaces the backoff
 };
+
+// What became of a dependency of an "always" task.
+struct DependencyOutcome {
+  // done, dead, cancelled or blocked. In a repeated grant, one that was retried meanwhile is open.
+  std::string state;
+  std::string why;
+};
+// By id, from the document in a grant.
+[[nodiscard]] std::map<std::string, DependencyOutcome> dependency_outcomes(
+    std::string_view granted);
 
 [[nodiscard]] Key task_key(std::string_view id);
 // Of a key that is_task_key(): without its prefix.

@@ -7,13 +7,22 @@
 #include "features/tasks/limits.h"
 
 namespace waggle {
+namespace {
+
+void add_blocker(TaskQueue::Slot& slot, const TaskQueue::Slot& blocker) {
+  ++slot.blockers;
+  Instant& delayed = slot.task.always ? slot.not_before : slot.stopped_at;
+  delayed = std::max(delayed, blocker.stopped_at);
+}
+
+}  // namespace
 
 TaskQueue::Place TaskQueue::place_of(const Slot& slot) {
   return {-std::int64_t{slot.task.priority}, slot.task.added, slot.task.id};
 }
 
 void TaskQueue::place(const Slot& slot) {
-  if (slot.held || !slot.waits_for.empty()) return;
+  if (slot.held || slot.waits()) return;
   if (slot.not_before > Instant{0}) {
     later_.emplace(slot.not_before, slot.task.id);
   } else {
@@ -64,7 +73,7 @@ void TaskQueue::add(QueuedTask task, Instant not_before) {
   for (const std::string& other : slot.task.after)
     if (const auto found = tasks_.find(other); found != tasks_.end()) {
       slot.waits_for.insert(other);
-      if (found->second.stuck()) ++slot.blockers;
+      if (found->second.stuck()) add_blocker(slot, found->second);
       found->second.waited_for_by.insert(id);
     }
   join_group(slot);
@@ -89,7 +98,13 @@ std::vector<std::string> TaskQueue::spread_stuck(const Slot& from) {
     for (const std::string& id : slot->waited_for_by) {
       Slot& next = tasks_.find(id)->second;
       const bool before = next.stuck();
-      next.blockers = stuck ? next.blockers + 1 : next.blockers - 1;
+      if (!next.waits()) displace(next);
+      if (stuck) {
+        add_blocker(next, *slot);
+      } else {
+        --next.blockers;
+      }
+      place(next);
       if (next.stuck() == before) continue;
       changed.push_back(id);
       stack.push_back(&next);
@@ -98,13 +113,14 @@ std::vector<std::string> TaskQueue::spread_stuck(const Slot& from) {
   return changed;
 }
 
-std::vector<std::string> TaskQueue::set_aside(std::string_view id) {
+std::vector<std::string> TaskQueue::set_aside(std::string_view id, Instant stopped_at) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end());
   displace(found->second);
   leave_group(found->second);
   const bool was_stuck = found->second.stuck();
   found->second.held = found->second.aside = true;
+  found->second.stopped_at = stopped_at;
   return was_stuck ? std::vector<std::string>() : spread_stuck(found->second);
 }
 
@@ -127,12 +143,13 @@ void TaskQueue::finish(std::string_view id, bool done) {
   displace(slot);
   leave_group(slot);
   tasks_.erase(found);
-  WAGGLE_CHECK(done || slot.waited_for_by.empty(), "what comes after it would wait for ever");
   for (const std::string& other : slot.waits_for)
     if (const auto one = tasks_.find(other); one != tasks_.end())
       one->second.waited_for_by.erase(slot.task.id);
   for (const std::string& other : slot.waited_for_by) {
     Slot& next = tasks_.find(other)->second;
+    WAGGLE_CHECK(done || next.task.always, "what comes after it would wait for ever");
+    if (slot.stuck()) --next.blockers;
     next.waits_for.erase(slot.task.id);
     place(next);
   }
@@ -219,7 +236,7 @@ void TaskQueue::check_invariants() const {
   std::size_t open = 0;
   for (const auto& [id, slot] : tasks_) {
     WAGGLE_CHECK(slot.task.id == id);
-    if (!slot.held && slot.waits_for.empty()) {
+    if (!slot.held && !slot.waits()) {
       ++open;
       const auto same = ready_.find(kind_of(slot));
       WAGGLE_CHECK(later_.contains({slot.not_before, id}) !=

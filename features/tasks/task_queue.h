@@ -37,9 +37,10 @@ struct QueuedTask {
   std::set<std::string> needs;  // capabilities
   std::int32_t priority = 0;    // higher is earlier
   Revision added;
-  std::set<std::string> after;  // ids; those that are not in the queue are done
+  std::set<std::string> after;  // ids; those that are not in the queue have ended
   std::string group{};
   std::uint32_t concurrency = 0;
+  bool always = false;  // it does not wait for stuck tasks
 };
 
 class TaskQueue {
@@ -52,8 +53,11 @@ class TaskQueue {
     std::set<std::string> waited_for_by;
     bool aside = false;
     std::size_t blockers = 0;  // how many of `waits_for` are stuck
+    Instant stopped_at{0};     // until then, the last attempt of it or of a blocker may still run
     // It is dead, or waits for a dead task, directly or not.
-    [[nodiscard]] bool stuck() const { return aside || blockers > 0; }
+    [[nodiscard]] bool stuck() const { return aside || (blockers > 0 && !task.always); }
+    // A dependency keeps it from starting.
+    [[nodiscard]] bool waits() const { return waits_for.size() > (task.always ? blockers : 0); }
   };
   // The lowest limit that one of its tasks states applies to the whole group.
   struct Group {
@@ -75,14 +79,14 @@ class TaskQueue {
   // It is held by somebody. REQUIRES: it is in the queue.
   void hold(std::string_view id);
   // It is dead, and no longer counts for its group. Returns the tasks that this makes stuck.
-  // REQUIRES: it is in the queue.
-  std::vector<std::string> set_aside(std::string_view id);
+  // The "always" tasks behind it do not start before `stopped_at`. REQUIRES: it is in the queue.
+  std::vector<std::string> set_aside(std::string_view id, Instant stopped_at = Instant{0});
   // False if a task of this group would exceed limits::kTaskGroups.
   [[nodiscard]] bool has_room_for_group(const std::string& group) const;
   // REQUIRES: hold() or set_aside() was called.
   void give_back(std::string_view id, Instant not_before);
   // It is done: what comes after it may be ready now. Or, `done` false: it leaves the queue undone.
-  // REQUIRES: it is in the queue; if it is not done, nothing comes after it.
+  // REQUIRES: it is in the queue; if it is not done, only "always" tasks come after it.
   void finish(std::string_view id, bool done);
 
   // The next one of which the key matches, for who can do it. Nothing: none is ready.

@@ -113,8 +113,10 @@ Result<Reply> call_task_attempts(ClientExecutor& executor, const Request& reques
     versions.pop_back();
     return item;
   };
-  for (const TaskFailure& failure : task.failures)
-    add_ended(failure.by, "failed", failure.wall_millis).set("why", failure.why);
+  for (const TaskFailure& failure : task.failures) {
+    Json& item = add_ended(failure.by, "failed", failure.wall_millis).set("why", failure.why);
+    if (!failure.output.empty()) item.set("output", failure.output);
+  }
   if (task.state == TaskState::kDone) add_ended(task.ended_by, "done", task.ended_wall_millis);
   if (const std::optional<Claim>& held = found->holder) {
     const bool labelled = is_anonymous(held->holder.agent) && !held->label.empty();

@@ -1,5 +1,7 @@
 #include "ops/queries/inspection.h"
 
+#include <algorithm>
+#include <cstdint>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,18 +18,25 @@ Result<Json> inspect_swarm(ClientExecutor& executor, const InspectQuery& query) 
   return failed(Code::kInternal, "the coordinator's reply is not a JSON object");
 }
 
-Result<Json::Array> optional_view_items(ClientExecutor& executor, InspectQuery query) {
+Result<ViewPage> read_view(ClientExecutor& executor, InspectQuery query, std::size_t limit) {
   Json::Array items;
-  query.limit = kMaxInspectionItems;
   do {
-    const Result<Json> page = inspect_swarm(executor, query);
-    if (!page && page.error().code == Code::kUnsupported) break;
-    if (!page) return std::unexpected(page.error());
-    if (const Json* found = page->find("items"); found != nullptr && found->array() != nullptr)
+    query.limit = static_cast<std::uint32_t>(
+        std::min<std::size_t>(limit - items.size(), kMaxInspectionItems));
+    Result<Json> slice = inspect_swarm(executor, query);
+    if (!slice) return std::unexpected(slice.error());
+    if (const Json* found = slice->find("items"); found != nullptr && found->array() != nullptr)
       items.insert(items.end(), found->array()->begin(), found->array()->end());
-    query.after = Arguments(*page).text("next");
-  } while (!query.after.empty());
-  return items;
+    query.after = Arguments(*std::move(slice)).text("next");
+  } while (!query.after.empty() && items.size() < limit);
+  return ViewPage{std::move(items), std::move(query.after)};
+}
+
+Result<Json::Array> optional_view_items(ClientExecutor& executor, InspectQuery query) {
+  Result<ViewPage> page = read_view(executor, std::move(query), SIZE_MAX);
+  if (page) return std::move(page->items);
+  if (page.error().code == Code::kUnsupported) return Json::Array();
+  return std::unexpected(page.error());
 }
 
 Status add_claim_waiters(ClientExecutor& executor, const std::string& glob, Json& reply) {

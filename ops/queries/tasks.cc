@@ -1,12 +1,20 @@
 #include "ops/queries/tasks.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <map>
+#include <ranges>
+#include <set>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "features/tasks/task_filter.h"
+#include "ops/queries/inspection.h"
 #include "ops/queries/records.h"
+#include "ops/record_json.h"
 #include "runtime/io/system_clock.h"
 #include "runtime/patch_key.h"
 
@@ -27,13 +35,11 @@ Result<std::map<std::string, Claim>> holders_by_task(RequestClient& client,
   return held;
 }
 
-std::string stage_of(const Task& task, bool held, const std::map<std::string, Task>& all) {
-  if (task.state != TaskState::kOpen) return std::string(to_text(task.state));
-  if (held) return "held";
-  for (const std::string& other : task.after) {
-    const auto before = all.find(other);
-    if (before != all.end() && before->second.state != TaskState::kDone) return "waits";
-  }
+std::string_view stage_of(const FoundTask& found, bool waits) {
+  const Task& task = found.task;
+  if (task.state != TaskState::kOpen) return to_text(task.state);
+  if (found.holder) return "held";
+  if (waits) return "waits";
   const std::int64_t wall = SystemClock().now().wall_millis;
   return std::max(task.retry_wall_millis, task.not_before_wall_millis) > wall ? "later" : "ready";
 }
@@ -46,20 +52,86 @@ Result<FoundTask> decode_task(const FoundDocument& stored) {
   return FoundTask{*std::move(task), *std::move(document), stored.version};
 }
 
-// Like list_tasks(), it ignores unreadable dependencies.
-Result<std::string> find_stage(RequestClient& client, const Task& task, bool held,
-                               const ClientOptions& options) {
-  std::map<std::string, Task> dependencies;
-  if (task.state != TaskState::kOpen || held) return stage_of(task, held, dependencies);
-  for (const std::string& id : task.after) {
-    const auto stored = find_document(client, "task", kTaskKeys, id, options);
-    if (stored) {
-      if (auto one = recover_task(id, stored->text)) dependencies.emplace(id, *std::move(one));
-    } else if (stored.error().code != Code::kNotFound && stored.error().code != Code::kDenied) {
-      return std::unexpected(stored.error());
-    }
+Json task_json(const FoundTask& found, std::string_view stage) {
+  Json out = Json::object({{"id", found.task.id}, {"version", found.version}, {"stage", stage}});
+  if (found.holder) add_holder(out, *found.holder);
+  return out.add_all(found.document);
+}
+
+// For a coordinator of version 0.3.0, which has neither filters nor "always" tasks.
+Result<Json::Array> filter_at_client(ClientExecutor& executor, const TaskFilter& filter) {
+  const auto documents = find_documents(executor.client(), kTaskKeys, executor.options());
+  if (!documents) return std::unexpected(documents.error());
+  const auto holders = holders_by_task(executor.client(), executor.options());
+  if (!holders) return std::unexpected(holders.error());
+  std::set<std::string> active;
+  for (const FoundDocument& stored : *documents)
+    if (!has_ended(stored.text)) active.insert(stored.id);
+  Json::Array tasks;
+  for (const FoundDocument& stored : *documents) {
+    Result<FoundTask> found = decode_task(stored);
+    if (!found) continue;
+    if (const auto held = holders->find(stored.id); held != holders->end())
+      found->holder = held->second;
+    const bool waits = std::ranges::any_of(
+        found->task.after, [&](const std::string& id) { return active.contains(id); });
+    if (!filter.bodies) found->document = *parse_json(to_brief_json(found->task));
+    if (const std::string_view stage = stage_of(*found, waits); filter.matches(found->task, stage))
+      tasks.push_back(task_json(*found, stage));
   }
-  return stage_of(task, false, dependencies);
+  return tasks;
+}
+
+Result<Json::Array> filter_at_coordinator(ClientExecutor& executor, const std::string& filter,
+                                          std::size_t limit) {
+  Result<ViewPage> page = read_view(executor, {.view = "task_list", .state = filter}, limit);
+  if (!page) return std::unexpected(page.error());
+  for (Json& item : page->items) {
+    Result<Json> document = parse_json(Arguments(item).text("document"));
+    if (!document || document->object() == nullptr)
+      return failed(Code::kInternal, "the coordinator's reply contains an invalid task");
+    item.erase("document");
+    // These come first, as in task_json().
+    Json task = Json::object({{"id", nullptr}, {"version", nullptr}, {"stage", nullptr}});
+    task.add_all(item).add_all(*std::move(document));
+    item = std::move(task);
+  }
+  return std::move(page->items);
+}
+
+// Neither a body nor a result ever changes, so a later version of the task has the same ones.
+void copy_detached_members(const Record* from, Json& task) {
+  const Json whole = parse_json(register_of(from).value_or(Register{}).bytes).value_or(Json());
+  for (const char* name : {"body", "result"}) {
+    const std::string stub = fmt::format("{}_detached", name);
+    if (task.find(stub) != nullptr && whole.find(name) != nullptr)
+      task.set(name, *whole.find(name));
+    task.erase(stub);
+  }
+}
+
+Status fetch_detached_members(ClientExecutor& executor, Json::Array& tasks) {
+  std::map<Key, Json*> incomplete;
+  for (Json& task : tasks)
+    if (task.find("body_detached") != nullptr || task.find("result_detached") != nullptr)
+      incomplete.emplace(task_key(Arguments(task).text("id")), &task);
+  while (!incomplete.empty()) {
+    GetQuery query;
+    for (const auto& [key, task] : incomplete | std::views::take(kMaxInspectionItems))
+      query.keys.push_back(key);
+    const auto read = get_records(executor.client(), query, executor.options().timeout_millis);
+    if (!read) return std::unexpected(read.error());
+    for (const Change& change : read->changes)
+      if (const auto task = incomplete.extract(change.key))
+        copy_detached_members(change.record.get(), *task.mapped());
+  }
+  return {};
+}
+
+std::int64_t task_number(const Json& task, std::string_view name) {
+  std::int64_t number = 0;
+  const Json* const value = task.find(name);
+  return value != nullptr && value->integer(number) ? number : 0;
 }
 
 }  // namespace
@@ -74,36 +146,53 @@ Result<FoundTask> find_task(RequestClient& client, const std::string& id,
   Result<FoundTask> found = decode_task(*stored);
   if (!found) return found;
   if (claim->record) found->holder = claim_of(key, *claim->record);
-  const auto stage = find_stage(client, found->task, found->holder.has_value(), options);
-  if (!stage) return std::unexpected(stage.error());
-  found->stage = *stage;
   return found;
 }
 
-Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
-                                          const ClientOptions& options) {
-  const auto documents = find_documents(client, kTaskKeys, options);
-  if (!documents) return std::unexpected(documents.error());
-  const auto holders = holders_by_task(client, options);
-  if (!holders) return std::unexpected(holders.error());
-  std::map<std::string, Task> by_id;
-  std::vector<FoundTask> tasks;
-  for (const FoundDocument& stored : *documents) {
-    // Ended tasks can far outnumber the others, and hold none of them up.
-    if (!all && has_ended(stored.text)) continue;
-    Result<FoundTask> found = decode_task(stored);
-    if (!found) continue;
-    by_id.emplace(stored.id, found->task);
-    tasks.push_back(*std::move(found));
+Result<Json> show_task(ClientExecutor& executor, const std::string& id) {
+  const Result<FoundTask> found = find_task(executor.client(), id, executor.options());
+  if (!found) return std::unexpected(found.error());
+  if (found->task.state == TaskState::kOpen && !found->holder && !found->task.after.empty()) {
+    const Result<Json> links = inspect_swarm(executor, {.view = "task_links", .match = id});
+    if (!links) return std::unexpected(links.error());
+    // Any other stage than these and "ready" belongs to a later version of the task.
+    if (const std::string stage = Arguments(*links).text("stage");
+        stage == "waits" || stage == "later")
+      return task_json(*found, stage);
   }
-  for (FoundTask& one : tasks) {
-    one.stage = stage_of(one.task, holders->contains(one.task.id), by_id);
-    if (const auto held = holders->find(one.task.id); held != holders->end())
-      one.holder = held->second;
-  }
-  std::ranges::sort(tasks, {}, [](const FoundTask& one) {
-    return std::pair(-one.task.priority, one.task.added);
+  return task_json(*found, stage_of(*found, /*waits=*/false));
+}
+
+std::string task_filter_text(const Arguments& arguments) {
+  Json filter = Json::object({{"newest_first", arguments.text("order") == "newest"},
+                              {"bodies", arguments.flag("bodies")}});
+  // "task_page" calls the stage "state".
+  const std::vector<std::string> stages =
+      arguments.texts(arguments.has("state") ? "state" : "stage");
+  filter.set("stage", Json::Array(stages.begin(), stages.end()));
+  for (const char* name : {"of", "title", "search", "why", "group", "needs", "by"})
+    if (!arguments.text(name).empty()) filter.set(name, arguments.text(name));
+  return filter.canonical();
+}
+
+Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& arguments) {
+  const std::string text = task_filter_text(arguments);
+  const Result<TaskFilter> filter = read_task_filter(text);
+  if (!filter) return std::unexpected(filter.error());
+  const bool by_priority = arguments.text("order") == "priority";
+  const std::size_t limit = arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX;
+  Result<Json::Array> tasks = filter_at_coordinator(executor, text, by_priority ? SIZE_MAX : limit);
+  if (!tasks && tasks.error().code == Code::kUnsupported)
+    tasks = filter_at_client(executor, *filter);
+  // A swarm that does not exist has no tasks.
+  if (!tasks) return tasks.error().code == Code::kNotFound ? Json::Array() : tasks;
+  std::ranges::sort(*tasks, {}, [&](const Json& task) {
+    return std::pair(by_priority ? -task_number(task, "priority") : 0, task_number(task, "added"));
   });
+  if (filter->newest_first) std::ranges::reverse(*tasks);
+  tasks->resize(std::min(tasks->size(), limit));
+  if (Status fetched = fetch_detached_members(executor, *tasks); !fetched)
+    return std::unexpected(fetched.error());
   return tasks;
 }
 

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "features/claims/claim_record.h"
 #include "features/tasks/task.h"
@@ -18,13 +17,15 @@ struct FoundTask {
   Json document;
   std::uint64_t version = 0;
   std::optional<Claim> holder{};
-  std::string stage{};  // held, waits, later, ready, or a closed task's state
 };
 
 [[nodiscard]] Result<FoundTask> find_task(RequestClient& client, const std::string& id,
                                           const ClientOptions& options);
-// In queue order. `all` includes done and cancelled tasks.
-[[nodiscard]] Result<std::vector<FoundTask>> list_tasks(RequestClient& client, bool all,
-                                                        const ClientOptions& options);
+// The reply of "task_show".
+[[nodiscard]] Result<Json> show_task(ClientExecutor& executor, const std::string& id);
+// The JSON of the TaskFilter that the arguments of a listing ask for.
+[[nodiscard]] std::string task_filter_text(const Arguments& arguments);
+// The tasks that the arguments of "task_list" select, each as show_task() gives it.
+[[nodiscard]] Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& arguments);
 
 }  // namespace waggle::cli

@@ -9,10 +9,12 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "features/tasks/task.h"
+#include "features/tasks/task_filter.h"
 #include "ops/op_fields.h"
 #include "ops/queries/activity.h"
 #include "ops/queries/key_browser.h"
 #include "ops/queries/receipt_pages.h"
+#include "ops/queries/tasks.h"
 #include "ops/table/rows.h"
 
 namespace waggle::cli {
@@ -40,30 +42,28 @@ Result<Reply> call_view(ClientExecutor& executor, const Request& request) {
                      .limit = static_cast<std::uint32_t>(arguments.natural("limit"))};
   for (const char* name : {"round", "agent", "task_id", "tree"})
     if (arguments.has(name)) query.match = arguments.text(name);
+  if (arguments.flag("history")) query.state = "history";
   auto document = inspect_swarm(executor, query);
   if (!document) return std::unexpected(document.error());
   return Reply{*std::move(document)};
 }
 
-// The coordinator scans in slices so that writes can proceed. This joins them into one page.
 Result<Reply> call_paged_view(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
-  const std::uint64_t limit = arguments.natural("limit");
   InspectQuery query{std::string(request.operation->name), arguments.text("match"),
                      arguments.text("state"), arguments.text("after")};
-  Json::Array items;
-  do {
-    query.limit = static_cast<std::uint32_t>(limit - items.size());
-    const Result<Json> slice = inspect_swarm(executor, query);
-    if (!slice) return std::unexpected(slice.error());
-    if (const Json* found = slice->find("items"); found != nullptr && found->array() != nullptr)
-      items.insert(items.end(), found->array()->begin(), found->array()->end());
-    const Json* next = slice->find("next");
-    query.after = next != nullptr && next->text() != nullptr ? *next->text() : "";
-  } while (!query.after.empty() && items.size() < limit);
+  // Only "task_page" has these.
+  if (arguments.has("search") || arguments.has("order")) {
+    query.view = "task_search";
+    query.state = task_filter_text(arguments);
+    if (const auto valid = read_task_filter(query.state); !valid)
+      return std::unexpected(valid.error());
+  }
+  Result<ViewPage> page = read_view(executor, std::move(query), arguments.natural("limit"));
+  if (!page) return std::unexpected(page.error());
   Reply reply{};
-  reply.body.set("items", std::move(items));
-  if (!query.after.empty()) reply.body.set("next", query.after);
+  reply.body.set("items", std::move(page->items));
+  if (!page->next.empty()) reply.body.set("next", page->next);
   return reply;
 }
 
@@ -111,6 +111,19 @@ Operation paged_view_row(std::string_view name, std::string_view summary,
   return row;
 }
 
+Operation task_page_row() {
+  Operation row =
+      paged_view_row("task_page", "List a page of tasks, without their bodies", touches::tasks,
+                     {"active", "ready", "held", "waits", "later", "dead", "ended"});
+  row.parameters.emplace_back("search", ParameterType::kString, "",
+                              "Only tasks whose id or title contains this text, in any case");
+  row.parameters.push_back(
+      Parameter{"order", ParameterType::kString, "",
+                "Which come first; without it or `search`, tasks are sorted by id"}
+          .one_of({"oldest", "newest"}));
+  return row;
+}
+
 Operation agent_page_row() {
   Operation row = paged_view_row("agent_page", "List a page of agents, the least healthy first",
                                  touches::summary, {"healthy", "degraded", "critical", "failed"});
@@ -128,6 +141,7 @@ std::vector<Operation> inspection_rows() {
   return {
       {.name = "swarm_summary",
        .summary = "Count the swarm's keys, agents, conflicts and open work",
+       .parameters = {{"history", kFlag, "", "Add samples of the last five minutes"}},
        .call = call_view,
        .touches = touches::summary},
       {.name = "why",
@@ -162,8 +176,7 @@ std::vector<Operation> inspection_rows() {
        .touches = touches::summary},
       paged_view_row("conflict_page", "List a page of parked conflicts, without their values",
                      touches::everything),
-      paged_view_row("task_page", "List a page of tasks, without their bodies", touches::tasks,
-                     {"active", "ready", "held", "waits", "later", "dead", "ended"}),
+      task_page_row(),
       {.name = "task_links",
        .summary = "Show a task's stage, the tasks that it waits for and those that wait for it",
        .parameters = {task},

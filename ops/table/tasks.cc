@@ -3,8 +3,12 @@
 #include "ops/queries/tasks.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "features/tasks/task_filter.h"
 #include "ops/builders.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
@@ -47,6 +51,7 @@ Status build_task_add(Request& request) {
       arguments, "task",
       {"needs", "priority", "after", "retries", "group", "concurrency", "traceparent"});
   if (!task) return std::unexpected(task.error());
+  if (arguments.flag("always")) task->set("always", true);
   if (arguments.has("backoff")) task->set("backoff_ms", arguments.millis("backoff"));
   if (arguments.has("deadline")) task->set("deadline_ms", arguments.millis("deadline"));
   if (arguments.has("not_before"))
@@ -115,28 +120,86 @@ Result<Reply> write_existing_task(ClientExecutor& executor, const Request& reque
   return executor.run_command(request);
 }
 
-Json task_json(const FoundTask& found) {
-  Json out;
-  out.set("id", found.task.id).set("version", found.version);
-  out.set("stage", found.stage);
-  if (found.holder) add_holder(out, *found.holder);
-  return out.add_all(found.document);
+Status build_task_list(Request& request) {
+  Arguments& arguments = request.arguments;
+  if (!arguments.has("stage") && !arguments.flag("all")) arguments.set("stage", "active");
+  return to_status(read_task_filter(task_filter_text(arguments)));
 }
 
 Result<Reply> call_task_list(ClientExecutor& executor, const Request& request) {
-  const auto found =
-      list_tasks(executor.client(), request.arguments.flag("all"), executor.options());
-  if (!found) return std::unexpected(found.error());
-  Json::Array tasks;
-  for (const FoundTask& task : *found) tasks.push_back(task_json(task));
-  return Reply{Json::object({{"tasks", std::move(tasks)}})};
+  Result<Json::Array> tasks = list_tasks(executor, request.arguments);
+  if (!tasks) return std::unexpected(tasks.error());
+  Reply reply{};
+  reply.body.set("tasks", *std::move(tasks));
+  return reply;
+}
+
+Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& request) {
+  const Result<Json::Array> tasks = list_tasks(executor, request.arguments);
+  if (!tasks) return std::unexpected(tasks.error());
+  // Oldest first, or an "always" task could start before its dependencies are open again.
+  std::map<std::uint64_t, std::string> by_age;
+  for (const Json& item : *tasks) {
+    const Arguments task(item);
+    by_age.emplace(task.natural("added"), task.text("id"));
+  }
+  Json::Array retried;
+  for (const auto& [added, id] : by_age) {
+    const Result<Reply> reply =
+        executor.commit({{task_key(id), {}, PutOp{ContentType::kJson, task_retry_report()}, {}}});
+    if (reply && reply->ok()) {
+      retried.emplace_back(id);
+      continue;
+    }
+    // Another client may have retried or cancelled it since the listing.
+    if (reply && (reply->code == Code::kConflict ||
+                  Arguments(reply->body).text("reason") == to_text(Reason::kClosed)))
+      continue;
+    const Error error = reply ? Error{reply->code, reply->message} : reply.error();
+    return failed(error.code, fmt::format("{} (tasks retried before this error: {})", error.text,
+                                          retried.size()));
+  }
+  return Reply{Json::object({{"retried", std::move(retried)}})};
 }
 
 Result<Reply> call_task_show(ClientExecutor& executor, const Request& request) {
-  const auto found =
-      find_task(executor.client(), request.arguments.text("task_id"), executor.options());
-  if (!found) return std::unexpected(found.error());
-  return Reply{task_json(*found)};
+  Result<Json> task = show_task(executor, request.arguments.text("task_id"));
+  if (!task) return std::unexpected(task.error());
+  return Reply{*std::move(task)};
+}
+
+std::vector<Parameter> with_task_filters(std::vector<Parameter> own) {
+  using enum ParameterType;
+  own.insert(own.end(), {{"of", kString, "--of GLOB", "Only tasks whose ids match"},
+                         {"title", kString, "--title TEXT", "Only titles that contain this text"},
+                         {"why", kString, "--why TEXT",
+                          "Only tasks whose last failure or its output contains this text"},
+                         {"group", kString, "--group NAME", "Only tasks of this group"},
+                         {"needs", kString, "--needs NAME", "Only tasks that need this capability"},
+                         {"by", kString, "--by AGENT", "Only tasks that this agent added"},
+                         Parameter{"order", kString, "--order", "Which tasks come first"}
+                             .one_of({"priority", "oldest", "newest"})
+                             .defaults_to("priority"),
+                         {"limit", kPositive, "--limit N", "Only the first N tasks"}});
+  return own;
+}
+
+std::vector<Parameter> retry_filters() {
+  std::vector<Parameter> filters = with_task_filters({});
+  filters.push_back(
+      Parameter{"stage", ParameterType::kString, "--stage", "Only dead tasks can be retried"}
+          .one_of({"dead"})
+          .defaults_to("dead"));
+  return filters;
+}
+
+// On the command line, --all or a filter selects "task_retry_all".
+std::vector<Parameter> retry_parameters(const Parameter& id) {
+  std::vector<Parameter> parameters{
+      id.required_on_cli(false),
+      Parameter{"all", ParameterType::kFlag, "--all", "Retry all dead tasks"}.cli_only()};
+  for (const Parameter& filter : retry_filters()) parameters.push_back(filter.cli_only());
+  return parameters;
 }
 
 }  // namespace
@@ -160,6 +223,7 @@ std::vector<Operation> task_rows() {
             {"needs", kStrings, "--needs NAME,...", "Capabilities that a worker must have"},
             {"priority", kInteger, "--priority N", "Higher runs first; -1000 to 1000 [0]"},
             {"after", kStrings, "--after ID,...", "Tasks that must finish first"},
+            {"always", kFlag, "--always", "Also run if those tasks are dead, cancelled or blocked"},
             {"retries", kNatural, "--retries N", "Maximum number of retries [3]"},
             {"backoff", kDuration, "--backoff TIME",
              "Delay before the first retry; doubles each time [1s]"},
@@ -245,9 +309,18 @@ std::vector<Operation> task_rows() {
       {.name = "task_list",
        .command = "task ls",
        .summary = "List open and dead tasks",
-       .parameters = {{"all", kFlag, "--all", "Include done and cancelled tasks"}},
+       .parameters = with_task_filters(
+           {{"all", kFlag, "--all", "Include done and cancelled tasks"},
+            {"stage", kNames, "--stage STAGE,...",
+             "Only these: waits, ready, held, later, dead, done, cancelled; open, active, ended"},
+            Parameter{"bodies", kFlag, "--no-bodies",
+                      "Without bodies, the JSON has no `body`, `result` or `output`"}
+                .defaults_to(true)}),
+       .cli_example = "--stage dead --title upload --order newest --limit 20",
+       .build = build_task_list,
        .call = call_task_list,
        .touches = touches::tasks,
+       .size_limit = "limit",
        .paged_by_offset = true},
       {.name = "task_show",
        .command = "task show",
@@ -262,18 +335,28 @@ std::vector<Operation> task_rows() {
        .command = "task retry",
        .summary = "Put a dead task back in the queue",
        .effect = Effect::kWrite,
-       .parameters = {id},
+       .parameters = retry_parameters(id),
        .example = R"({"task_id":"upload"})",
        .cli_example = "upload",
+       .cli_help = "With --all or filters instead of TASK, prints the id of each retried task.",
        .build = build_task_retry,
        .call = write_existing_task},
+      {.name = "task_retry_all",
+       .summary = "Put all dead tasks that match the filters back in the queue",
+       .effect = Effect::kWrite,
+       .parameters = retry_filters(),
+       .example = R"({"title":"upload"})",
+       .build = build_task_list,
+       .call = call_task_retry_all,
+       .touches = touches::tasks,
+       .only_commits = true},
       {.name = "task_cancel",
        .command = "task cancel",
        .summary = "Cancel an open or dead task",
        .effect = Effect::kWrite,
        .parameters = {id,
                       {"dependents", kFlag, "--dependents",
-                       "Also cancel all tasks that depend on it"}},
+                       "Also cancel all tasks that cannot run without it"}},
        .example = R"({"task_id":"fetch"})",
        .cli_example = "fetch",
        .build = build_task_cancel,

@@ -9,7 +9,7 @@ allow = ["read", "write", "claim"]
 [[rule]]
 agents = ["*"]
 keys = ["~task/open*"]
-allow = ["read", "write"]
+allow = ["read", "write", "claim"]
 """
 
 
@@ -36,6 +36,23 @@ class HiddenTasks(program.Case):
         answer = self.out("why", "open1")
         self.assertIn("the access rules may hide one", answer)
         self.assertNotIn("secret", answer)
+
+    def test_a_filter_finds_no_hidden_task(self) -> None:
+        for name in ("secret", "open1"):
+            self.as_boss("task_add", title="payroll", task_id=name)
+        (task,) = self.json("task", "ls", "--title", "payroll")["tasks"]
+        self.assertEqual(task["id"], "open1")
+
+    def test_outcomes_tell_nothing_of_a_hidden_dependency(self) -> None:
+        self.as_boss("task_add", title="t", task_id="secret")
+        self.as_boss("task_add", title="t", task_id="open1", after=["secret"])
+        self.as_boss("task_add", title="t", task_id="open2", after=["secret", "open1"], always=True)
+        self.boss.ask(op="task_claim", id="claim")
+        self.as_boss("task_fail", task_id="secret", retry=False)
+        grant = self.json("task", "claim", "--of", "open2")
+        self.assertEqual(grant["results_omitted"], ["secret"])
+        self.assertEqual(grant["outcomes"], {
+            "open1": {"state": "blocked", "why": "it waits for the dead task '(hidden)'"}})
 
     def test_a_refused_cancellation_does_not_name_a_hidden_dependent(self) -> None:
         self.out("task", "add", "t", "--id", "open1")

@@ -89,6 +89,46 @@ BOOST_AUTO_TEST_CASE(the_place_survives_a_restart_and_ends_when_its_worker_leave
   BOOST_TEST(bench.starts("second"));
 }
 
+BOOST_AUTO_TEST_CASE(a_clean_up_waits_until_timed_out_work_has_stopped) {
+  TaskBench bench;
+  bench.add("t", R"(,"deadline_ms":1000,"retries":0)");
+  bench.add("next", R"(,"after":["t"])");
+  bench.add("tidy", R"(,"after":["next"],"always":true)");
+  BOOST_TEST(bench.starts("t"));
+  bench.pass(1'200);
+  BOOST_TEST((bench.task("t").state == TaskState::kDead));
+  BOOST_TEST(!bench.starts("tidy"));
+  bench.pass(limits::kTaskStopMillis);
+  BOOST_TEST(bench.starts("tidy"));
+}
+
+BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_cancelled_work_across_a_restart) {
+  TaskBench before;
+  before.add("t");
+  before.add("tidy", R"(,"after":["t"],"always":true)");
+  const ClaimResult taken = before.take("b", "~task/t");
+  BOOST_TEST(before.cancel("t", true).changed);
+  TaskBench bench(CoreBench::defaults(), before.stored());
+  BOOST_TEST(!bench.starts("tidy"));
+  bench.tell("b", ClaimVerb::kRelease, taken.pattern, taken.token);
+  const ClaimResult grant = bench.take("c", "~task/tidy");
+  BOOST_TEST(dependency_outcomes(grant.task.value().bytes).at("t").state == "cancelled");
+}
+
+BOOST_AUTO_TEST_CASE(a_running_clean_up_can_finish_after_its_dependency_is_retried) {
+  TaskBench bench;
+  bench.add("t");
+  bench.add("tidy", R"(,"after":["t"],"always":true)");
+  bench.kill("t");
+  const ClaimResult grant = bench.take("c", "~task/tidy");
+  BOOST_TEST(dependency_outcomes(grant.task.value().bytes).at("t").why == "it failed");
+  BOOST_TEST(bench.put_json("a", "~task/t", R"({"state":"open"})").changed);
+  const ClaimResult again = bench.take("c", "~task/tidy");
+  BOOST_TEST(dependency_outcomes(again.task.value().bytes).at("t").state == "open");
+  BOOST_TEST(bench.report("c", grant, R"({"state":"done"})").changed);
+  bench.complete("t");
+}
+
 BOOST_AUTO_TEST_CASE(a_worker_is_told_that_its_deadline_has_passed) {
   TaskBench bench;
   bench.add("t", R"(,"deadline_ms":1000)");

@@ -443,10 +443,10 @@ class Operations(ABC, Generic[R]):
     def task_add(
         self, title: str | None = None, *, task: Mapping[str, Any] | None = None,
         task_id: str | None = None, body: Any = None, needs: Sequence[str] | None = None,
-        priority: int | None = None, after: Sequence[str] | None = None, retries: int | None = None,
-        backoff: Duration | None = None, deadline: Duration | None = None,
-        not_before: datetime | Duration | None = None, group: str | None = None,
-        concurrency: int | None = None, traceparent: str | None = None,
+        priority: int | None = None, after: Sequence[str] | None = None, always: bool | None = None,
+        retries: int | None = None, backoff: Duration | None = None,
+        deadline: Duration | None = None, not_before: datetime | Duration | None = None,
+        group: str | None = None, concurrency: int | None = None, traceparent: str | None = None,
         metadata: Mapping[str, str] | None = None,
     ) -> R:
         """Add a task to the queue."""
@@ -487,7 +487,11 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.TaskListReply)
     def task_list(
-        self, all: bool | None = None,
+        self, all: bool | None = None, *, stage: str | Sequence[str] | None = None,
+        bodies: bool | None = None, of: str | None = None, title: str | None = None,
+        why: str | None = None, group: str | None = None, needs: str | None = None,
+        by: str | None = None, order: Literal["priority", "oldest", "newest"] | None = None,
+        limit: int | None = None,
     ) -> R:
         """List open and dead tasks."""
         return self._call("task_list", locals())
@@ -505,6 +509,16 @@ class Operations(ABC, Generic[R]):
     ) -> R:
         """Put a dead task back in the queue."""
         return self._call("task_retry", locals())
+
+    @returns(replies.TaskRetryAllReply)
+    def task_retry_all(
+        self, of: str | None = None, *, title: str | None = None, why: str | None = None,
+        group: str | None = None, needs: str | None = None, by: str | None = None,
+        order: Literal["priority", "oldest", "newest"] | None = None, limit: int | None = None,
+        stage: Literal["dead"] | None = None,
+    ) -> R:
+        """Put all dead tasks that match the filters back in the queue."""
+        return self._call("task_retry_all", locals())
 
     @returns(replies.TaskWriteReply)
     def task_cancel(
@@ -805,7 +819,7 @@ class Operations(ABC, Generic[R]):
 
     @returns(replies.SwarmSummaryReply)
     def swarm_summary(
-        self,
+        self, history: bool | None = None,
     ) -> R:
         """Count the swarm's keys, agents, conflicts and open work."""
         return self._call("swarm_summary", locals())
@@ -850,6 +864,7 @@ class Operations(ABC, Generic[R]):
     def task_page(
         self, match: str | None = None, *, after: str | None = None, limit: int | None = None,
         state: Literal["active", "ready", "held", "waits", "later", "dead", "ended"] | None = None,
+        search: str | None = None, order: Literal["oldest", "newest"] | None = None,
     ) -> R:
         """List a page of tasks, without their bodies."""
         return self._call("task_page", locals())

@@ -792,6 +792,7 @@ class TaskRecord(TypedDict):
     needs: NotRequired[list[str]]
     priority: NotRequired[int]
     after: NotRequired[list[str]]
+    always: NotRequired[bool]
     retries: int
     backoff_ms: int
     deadline_ms: NotRequired[int]
@@ -1028,6 +1029,13 @@ class TaskWriteReply(Reply):
         return super().__getitem__(name)
 
 
+class DependencyOutcome(TypedDict):
+    """What became of a dependency of an `always` task."""
+
+    state: Literal["done", "dead", "cancelled", "blocked", "open"]
+    why: NotRequired[str]
+
+
 class TaskGrantReply(Reply):
     """A claimed task."""
 
@@ -1043,6 +1051,8 @@ class TaskGrantReply(Reply):
     task: TaskRecord
     cause: ClaimEndCause
     granted: bool
+    attempt: int
+    outcomes: dict[str, DependencyOutcome]
     results: dict[str, Any]
     results_omitted: list[str]
 
@@ -1056,7 +1066,7 @@ class TaskGrantReply(Reply):
     def __getitem__(self, name: Literal["code"]) -> Code: ...
 
     @overload
-    def __getitem__(self, name: Literal["token", "ttl_ms"]) -> int: ...
+    def __getitem__(self, name: Literal["token", "ttl_ms", "attempt"]) -> int: ...
 
     @overload
     def __getitem__(self, name: Literal["checkpoint"]) -> RegisterValue: ...
@@ -1066,6 +1076,9 @@ class TaskGrantReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["cause"]) -> ClaimEndCause: ...
+
+    @overload
+    def __getitem__(self, name: Literal["outcomes"]) -> dict[str, DependencyOutcome]: ...
 
     @overload
     def __getitem__(self, name: Literal["results"]) -> dict[str, Any]: ...
@@ -1126,6 +1139,7 @@ class TaskInfo(TypedDict):
     needs: NotRequired[list[str]]
     priority: NotRequired[int]
     after: NotRequired[list[str]]
+    always: NotRequired[bool]
     retries: int
     backoff_ms: int
     deadline_ms: NotRequired[int]
@@ -1148,7 +1162,7 @@ class TaskInfo(TypedDict):
 
 
 class TaskListReply(Reply):
-    """Tasks, the most urgent first."""
+    """Tasks, by default the most urgent first."""
 
     tasks: list[TaskInfo]
 
@@ -1176,6 +1190,7 @@ class TaskInfoReply(Reply):
     needs: list[str]
     priority: int
     after: list[str]
+    always: bool
     retries: int
     backoff_ms: int
     deadline_ms: int
@@ -1218,12 +1233,30 @@ class TaskInfoReply(Reply):
     def __getitem__(self, name: Literal["needs", "after"]) -> list[str]: ...
 
     @overload
+    def __getitem__(self, name: Literal["always"]) -> bool: ...
+
+    @overload
     def __getitem__(self, name: Literal[
         "state"
     ]) -> Literal["open", "done", "dead", "cancelled"]: ...
 
     @overload
     def __getitem__(self, name: Literal["failures"]) -> list[TaskFailure]: ...
+
+    @overload
+    def __getitem__(self, name: str) -> Any: ...
+
+    def __getitem__(self, name: str) -> Any:
+        return super().__getitem__(name)
+
+
+class TaskRetryAllReply(Reply):
+    """The dead tasks that are back in the queue."""
+
+    retried: list[str]
+
+    @overload
+    def __getitem__(self, name: Literal["retried"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: str) -> Any: ...
@@ -2190,6 +2223,14 @@ class ReceiptListReply(Reply):
         return super().__getitem__(name)
 
 
+class SwarmSample(TypedDict):
+    """An earlier state of a swarm."""
+
+    uptime_ms: int
+    revision: int
+    max_lag: int
+
+
 class SwarmSummaryReply(Reply):
     """The size of a swarm. The optional counts need permission to read every key."""
 
@@ -2203,6 +2244,7 @@ class SwarmSummaryReply(Reply):
     tasks: int
     claims: int
     proposals: int
+    history: list[SwarmSample]
 
     @overload
     def __getitem__(self, name: Literal["swarm"]) -> str: ...
@@ -2217,6 +2259,9 @@ class SwarmSummaryReply(Reply):
     def __getitem__(self, name: Literal["agents"]) -> dict[str, int]: ...
 
     @overload
+    def __getitem__(self, name: Literal["history"]) -> list[SwarmSample]: ...
+
+    @overload
     def __getitem__(self, name: str) -> Any: ...
 
     def __getitem__(self, name: str) -> Any:
@@ -2226,7 +2271,9 @@ class SwarmSummaryReply(Reply):
 FindingCause: TypeAlias = Literal[
     "deadlock", "crashed_worker", "frozen_worker", "dead_dependency", "missing_capability",
     "no_worker", "full_group", "parked_conflict", "missing_voters", "missing_offers",
-    "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait"
+    "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait", "limit_reached",
+    "stalled_holder", "refused_requests", "failing_task", "delayed_task", "missing_reply",
+    "standstill"
 ]
 
 
@@ -2266,6 +2313,9 @@ class WhyReply(Reply):
     findings: list[Finding]
     omitted: int
     short_waits: int
+    progress: Literal["recent", "idle", "none"]
+    summary: str
+    oldest: list[str]
     restricted: bool
     rejoining: bool
     subject: list[SubjectState]
@@ -2275,6 +2325,15 @@ class WhyReply(Reply):
 
     @overload
     def __getitem__(self, name: Literal["omitted", "short_waits"]) -> int: ...
+
+    @overload
+    def __getitem__(self, name: Literal["progress"]) -> Literal["recent", "idle", "none"]: ...
+
+    @overload
+    def __getitem__(self, name: Literal["summary"]) -> str: ...
+
+    @overload
+    def __getitem__(self, name: Literal["oldest"]) -> list[str]: ...
 
     @overload
     def __getitem__(self, name: Literal["restricted", "rejoining"]) -> bool: ...
@@ -2437,6 +2496,7 @@ class TaskItem(TypedDict):
     id: str
     title: str
     state: TaskStage
+    added_at: NotRequired[int]
     priority: NotRequired[int]
     attempts: NotRequired[int]
     holder: NotRequired[str]
@@ -2491,6 +2551,7 @@ class TaskAttempt(TypedDict):
     worker: str
     outcome: Literal["held", "failed", "done"]
     why: NotRequired[str]
+    output: NotRequired[str]
     started_ms: NotRequired[int]
     ended_ms: NotRequired[int]
 

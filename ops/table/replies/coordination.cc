@@ -92,11 +92,17 @@ GrantReply: A granted claim
   ttl_ms integer: Time to live
   granted@agent boolean: False if an earlier call by the same caller already holds the claim
 
+DependencyOutcome: What became of a dependency of an `always` task
+  state 'done'|'dead'|'cancelled'|'blocked'|'open': `open` only in a repeated grant, after a retry
+  why? string: The last failure of a dead task, or the dead task that a blocked one waits for
+
 TaskGrantReply: A claimed task
   @reply claimed task_claim
   ...GrantReply
   task_id string: Task id
   task TaskRecord: The task
+  attempt integer: Number of this attempt, from 1
+  outcomes? {DependencyOutcome}: For an `always` task, those of its readable dependencies, by id
   results? {any}: Results of the tasks that it waited for, by id
   results_omitted? string[]: Those whose results are too large to include, or not readable
 
@@ -143,6 +149,7 @@ TaskRecord: A task as it is stored
   needs? string[]: Capabilities that a worker must have
   priority? integer: Higher runs first; omitted if 0
   after? string[]: Tasks that must finish first
+  always? boolean: True if it also runs when those are dead, cancelled or blocked
   retries integer: Maximum number of retries
   backoff_ms integer: Delay before the first retry
   deadline_ms? integer: Time limit of each attempt
@@ -171,9 +178,13 @@ TaskInfo: A task and its holder
   ...ClaimHolder?
   ...TaskRecord
 
-TaskListReply: Tasks, the most urgent first
+TaskListReply: Tasks, by default the most urgent first
   @reply result task_list
   tasks TaskInfo[]: The tasks
+
+TaskRetryAllReply: The dead tasks that are back in the queue
+  @reply result task_retry_all
+  retried string[]: Their ids, oldest first
 
 TaskResult: A task that has ended, or that cannot start
   id string: Task id
@@ -206,7 +217,7 @@ Voter: A member of an electorate
   weight? number: Weight of its vote; omitted if 1
   label? string: Its group
 
-Vote = string|string[]: `for`, `against` or `abstain`, or options in order of preference
+Vote = string|string[]: `for`, `against` or `abstain`, or the acceptable options; in a runoff, the best first
 
 SignedVote: A vote with its proof
   vote string: The vote

@@ -12,6 +12,11 @@ AgentHealth = 'healthy'|'degraded'|'critical'|'failed': An agent's health
 
 CheckStatus = 'ok'|'warning'|'critical': The result of a health check
 
+SwarmSample: An earlier state of a swarm
+  uptime_ms integer: Uptime of the coordinator at that time
+  revision integer: Latest revision
+  max_lag integer: Largest number of revisions that an agent lagged by
+
 SwarmSummaryReply: The size of a swarm. The optional counts need permission to read every key
   @reply result swarm_summary
   swarm string: Swarm name
@@ -25,12 +30,13 @@ SwarmSummaryReply: The size of a swarm. The optional counts need permission to r
   tasks? integer: Number of open and dead tasks
   claims? integer: Number of held claims
   proposals? integer: Number of open proposals
+  history? SwarmSample[]: With `history`, samples of the last five minutes, oldest first
 
 Thing: Something that a finding is about
   type 'task'|'agent'|'claim'|'key'|'mailbox'|'conflict'|'proposal'|'round'|'capability': What it is
   name string: Its id, key or pattern
 
-FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait': Why something is blocked
+FindingCause = 'deadlock'|'crashed_worker'|'frozen_worker'|'dead_dependency'|'missing_capability'|'no_worker'|'full_group'|'parked_conflict'|'missing_voters'|'missing_offers'|'round_timeouts'|'unread_mail'|'dead_task'|'claim_wait'|'task_wait'|'limit_reached'|'stalled_holder'|'refused_requests'|'failing_task'|'delayed_task'|'missing_reply'|'standstill': Why something is blocked
 
 Finding: Something that is blocked
   cause FindingCause: Why it is blocked
@@ -52,6 +58,9 @@ WhyReply: What is stuck
   findings Finding[]: At most 5 of each cause, and 32 KiB in all
   omitted integer: Number of further findings
   short_waits integer: Number of waits that are shorter than `min_age`
+  progress? 'recent'|'idle'|'none': Whether work has progressed lately, nothing is open, or neither. With `none`, the team may be stuck even without findings.
+  summary? string: With `none`, since when nothing has progressed
+  oldest? string[]: Up to 3 of the oldest chains of waits that no other finding explains, in words
   restricted? boolean: True if the access rules hide keys from the caller, and so may hide causes
   rejoining? boolean: True if absent workers are not reported yet, because the coordinator has just started
   subject? SubjectState[]: The state of the subject
@@ -104,6 +113,7 @@ TaskItem: A task on a page
   id string: Task id
   title string: Short description
   state TaskStage: Its place in the queue
+  added_at? integer: When it was added, in Unix milliseconds
   priority? integer: Higher runs first; omitted if 0
   attempts? integer: Number of attempts that failed or lost their worker
   holder? string: Who holds it
@@ -125,6 +135,7 @@ TaskAttempt: An attempt at a task
   worker string: Who made it
   outcome 'held'|'failed'|'done': How it ended; `held` while it runs
   why? string: Why it failed
+  output? string: The end of the work's output; only the last failure has it
   started_ms? integer: When it started, in Unix milliseconds
   ended_ms? integer: When it ended, in Unix milliseconds
 

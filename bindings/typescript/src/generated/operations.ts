@@ -50,13 +50,14 @@ export const OPERATIONS: Record<OperationName, Traits> = {
   claim_list: { reads: true, durations: [], fields: ["claims"] },
   guard_check: { reads: true, durations: [], fields: ["blocked"] },
   task_add: { reads: false, durations: ["backoff", "deadline"], fields: ["level", "revision", "changed", "id"] },
-  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task"] },
+  task_claim: { reads: false, durations: ["ttl", "wait"], fields: ["pattern", "token", "ttl_ms", "task_id", "task", "attempt"] },
   task_done: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"] },
   task_fail: { reads: false, durations: ["retry_after"], fields: ["level", "revision", "changed", "id"] },
   task_wait: { reads: true, durations: ["wait"], fields: ["tasks", "all_done"] },
   task_list: { reads: true, durations: [], fields: ["tasks"] },
   task_show: { reads: true, durations: [], fields: ["id", "version", "title", "retries", "backoff_ms", "by", "added_at", "added", "state"] },
   task_retry: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"] },
+  task_retry_all: { reads: false, durations: [], fields: ["retried"] },
   task_cancel: { reads: false, durations: [], fields: ["level", "revision", "changed", "id"] },
   message_send: { reads: false, durations: ["ttl"], fields: ["level", "revision", "changed", "message_id"] },
   message_receive: { reads: true, durations: ["wait"], fields: ["messages", "more", "unread"] },
@@ -575,6 +576,13 @@ export abstract class Operations {
     options?: Options<"task_retry", "task_id">,
   ): Promise<Replies["task_retry"]> {
     return this.call("task_retry", { ...options, task_id: taskId });
+  }
+
+  /** Put all dead tasks that match the filters back in the queue. */
+  taskRetryAll(
+    options?: Options<"task_retry_all">,
+  ): Promise<Replies["task_retry_all"]> {
+    return this.call("task_retry_all", { ...options });
   }
 
   /** Cancel an open or dead task. */

@@ -778,6 +778,8 @@ export type Arguments = {
     priority?: number | bigint;
     /** Tasks that must finish first */
     after?: readonly string[];
+    /** Also run if those tasks are dead, cancelled or blocked */
+    always?: boolean;
     /** Maximum number of retries [3] */
     retries?: number | bigint;
     /** Delay before the first retry; doubles each time [1s] */
@@ -848,6 +850,26 @@ export type Arguments = {
   task_list: {
     /** Include done and cancelled tasks */
     all?: boolean;
+    /** Only these: waits, ready, held, later, dead, done, cancelled; open, active, ended */
+    stage?: string | readonly string[];
+    /** Without bodies, the JSON has no `body`, `result` or `output` */
+    bodies?: boolean;
+    /** Only tasks whose ids match */
+    of?: string;
+    /** Only titles that contain this text */
+    title?: string;
+    /** Only tasks whose last failure or its output contains this text */
+    why?: string;
+    /** Only tasks of this group */
+    group?: string;
+    /** Only tasks that need this capability */
+    needs?: string;
+    /** Only tasks that this agent added */
+    by?: string;
+    /** Which tasks come first */
+    order?: "priority" | "oldest" | "newest";
+    /** Only the first N tasks */
+    limit?: number | bigint;
   };
   task_show: {
     /** Task id */
@@ -857,10 +879,30 @@ export type Arguments = {
     /** Task id */
     task_id: string;
   };
+  task_retry_all: {
+    /** Only tasks whose ids match */
+    of?: string;
+    /** Only titles that contain this text */
+    title?: string;
+    /** Only tasks whose last failure or its output contains this text */
+    why?: string;
+    /** Only tasks of this group */
+    group?: string;
+    /** Only tasks that need this capability */
+    needs?: string;
+    /** Only tasks that this agent added */
+    by?: string;
+    /** Which tasks come first */
+    order?: "priority" | "oldest" | "newest";
+    /** Only the first N tasks */
+    limit?: number | bigint;
+    /** Only dead tasks can be retried */
+    stage?: "dead";
+  };
   task_cancel: {
     /** Task id */
     task_id: string;
-    /** Also cancel all tasks that depend on it */
+    /** Also cancel all tasks that cannot run without it */
     dependents?: boolean;
   };
   message_send: {
@@ -926,7 +968,7 @@ export type Arguments = {
     proposal_id?: string;
     /** Details, as JSON or text */
     body?: Input;
-    /** simple, supermajority, strong, unanimous or a fraction [simple: 0.51] */
+    /** simple or majority, supermajority, strong, unanimous or a fraction [simple: 0.51] */
     threshold?: Input;
     /** Apply the threshold to votes cast, not to the whole electorate */
     cast?: boolean;
@@ -986,7 +1028,7 @@ export type Arguments = {
   vote: {
     /** Proposal id */
     proposal_id: string;
-    /** for, against, abstain, or options in order of preference */
+    /** for, against, abstain, or the acceptable options; in a runoff, the best first */
     vote: Input;
     /** Reason to store with the vote */
     reason?: string;
@@ -1333,7 +1375,10 @@ export type Arguments = {
     /** Only receipts of this key */
     key?: string;
   };
-  swarm_summary: object;
+  swarm_summary: {
+    /** Add samples of the last five minutes */
+    history?: boolean;
+  };
   why: {
     /** Only this task, key or agent */
     subject?: string;
@@ -1379,6 +1424,10 @@ export type Arguments = {
     limit?: number | bigint;
     /** Only items in this state */
     state?: "active" | "ready" | "held" | "waits" | "later" | "dead" | "ended";
+    /** Only tasks whose id or title contains this text, in any case */
+    search?: string;
+    /** Which come first; without it or `search`, tasks are sorted by id */
+    order?: "oldest" | "newest";
   };
   task_links: {
     /** Task id */
@@ -1741,6 +1790,7 @@ export type Replies = {
   task_list: TaskListReply;
   task_show: TaskInfo;
   task_retry: TaskWriteReply;
+  task_retry_all: TaskRetryAllReply;
   task_cancel: TaskWriteReply;
   message_send: SendReply;
   message_receive: MessagesReply;
@@ -2895,6 +2945,10 @@ export type TaskGrantReply = {
   cause?: ClaimEndCause;
   /** False if an earlier call by the same caller already holds the claim (agent only) */
   granted?: boolean;
+  /** Number of this attempt, from 1 */
+  attempt: number;
+  /** For an `always` task, those of its readable dependencies, by id */
+  outcomes?: { [name: string]: DependencyOutcome };
   /** Results of the tasks that it waited for, by id */
   results?: object;
   /** Those whose results are too large to include, or not readable */
@@ -2909,7 +2963,7 @@ export type TaskWaitReply = {
   all_done: boolean;
 };
 
-/** Tasks, the most urgent first */
+/** Tasks, by default the most urgent first */
 export type TaskListReply = {
   /** The tasks */
   tasks: TaskInfo[];
@@ -2939,6 +2993,8 @@ export type TaskInfo = {
   priority?: number;
   /** Tasks that must finish first */
   after?: string[];
+  /** True if it also runs when those are dead, cancelled or blocked */
+  always?: boolean;
   /** Maximum number of retries */
   retries: number;
   /** Delay before the first retry */
@@ -2977,6 +3033,12 @@ export type TaskInfo = {
   ended_by?: string;
   /** The reported result */
   result?: Json;
+};
+
+/** The dead tasks that are back in the queue */
+export type TaskRetryAllReply = {
+  /** Their ids, oldest first */
+  retried: string[];
 };
 
 /** The result of sending a message */
@@ -3391,6 +3453,8 @@ export type SwarmSummaryReply = {
   claims?: number;
   /** Number of open proposals */
   proposals?: number;
+  /** With `history`, samples of the last five minutes, oldest first */
+  history?: SwarmSample[];
 };
 
 /** What is stuck */
@@ -3401,6 +3465,12 @@ export type WhyReply = {
   omitted: number;
   /** Number of waits that are shorter than `min_age` */
   short_waits: number;
+  /** Whether work has progressed lately, nothing is open, or neither. With `none`, the team may be stuck even without findings. */
+  progress?: "recent" | "idle" | "none";
+  /** With `none`, since when nothing has progressed */
+  summary?: string;
+  /** Up to 3 of the oldest chains of waits that no other finding explains, in words */
+  oldest?: string[];
   /** True if the access rules hide keys from the caller, and so may hide causes */
   restricted?: boolean;
   /** True if absent workers are not reported yet, because the coordinator has just started */
@@ -4637,6 +4707,8 @@ export type TaskRecord = {
   priority?: number;
   /** Tasks that must finish first */
   after?: string[];
+  /** True if it also runs when those are dead, cancelled or blocked */
+  always?: boolean;
   /** Maximum number of retries */
   retries: number;
   /** Delay before the first retry */
@@ -4730,6 +4802,14 @@ export type BlockedPath = {
   token: number;
 };
 
+/** What became of a dependency of an `always` task */
+export type DependencyOutcome = {
+  /** `open` only in a repeated grant, after a retry */
+  state: "done" | "dead" | "cancelled" | "blocked" | "open";
+  /** The last failure of a dead task, or the dead task that a blocked one waits for */
+  why?: string;
+};
+
 /** A task that has ended, or that cannot start */
 export type TaskResult = {
   /** Task id */
@@ -4807,7 +4887,7 @@ export type KeyWrite = {
 /** The name of an option, or an option with writes */
 export type OptionEntry = string | ProposalOption;
 
-/** `for`, `against` or `abstain`, or options in order of preference */
+/** `for`, `against` or `abstain`, or the acceptable options; in a runoff, the best first */
 export type Vote = string | string[];
 
 /** A vote with its proof */
@@ -5022,6 +5102,16 @@ export type ConflictSide = {
   why?: "no_key" | "forged" | "not_sealed";
 };
 
+/** An earlier state of a swarm */
+export type SwarmSample = {
+  /** Uptime of the coordinator at that time */
+  uptime_ms: number;
+  /** Latest revision */
+  revision: number;
+  /** Largest number of revisions that an agent lagged by */
+  max_lag: number;
+};
+
 /** Something that is blocked */
 export type Finding = {
   /** Why it is blocked */
@@ -5118,6 +5208,8 @@ export type TaskItem = {
   title: string;
   /** Its place in the queue */
   state: TaskStage;
+  /** When it was added, in Unix milliseconds */
+  added_at?: number;
   /** Higher runs first; omitted if 0 */
   priority?: number;
   /** Number of attempts that failed or lost their worker */
@@ -5136,6 +5228,8 @@ export type TaskAttempt = {
   outcome: "held" | "failed" | "done";
   /** Why it failed */
   why?: string;
+  /** The end of the work's output; only the last failure has it */
+  output?: string;
   /** When it started, in Unix milliseconds */
   started_ms?: number;
   /** When it ended, in Unix milliseconds */
@@ -5552,7 +5646,7 @@ export type GeoPoint = {
 };
 
 /** Why something is blocked */
-export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait";
+export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill";
 
 /** Something that a finding is about */
 export type Thing = {
