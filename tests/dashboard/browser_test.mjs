@@ -57,7 +57,8 @@ await scenario("the demo fills every view, accessibly in both themes", async (si
   const benchmarked = Object.keys(
     JSON.parse(readFileSync(join(SOURCE, "bench/dashboard_requests.json"))),
   );
-  assert.deepEqual(requested, new Set([undefined, "whoami", ...benchmarked]));
+  const history = `${benchmarked.find((name) => name.startsWith("metrics"))}&history=true`;
+  assert.deepEqual(requested, new Set([undefined, "whoami", history, ...benchmarked]));
 
   await site.click("button", "Pause");
   const views = {
@@ -208,13 +209,20 @@ await scenario("tasks and maps follow the chosen swarm", async (site, page) => {
   await site.serve();
   const ada = await site.agent("ada", "--swarm", "fleet");
   await ada("task_add", { task_id: "dock", title: MARKUP });
-  await ada("task_add", { task_id: "unload", title: "Unload", after: ["dock"] });
+  await ada("task_add", { task_id: "unload", title: "Empty the hold", after: ["dock"] });
   await ada("task_claim");
-  await ada("task_fail", { task_id: "dock", retry: false });
+  await ada("task_fail", { task_id: "dock", retry: false, output: `no berth ${MARKUP}` });
   await site.open("tasks");
   await page.getByLabel("Swarm").selectOption("fleet");
+  await site.sees(/dock.*unload/, "tbody");
+  await site.click("link", "Newest first");
+  await site.sees(/unload.*dock/, "tbody");
+  await page.getByLabel("Filter by id or title").fill("EMPTY");
+  await site.sees(/^unload(?!.*dock)/, "tbody");
+  await page.getByLabel("Filter by id or title").fill("");
   await site.click("link", "dock");
   await site.sees(/ada.*failed.*Took/, ".attempt");
+  await site.sees(`no berth ${MARKUP}`, ".attempt pre");
   await site.click("link", "unload");
   await site.sees(/Runs after.*dock.*dead/, ".card");
   await ada("task_cancel", { task_id: "unload" });
@@ -274,11 +282,22 @@ await scenario("charts show an outage, and a crashed agent stays listed", async 
   await site.sees(/disappeared without leaving.*failed/);
 });
 
+await scenario("charts start with the time before the page opened", async (site, page) => {
+  await site.serve();
+  const ada = await site.agent("ada");
+  await ada("put", { key: "plan", value: "north" });
+  await site.open("overview");
+  await site.sees(/\d.*in$/, ".legend");
+  await page.reload();
+  // Nothing is written any more, so only the coordinator's samples have a commit.
+  await page.getByRole("img", { name: /^Commits per second, peak (?!0$)/ }).waitFor();
+});
+
 await scenario("the overview says what is stuck, with links", async (site, page) => {
   await site.serve(POLICIES);
   const [ada, bob] = [await site.agent("ada"), await site.agent("bob")];
   await site.open("overview");
-  await site.sees("Nothing is stuck");
+  await site.sees("No work is open");
   await ada("agent_describe", { status: MARKUP });
   await bob("message_send", { to: "ada", body: "hello" });
   await ada("task_add", { task_id: "train", title: "Train the model", retries: 0 });

@@ -38,14 +38,27 @@ export function pageArgs() {
 }
 
 /**
- * A text filter, and tabs that map labels to states.
- * @type {(label: string, states?: Record<string, string>) => VNode}
+ * Tabs that map labels to the values of one parameter of the address.
+ * @type {(param: string, values: Record<string, string>) => Content}
  */
-export function filters(label, states = {}) {
-  const { match = "", state = "" } = route().params;
-  const tabs = Object.entries(states).map(([name, value]) =>
-    h("a", { href: linkWith({ state: value, after: "" }), "aria-current": value === state }, name),
+function tabs(param, values) {
+  const current = route().params[param] ?? "";
+  const links = Object.entries(values).map(([name, value]) =>
+    h(
+      "a",
+      { href: linkWith({ [param]: value, after: "" }), "aria-current": value === current },
+      name,
+    ),
   );
+  return links.length > 0 && h("div.tabs", {}, links);
+}
+
+/**
+ * A text filter, and tabs for states and for sort orders.
+ * @type {(label: string, states?: Record<string, string>, orders?: Record<string, string>) => VNode}
+ */
+export function filters(label, states = {}, orders = {}) {
+  const { match = "" } = route().params;
   const search = h("input", {
     type: "search",
     placeholder: label,
@@ -53,7 +66,7 @@ export function filters(label, states = {}) {
     value: match,
     oninput: (event) => setParams({ match: event.target.value, after: "" }),
   });
-  return h("div.toolbar", {}, search, tabs.length > 0 && h("div.tabs", {}, tabs));
+  return h("div.toolbar", {}, search, tabs("state", states), tabs("order", orders));
 }
 
 /**

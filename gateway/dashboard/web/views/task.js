@@ -62,7 +62,7 @@ function summary(task, stage) {
  * The bar spans the task's life, so its empty parts are time spent in the queue.
  * @type {(attempt: Attempt, task: TaskDetail) => VNode}
  */
-function attemptItem({ worker, outcome, why, started_ms, ended_ms }, task) {
+function attemptItem({ worker, outcome, why, output, started_ms, ended_ms }, task) {
   const end = ended_ms ?? Math.max(Date.now(), started_ms ?? 0);
   const life = Math.max(1, (task.ended_at ?? Math.max(Date.now(), end)) - task.added_at);
   return h(
@@ -77,6 +77,7 @@ function attemptItem({ worker, outcome, why, started_ms, ended_ms }, task) {
     started_ms &&
       meter((end - started_ms) / life, toneOf(outcome), (started_ms - task.added_at) / life),
     why && valueBlock(why),
+    output && [h("h3", {}, "Output"), valueBlock(output)],
   );
 }
 
@@ -107,7 +108,7 @@ function dependencies(task, { after, dependents, dependent_count }) {
     "div.stack",
     {},
     card(
-      "Runs after",
+      task.always ? "Runs after these, even if they fail" : "Runs after",
       (after.length > 0 || !missing.length) && relatedTasks(after, "It depends on no task."),
       missing.length > 0 && muted(`No longer kept, or not readable: ${missing.join(", ")}`),
     ),
