@@ -4,6 +4,7 @@
 
 #include "features/tasks/task.h"
 #include "protocol/calls/writes.h"
+#include "tests/sim/task_truth.h"
 
 namespace waggle::sim {
 
@@ -15,6 +16,27 @@ bool ends_claim(const Entry& entry) {
   if (put == nullptr) return true;
   const Result<TaskReport> report = read_task_report(put->bytes);
   return report && report->kind != TaskReport::Kind::kReopen;
+}
+
+// A repeated grant is made after its claim's record, so each later revision is a candidate.
+void check_outcomes(const Truth& truth, const ClaimResult& grant) {
+  const Result<Task> task = recover_task(task_id_of(grant.pattern), grant.task->bytes);
+  if (!task || !task->always || truth.restores > 0) return;
+  auto outcomes = dependency_outcomes(grant.task->bytes);
+  Cursor at{truth.history->epoch(), grant.revision};
+  const auto find = [&](const std::string& id) -> std::optional<Task> {
+    const auto document = register_of(truth.chronicle.newest_at(at, task_key(id)).get());
+    return document ? std::optional(recover_task(id, document->bytes).value()) : std::nullopt;
+  };
+  if (!find(task->id)) return;  // the swarm has been cleared
+  for (const std::string& id : task->after) {
+    const std::string& told = outcomes[id].state;
+    while (at.revision < truth.history->head() && told != task_outcome(id, find))
+      at.revision = at.revision.next();
+    if (told != task_outcome(id, find) || grant.results.contains(id) != (told == "done"))
+      truth.found("tasks", fmt::format("{} is told that {} is '{}'", task->id, id, told));
+    if (told != "done") truth.story.count("tasks taken after a failed dependency");
+  }
 }
 
 }  // namespace
@@ -45,6 +67,7 @@ void ClaimChecker::on_done(const AgentSeen& agent, Application& application,
   application.asked.erase(asked);
   if (result.code == Code::kCommitted && done.verb == ClaimVerb::kTake) {
     truth_.story.count(is_task_key(result.pattern) ? "tasks taken" : "claims granted");
+    if (result.task) check_outcomes(truth_, result);
     application.held[result.pattern] = result.token;
   } else if (done.verb != ClaimVerb::kRenew && result.code == Code::kCommitted) {
     truth_.story.count(done.verb == ClaimVerb::kRelease ? "claims released" : "claims given away");

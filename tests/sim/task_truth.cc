@@ -24,6 +24,16 @@ std::optional<TaskReport> report_of(const Mutation* by) {
 
 }  // namespace
 
+std::string_view task_outcome(const std::string& id, const FindTask& find) {
+  const std::optional<Task> task = find(id);
+  if (!task) return "done";
+  if (task->state == TaskState::kOpen && !task->always)
+    for (const std::string& other : task->after)
+      if (const auto outcome = task_outcome(other, find); outcome == "dead" || outcome == "blocked")
+        return "blocked";
+  return to_text(task->state);
+}
+
 void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, const Claim* claim,
                      const Found& found) {
   const std::string id(task_id_of(key.value()));
@@ -60,7 +70,7 @@ void TaskTruth::take(const Key& key, const Record& record, const Mutation* by, c
     const bool asked = by != nullptr && std::holds_alternative<DeleteOp>(by->entries.front().op);
     if (!asked) found("tasks", fmt::format("{} is cancelled, and nobody asked for it", id));
     for (const auto& [other, one] : tasks_)
-      if (one.state == TaskState::kOpen && one.after.contains(id))
+      if (one.state == TaskState::kOpen && !one.always && one.after.contains(id))
         found("tasks", fmt::format("{} is cancelled, and {} comes after it", id, other));
   } else if (was == TaskState::kDead) {
     if (!report || report->kind != TaskReport::Kind::kReopen || task->state != TaskState::kOpen)
@@ -111,10 +121,14 @@ void TaskTruth::take_claim(const Claim& claim, const Found& found) const {
           fmt::format("{} is given to {}, and is not open", id, claim.holder.agent.value()));
     return;
   }
+  const auto find = [this](const std::string& other) {
+    return tasks_.contains(other) ? std::optional(tasks_.at(other)) : std::nullopt;
+  };
   for (const std::string& other : task->second.after) {
-    const auto first = tasks_.find(other);
-    if (first != tasks_.end() && first->second.state != TaskState::kDone)
-      found("tasks", fmt::format("{} is given out before {} is done", id, other));
+    const std::string_view outcome = task_outcome(other, find);
+    // A handover continues an attempt, during which a dependency may have been retried.
+    if (task->second.always ? outcome == "open" && claim.handed_by.empty() : outcome != "done")
+      found("tasks", fmt::format("{} is given out while {} is {}", id, other, outcome));
   }
 }
 

@@ -2,14 +2,16 @@
 
 // The tasks of a history, commit by commit: each is done at most once, by who held it then and with
 // its token; what it writes is in the same commit, once; it is given out only while it is open and
-// all that it comes after is done; attempts are counted one by one, and what failed too often is
-// dead.
+// all that it comes after is done, or for an "always" task cannot run; attempts are counted one by
+// one, and what failed too often is dead.
 //
 // One thread.
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "features/tasks/task.h"
 #include "protocol/mutation.h"
@@ -17,6 +19,10 @@
 #include "tests/sim/story.h"
 
 namespace waggle::sim {
+
+using FindTask = std::function<std::optional<Task>(const std::string& id)>;
+// The task's state, or "blocked". One that is no longer kept counts as done.
+[[nodiscard]] std::string_view task_outcome(const std::string& id, const FindTask& find);
 
 class TaskTruth {
  public:

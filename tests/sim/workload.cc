@@ -388,6 +388,7 @@ std::string Workload::task_document(const std::string& id, const std::vector<Cha
   if (!seen.empty() && random_.chance(1, 3)) {
     const Change& one = seen[random_.below(seen.size())];
     text += fmt::format(R"(,"after":["{}"])", task_id_of(one.key.value()));
+    if (one.record->version.value() % 2 == 0) text += R"(,"always":true)";
   }
   return text + "}";
 }

@@ -52,13 +52,17 @@ class VariedSwarm(LiveSwarm):
         self._reasons = (*NOT_HELD, IN_DOUBT) if self._compares_front_ends else NOT_HELD
         self.refused = []  # the steps that the replica does not allow
 
-    def take(self, step):
-        """Returns the step's answer, if there is one, and the state after it."""
-        [call] = step.calls
+    def disturb(self, step: Step) -> None:
+        """Causes the faults that are due before the step."""
         if fault := self._faults.get(step.number):
             getattr(self._coordinator, fault)()
         for member in self._members.values() if step.number in self._cuts else ():
             member.cut()
+
+    def take(self, step):
+        """Returns the step's answer, if there is one, and the state after it."""
+        [call] = step.calls
+        self.disturb(step)
         answer = None
         if step.number in self._agent_restarts:
             self.start_step(replace(step, calls=({"op": "restart"},)))

@@ -19,9 +19,11 @@ NEVER_DRAWN = {
         "leave",
     "It needs a git repository; tests/cli checks it":
         "guard_check",
-    "The model has no tasks; the workloads task_pipeline and call_order check them":
-        "task_add task_claim task_done task_fail task_wait task_list task_show task_retry "
-        "task_cancel stop_waiting",
+    "Tasks have their own model, from which model_tasks_test.py draws":
+        "task_add task_claim task_done task_fail task_list task_show task_retry task_retry_all "
+        "task_cancel",
+    "When it returns depends on timing; tests/cli checks it":
+        "task_wait stop_waiting",
     "The model does not follow refusals after a restart; tests/cli/refused_work_test.py does":
         "refused_list refused_dismiss refused_keep",
     "The model has no messages or profiles; the workload mailbox checks messages":

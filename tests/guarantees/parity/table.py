@@ -302,6 +302,7 @@ def tasks(name):
         call("task_fail", task_id="t1", why="cut " + HALF_EMOJI, output=HALF_EMOJI),
         call("task_wait", task_id="t1", wait="20ms"),
         call("task_retry", task_id="t1"),
+        call("task_retry_all", title="one"),
         call("task_claim", task_id="t1"),
         call("task_done", task_id="t1", result=1, writes=[{"key": "app/a", "value": 1}]),
         call("task_cancel", task_id="t2"),
@@ -309,6 +310,7 @@ def tasks(name):
         *[call(op, "NotFound", task_id="absent") for op in (
             "task_show", "task_wait", "task_claim", "task_done", "task_retry", "task_cancel")],
         call("task_list", all=True),
+        call("task_list", stage=["done", "later"], order="newest", bodies=False),
         call("task_page"),
     ]
 

@@ -1,0 +1,122 @@
+"""Random calls on tasks get the model's answers, under the variations of the invariance test."""
+
+import os
+import random
+from collections.abc import Iterator
+from typing import Any
+
+import program
+from invariance.compare import VariedSwarm
+from invariance.variations import Variation
+from model.spec.tasks import Fields, Queue
+from model.steps import Actor, Setup, Step
+from replicas import Replica
+
+SEEDS = int(os.environ.get("WAGGLE_TASK_SEEDS", "1"))
+STEPS = 150
+NAMES = ("ada", "eve")
+WEIGHTS = {"task_add": 6, "task_claim": 10, "task_done": 3, "task_fail": 8, "claim_release": 1,
+           "task_cancel": 2, "task_retry": 1, "task_retry_all": 1, "task_show": 1, "task_list": 2}
+
+
+def draw_call(draw: random.Random, op: str, actor: str, queue: Queue) -> Fields | None:
+    """Returns the arguments, or None if the call makes no sense now."""
+    recent = list(queue.tasks)[-6:]
+    held = [name for name, task in queue.tasks.items() if task.holder == actor]
+    running = [name for name in held if queue.stage(name) == "held"]
+    filters = {"order": draw.choice(["priority", "oldest", "newest"]),
+               **draw.choice([{}, {"title": "RED"}, {"limit": 2}])}
+    match op:
+        case "task_add":
+            after = draw.sample(recent, min(len(recent), draw.choice([0, 1, 1, 2])))
+            return {"task_id": f"t{len(queue.tasks)}", "title": draw.choice(["red", "blue"]),
+                    "always": draw.random() < 0.5, "priority": draw.randint(0, 1),
+                    "retries": draw.choice([0, 0, 1]), "backoff": "0s",
+                    **({"after": after} if after else {}),
+                    **({"group": "g", "concurrency": 1} if draw.random() < 0.2 else {})}
+        case "task_claim":
+            return {"ttl": "1h"}
+        case "task_done" if held:  # a long result is detached
+            return {"task_id": draw.choice(held), "result": "x" * draw.choice([1, 1_100])}
+        case "task_fail" if held:
+            return {"task_id": draw.choice(held)}
+        case "claim_release" if running:
+            return {"pattern": "~task/" + draw.choice(running)}
+        case "task_cancel" if recent:
+            return {"task_id": draw.choice(recent), "dependents": draw.random() < 0.5}
+        case "task_retry" | "task_show" if recent:
+            return {"task_id": draw.choice(recent)}
+        case "task_retry_all":
+            return filters
+        case "task_list":
+            return {"all": True, **filters, **draw.choice([{}, {}, {"stage": "waits"}])}
+    return None
+
+
+def script(seed: int) -> Iterator[tuple[str, Fields, Fields]]:
+    """Yields an actor, its call, and the model's answer."""
+    draw, queue = random.Random(seed), Queue()
+    for op in draw.choices(list(WEIGHTS), list(WEIGHTS.values()), k=STEPS):
+        actor = draw.choice(NAMES)
+        if (arguments := draw_call(draw, op, actor, queue)) is not None:
+            answer = getattr(queue, op)(actor, **arguments)
+            yield actor, {"op": op, **arguments}, {"ok": True, **answer}
+
+
+def in_model_terms(reply: Fields) -> Fields:
+    found: Fields = {"ok": "code" not in reply, **reply}
+    if isinstance(reply.get("result"), dict):
+        found |= reply["result"]
+    outcomes = {name: one["state"] for name, one in found.get("outcomes", {}).items()}
+    tasks = [(one["id"], one["stage"], one.get("result")) for one in found.get("tasks", ())]
+    return found | {"outcomes": outcomes, "tasks": tasks}
+
+
+class TaskModelTest(program.Case):
+    def check(self, first_seed: int, front_ends: tuple[str, str], **varied: Any) -> None:
+        actors = tuple(Actor(name, front_end, proxied="cuts" in varied)
+                       for name, front_end in zip(NAMES, front_ends))
+        for seed in range(first_seed, first_seed + SEEDS):
+            case = program.Case()
+            case.setUp()
+            try:
+                self.follow(seed, VariedSwarm(case, Setup((), actors), Variation(**varied)))
+            finally:
+                case.doCleanups()
+
+    def follow(self, seed: int, swarm: VariedSwarm) -> None:
+        tokens: dict[str, int] = {}
+        steps = []
+        for number, (actor, call, expected) in enumerate(script(seed), 1):
+            if call["op"] in ("task_done", "task_fail"):
+                call["token"] = tokens[call["task_id"]]
+            steps.append(Step(number, actor, (call,)))
+            swarm.disturb(steps[-1])
+            swarm.start_step(steps[-1])
+            found = in_model_terms(swarm.reply((number, 0)))
+            self.assertEqual({name: found.get(name) for name in expected}, expected,
+                             "\n".join([f"seed {seed}", *(str(step)[:200] for step in steps)]))
+            if "attempt" in expected:
+                tokens[found["task_id"]] = found["token"]
+
+    def test_the_scripts_reach_every_outcome(self) -> None:
+        outcomes = {outcome for seed in range(100, 500, 100) for _, _, answer in script(seed)
+                    for outcome in answer.get("outcomes", {}).values()}
+        self.assertEqual(outcomes, {"done", "dead", "blocked", "cancelled"})
+
+    def test_restarts_of_the_coordinator_change_no_answer(self) -> None:
+        self.check(100, ("json_lines", "python"),
+                   faults=((40, "kill_and_restart"), (80, "stop_and_restart")))
+
+    def test_agents_without_a_replica_get_the_same_answers(self) -> None:
+        self.check(200, ("json_lines", "python"), replica=Replica(subscription="unused/*"))
+
+    def test_cut_links_change_no_answer(self) -> None:
+        self.check(300, ("json_lines", "json_lines"), cuts=(40, 80))
+
+    def test_remote_front_ends_get_the_same_answers(self) -> None:
+        self.check(400, ("mcp", "typescript"))
+
+
+if __name__ == "__main__":
+    program.main()
