@@ -1,8 +1,11 @@
 #include "coordinator/router.h"
 
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -27,10 +30,13 @@ void Router::on_received(const Received& received) {
   session->heard = step_.now();
   Swarm* const swarm = swarms_.find(session->swarm);
   const Revision head = swarm != nullptr ? swarm->ledger.head() : Revision();
+  const std::uint64_t over_limit = session->over_limit;
   const std::optional<Admitted> admitted = limiter_.admit(*session, received, head);
   if (const auto* request = get_if<PresenceRequest>(&message);
       request != nullptr && !admitted && swarm != nullptr)
     swarm->presence.on_rate_limited(*session, *request);
+  if (swarm != nullptr && !admitted && session->over_limit > over_limit)
+    swarm->activity.on_refused(*session, {}, {Code::kOverloaded, "it exceeds its rate limit"});
   if (admitted) dispatch(*session, received.message, *admitted);
 }
 
@@ -49,7 +55,7 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
       [&](const Submit&) {
         rounds_.note_write();
         swarms_.write(session, {},
-                      [&](Swarm& swarm) { swarm.writes.on_submit(session, message, admitted); });
+                      [&](Swarm& swarm) { submit(swarm, session, message, admitted); });
       },
       [&](const EphemeralWrite& write) {
         swarms_.write(session, {}, [&](Swarm& swarm) { swarm.ephemeral.on_write(session, write); });
@@ -58,7 +64,11 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
         rounds_.note_write();
         swarms_.write(session, {}, [&](Swarm& swarm) {
           swarm.claimants.on_request(session, request);
-          swarm.claims.on_request(session, request);
+          const Revision head = swarm.ledger.head();
+          if (const Status decided = swarm.claims.on_request(session, request); !decided)
+            swarm.activity.on_refused(session, request.pattern, decided.error());
+          else if (swarm.ledger.head() != head)
+            swarm.activity.on_accepted(session);
         });
       },
       [&](const PresenceRequest& request) {
@@ -119,6 +129,24 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
             fmt::format("a {} is sent by a coordinator, not to one", name_of(*message)));
       }};
   visit_alternative(handlers, *message);
+}
+
+void Router::submit(Swarm& swarm, Session& session, const MessagePtr& message,
+                    const Admitted& admitted) {
+  const SessionId id = session.id;
+  const Revision head = swarm.ledger.head();
+  const std::size_t earlier = step_.results_for(session).size();
+  swarm.writes.on_submit(session, message, admitted);
+  // The pipeline may have closed the session.
+  if (step_.sessions().by_id(id) == nullptr) return;
+  const std::vector<MutationResult>& results = step_.results_for(session);
+  for (std::size_t next = earlier; next < results.size(); ++next) {
+    const Outcome& outcome = results[next].outcome;
+    if (outcome.code == Code::kCommitted) continue;
+    swarm.activity.on_refused(session, outcome.key.value(), {outcome.code, outcome.text});
+    break;
+  }
+  if (swarm.ledger.head() != head) swarm.activity.on_accepted(session);
 }
 
 // The services refuse an observer's writes themselves, one by one.

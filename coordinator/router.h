@@ -33,6 +33,7 @@ class Router {
 
  private:
   void dispatch(Session& session, const MessagePtr& message, const Admitted& admitted);
+  void submit(Swarm& swarm, Session& session, const MessagePtr& message, const Admitted& admitted);
   // Calls `handle` with the session's swarm, or sends an error. Only a write creates the swarm.
   void with_swarm(const Session& session, RequestId request, bool writes,
                   const std::function<void(Swarm&)>& handle);

@@ -34,10 +34,11 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
-      claimants(step, ledger.id(), claims.table()) {
+      claimants(step, ledger.id(), claims.table()),
+      activity(step, ledger, claims.table(), tasks) {
   services = {&members,  &claims,        &proposals,   &waits,  &tasks,     &retention, &ephemeral,
               &presence, &subscriptions, &conflicts,   &expiry, &publisher, &journal,   &realtime,
-              &trees,    &ancestors,     &lost_agents, &mail,   &claimants, &values};
+              &trees,    &ancestors,     &lost_agents, &mail,   &claimants, &values,    &activity};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);

@@ -13,6 +13,7 @@
 #include "coordinator/realtime/realtime_service.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
+#include "coordinator/services/activity.h"
 #include "coordinator/services/claim_service.h"
 #include "coordinator/services/claimants.h"
 #include "coordinator/services/ephemeral_service.h"
@@ -80,6 +81,7 @@ struct Swarm {
   RoundJournal journal;
   LostAgents lost_agents;
   Claimants claimants;
+  Activity activity;
 };
 
 }  // namespace waggle::coord

@@ -67,7 +67,7 @@ COORDINATOR_ORDER = """
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service
-    services/lost_agents services/claimants
+    services/lost_agents services/claimants services/activity
     rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers
     rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
     rounds/round_keys rounds/share_handover rounds/skip_check
@@ -75,8 +75,9 @@ COORDINATOR_ORDER = """
     rounds/recent_reports rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     rounds/offer_results
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
-    inspection/tree_views inspection/diagnosis inspection/task_findings
-    inspection/claim_findings inspection/team_findings
+    inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/task_findings
+    inspection/claim_findings inspection/team_findings inspection/wait_survey
+    inspection/wait_findings
     swarm_map rounds/round_service rounds/round_answers rounds/round_conclusion
     gauges status_reporter reads membership swarm_admin
     router coordinator

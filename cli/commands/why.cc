@@ -53,6 +53,16 @@ std::string finding_text(const Arguments& finding) {
   return text;
 }
 
+// For an answer without findings. An older coordinator does not report progress.
+const char* verdict_text(const Arguments& reply) {
+  if (reply.flag("restricted"))
+    return "No cause is visible to you, but the access rules may hide one.\n";
+  if (!reply.has("progress")) return "No cause was found.\n";
+  return reply.text("progress") == "none"
+             ? "No cause was found, but there is no sign of progress.\n"
+             : "Nothing is stuck.\n";
+}
+
 }  // namespace
 
 int run_why(const Invocation& call) {
@@ -69,12 +79,18 @@ int run_why(const Invocation& call) {
   const std::vector<Arguments> findings = items_of(reply, "findings");
   for (const Arguments& finding : findings)
     text += (text.empty() ? "" : "\n") + finding_text(finding);
+  const auto is_standstill = [](const Arguments& one) { return one.text("cause") == "standstill"; };
   if (reply.flag("rejoining"))
     text += "The coordinator has just started, and workers may still return. Ask again shortly.\n";
   else if (findings.empty() && reply.natural("omitted") == 0)
-    text += reply.flag("restricted")
-                ? "No cause is visible to you, but the access rules may hide one.\n"
-                : "Nothing is stuck.\n";
+    text += verdict_text(reply);
+  if (std::ranges::none_of(findings, is_standstill)) {
+    std::string rest = reply.has("summary") ? printable(reply.text("summary")) + '\n' : "";
+    if (reply.has("oldest")) rest += "Oldest open work:\n";
+    for (const std::string& chain : reply.texts("oldest"))
+      rest += fmt::format("  {}\n", printable(chain));
+    text += (findings.empty() || rest.empty() ? "" : "\n") + rest;
+  }
   if (!print(text)) return kExitFailure;
   if (const std::uint64_t omitted = reply.natural("omitted"); omitted > 0)
     say(fmt::format("{} not shown; name a task, key or agent to see its own",

@@ -2,24 +2,33 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/shell_word.h"
 #include "base/text.h"
+#include "coordinator/admission/claim_rights.h"
+#include "features/claims/claim_record.h"
 #include "features/mail/mail.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
 
 constexpr std::size_t kFindingsBytes = std::size_t{32} << 10;
 constexpr std::size_t kNamesInSentence = 3;
+constexpr std::int64_t kDefaultStallMillis = 30'000;
+// The first task of its kind gets this many times the minimum age.
+constexpr std::int64_t kUnknownTaskFactor = 10;
 
 constexpr std::array kCauseNames = {
-    "deadlock",       "crashed_worker", "frozen_worker",   "dead_dependency", "missing_capability",
-    "no_worker",      "full_group",     "parked_conflict", "missing_voters",  "missing_offers",
-    "round_timeouts", "unread_mail",    "dead_task",       "claim_wait",      "task_wait"};
+    "limit_reached",    "deadlock",           "crashed_worker", "frozen_worker", "stalled_holder",
+    "refused_requests", "failing_task",       "delayed_task",   "missing_reply", "standstill",
+    "dead_dependency",  "missing_capability", "no_worker",      "full_group",    "parked_conflict",
+    "missing_voters",   "missing_offers",     "round_timeouts", "unread_mail",   "dead_task",
+    "claim_wait",       "task_wait"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kTaskWait) + 1);
 
 Json things_json(const Things& things) {
@@ -65,6 +74,25 @@ void describe_agent(Diagnosis& diagnosis) {
   diagnosis.describe("agent", fmt::format("Agent {} {}.", quoted_name(name.value()), state));
 }
 
+void find_reached_limit(Diagnosis& diagnosis) {
+  const Context& context = diagnosis.context;
+  const Ledger& ledger = context.swarm.ledger;
+  if (context.step.writable() && !ledger.full()) return;
+  // It concerns only a subject that has something to finish.
+  if (!diagnosis.subject.empty() && diagnosis.graph.nodes().empty()) return;
+  Finding finding{Cause::kLimitReached,
+                  std::max(context.swarm.activity.last_commit(),
+                           context.step.wall_millis() - context.step.uptime().count)};
+  finding.blocked.add("key", "*");
+  std::string reason =
+      context.step.writable() ? ledger.state_full_text() : context.step.read_only_reason();
+  if (!context.reader.rights->everything(Act::kRead)) reason = "there is no room";
+  finding.text = fmt::format("Writes are refused: {}.", reason);
+  finding.advice = "Make room, or raise the limit.";
+  finding.commands = {diagnosis.command("health")};
+  diagnosis.add(std::move(finding));
+}
+
 }  // namespace
 
 void Things::add(std::string_view type, std::string_view name) {
@@ -89,11 +117,57 @@ std::string Things::listed() const {
 }
 
 bool Diagnosis::has_lasted(std::int64_t since_wall_millis, std::int64_t enough) {
-  const std::int64_t age =
-      std::max<std::int64_t>(context.step.wall_millis() - since_wall_millis, 0);
-  if (age >= std::min(min_age_millis_, enough)) return true;
+  if (age(since_wall_millis) >= std::min(min_age_millis, enough)) return true;
   ++short_waits_;
   return false;
+}
+
+std::int64_t Diagnosis::age(std::int64_t since_wall_millis) const {
+  return std::max<std::int64_t>(context.step.wall_millis() - since_wall_millis, 0);
+}
+
+std::int64_t Diagnosis::stall_millis() const {
+  return min_age_millis > 0 ? min_age_millis : kDefaultStallMillis;
+}
+
+std::int64_t Diagnosis::patience(std::string_view pattern, std::int64_t min_age) const {
+  const Activity& activity = context.swarm.activity;
+  if (const std::optional<std::int64_t> usual = activity.usual_millis(pattern))
+    return std::max(min_age, kUsualFactor * *usual);
+  if (!is_task_key(pattern)) return min_age;
+  return std::max(kUnknownTaskFactor * min_age, kUsualFactor * activity.usual_task_millis());
+}
+
+bool Diagnosis::may_see_refusals(const AgentId& agent) const {
+  const Session& reader = context.reader;
+  if (!is_reserved_agent(agent) && same_owner(actor_of(reader), agent)) return true;
+  return reader.rights->everything(Act::kRead) &&
+         (!is_mail_key(context.swarm.activity.refusals().at(agent).key) ||
+          may_open_mailbox(reader, agent));
+}
+
+void Diagnosis::add_names(Things& things, const Claim& claim) const {
+  for (const std::string& name : names_in_rules(claim))
+    things.add_claimed(may_see_claim(context, name) ? name : claim.pattern);
+}
+
+std::string Diagnosis::quoted_claim(const Claim& claim) const {
+  if (claim.paths.empty()) return quoted_name(claim.pattern);
+  Things paths;
+  add_names(paths, claim);
+  return paths.listed();
+}
+
+void Diagnosis::add_release(Finding& finding, const Claim& claim) const {
+  const Session& reader = context.reader;
+  // Without a key, a command may release any claim.
+  if ((reader.who != nullptr && !may_use_token(reader, claim)) || !may_claim(reader, claim)) return;
+  finding.commands.push_back(
+      command("claim release", claim.pattern, fmt::format("--token {}", claim.token.value())));
+  if (!is_task_key(claim.pattern) &&
+      checkpoint_of(context.swarm.ledger.find(claim_key(claim.pattern)).get()))
+    finding.advice +=
+        fmt::format(" Releasing {} discards its checkpoint.", quoted_name(claim.pattern));
 }
 
 bool Diagnosis::admit(Cause cause) {
@@ -155,12 +229,16 @@ Result<Document> Diagnosis::answer() const {
   Json::Array items;
   for (const auto& [cause, some] : kept) items.insert(items.end(), some.begin(), some.end());
   // What the reader may not see gets the same answer as what does not exist.
-  if (!subject.empty() && descriptions_.empty() && items.empty() && omitted + short_waits_ == 0)
+  if (!subject.empty() && descriptions_.empty() && items.empty() && oldest.empty() &&
+      omitted + short_waits_ == 0)
     return failed(Code::kNotFound, fmt::format("there is no task, key or agent {} in swarm '{}'",
                                                quoted_name(subject), context.reader.swarm.value()));
   Document document{{"findings", {std::move(items)}},
                     {"omitted", count(omitted)},
-                    {"short_waits", count(short_waits_)}};
+                    {"short_waits", count(short_waits_)},
+                    {"progress", text(progress)}};
+  if (!summary.empty()) document["summary"] = text(summary);
+  if (!oldest.empty()) document["oldest"] = json_texts(oldest);
   if (!context.reader.rights->everything(Act::kRead)) document["restricted"] = true;
   if (rejoining_) document["rejoining"] = true;
   if (!subject.empty()) document["subject"] = {descriptions_};
@@ -182,22 +260,35 @@ std::string time_left_text(std::int64_t millis) {
   return minutes < 120 ? fmt::format("{} min", minutes) : fmt::format("{} h", (minutes + 59) / 60);
 }
 
+std::string refusal_summary(const Activity::Refusals& refusals) {
+  return fmt::format("{}{}: {}", to_text(refusals.error.code),
+                     refusals.key.empty() ? "" : " on " + quoted_name(refusals.key),
+                     refusals.error.text);
+}
+
 // `match` is the subject, and `after` the minimum age in milliseconds.
 Result<Document> why(Context& context) {
   const Result<std::uint64_t> min_age = context.after_number();
   if (!min_age) return std::unexpected(min_age.error());
-  Diagnosis diagnosis(context,
-                      static_cast<std::int64_t>(std::min<std::uint64_t>(*min_age, INT64_MAX)));
-  if (!diagnosis.subject.empty()) {
+  Diagnosis diagnosis(context, static_cast<std::int64_t>(std::min<std::uint64_t>(
+                                   *min_age, INT64_MAX / kUnknownTaskFactor)));
+  // A swarm's tasks are too many for the graph, so a scan samples them. A subject's come from it.
+  if (diagnosis.subject.empty()) {
+    find_blocked_tasks(diagnosis);
+    build_wait_graph(diagnosis);
+  } else {
     describe_key(diagnosis);
     describe_agent(diagnosis);
+    build_wait_graph(diagnosis);
+    find_blocked_tasks(diagnosis);
   }
-  find_blocked_tasks(diagnosis);
+  find_reached_limit(diagnosis);
   find_blocked_claims(diagnosis);
   find_unread_mail(diagnosis);
   find_parked_conflicts(diagnosis);
   find_missing_voters(diagnosis);
   find_blocked_rounds(diagnosis);
+  find_stalled_waits(diagnosis);
   return diagnosis.answer();
 }
 

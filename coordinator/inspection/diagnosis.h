@@ -13,14 +13,22 @@
 #include <vector>
 
 #include "coordinator/inspection/views.h"
+#include "coordinator/inspection/wait_graph.h"
 
 namespace waggle::coord::inspection {
 
 // In the order of the answer.
 enum class Cause : std::uint8_t {
+  kLimitReached,
   kDeadlock,
   kCrashedWorker,
   kFrozenWorker,
+  kStalledHolder,
+  kRefusedRequests,
+  kFailingTask,
+  kDelayedTask,
+  kMissingReply,
+  kStandstill,
   kDeadDependency,
   kMissingCapability,
   kNoWorker,
@@ -68,12 +76,19 @@ class Diagnosis {
  public:
   // Of each cause, the answer has at most this many findings.
   static constexpr std::size_t kPerCause = 5;
+  // Work is overdue after this many times its usual duration.
+  static constexpr std::int64_t kUsualFactor = 3;
 
-  Diagnosis(Context& query_context, std::int64_t min_age_millis)
-      : context(query_context), subject(context.query.match), min_age_millis_(min_age_millis) {}
+  Diagnosis(Context& query_context, std::int64_t min_age)
+      : context(query_context), subject(context.query.match), min_age_millis(min_age) {}
 
   // False for a wait that is too short to be reported. `enough` lowers the minimum age.
   [[nodiscard]] bool has_lasted(std::int64_t since_wall_millis, std::int64_t enough = INT64_MAX);
+  [[nodiscard]] std::int64_t age(std::int64_t since_wall_millis) const;
+  // The minimum age of a stall. Unlike that of a wait, it is never 0.
+  [[nodiscard]] std::int64_t stall_millis() const;
+  // For how long a claim or task may be held without progress, given a minimum age.
+  [[nodiscard]] std::int64_t patience(std::string_view pattern, std::int64_t min_age) const;
   // False if the cause has its share of findings; the next one then counts as omitted.
   [[nodiscard]] bool admit(Cause cause);
   void add(Finding finding);
@@ -91,6 +106,8 @@ class Diagnosis {
   [[nodiscard]] bool may(Act act, std::string_view key) const {
     return context.reader.rights->allows(act, key);
   }
+  // The text of a refusal can tell of any key, or of the agent's mail.
+  [[nodiscard]] bool may_see_refusals(const AgentId& agent) const;
   [[nodiscard]] std::int64_t wall_millis_at(Instant instant) const {
     return context.step.wall_millis() - (context.step.now() - instant).count;
   }
@@ -99,15 +116,27 @@ class Diagnosis {
   // "waggle VERB OPERAND OPTIONS" for this swarm. `options` are quoted already.
   [[nodiscard]] std::string command(std::string_view verb, std::string_view operand = {},
                                     std::string_view options = {}) const;
+  // A list appears as its paths.
+  void add_names(Things& things, const Claim& claim) const;
+  [[nodiscard]] std::string quoted_claim(const Claim& claim) const;
+  // Suggests the command, if the reader may release the claim.
+  void add_release(Finding& finding, const Claim& claim) const;
 
   [[nodiscard]] Result<Document> answer() const;
 
   Context& context;
-  const std::string subject;          // empty: the whole swarm
-  std::set<const Claim*> in_the_way;  // held claims on which the subject depends
+  const std::string subject;  // empty: the whole swarm
+  const std::int64_t min_age_millis;
+  WaitGraph graph;  // with a subject, only what it leads to
+  // They stand for all ready and delayed tasks in the graph of a whole swarm.
+  std::vector<const TaskQueue::Slot*> sampled_tasks;
+  std::set<std::string> explained;  // the claims and the keys of tasks that have a finding
+  // Fields of the answer.
+  std::string_view progress = "idle";
+  std::string summary;
+  std::vector<std::string> oldest;
 
  private:
-  std::int64_t min_age_millis_;
   std::map<Cause, std::vector<Finding>> findings_;
   Json::Array descriptions_;
   std::size_t omitted_ = 0;
@@ -121,13 +150,23 @@ class Diagnosis {
 [[nodiscard]] std::string shell_option(std::string_view flag, std::string_view value);
 // Rounded up, as in "12 s" or "5 min".
 [[nodiscard]] std::string time_left_text(std::int64_t millis);
+[[nodiscard]] std::string refusal_summary(const Activity::Refusals& refusals);
+// What follows "Task 'ID'". REQUIRES: it is in the queue.
+[[nodiscard]] std::string stage_text(const Diagnosis& diagnosis, std::string_view id);
+// A sentence with a leading space; empty if the task has not failed.
+[[nodiscard]] std::string last_failure_text(const Diagnosis& diagnosis, std::string_view id);
+[[nodiscard]] std::int64_t ready_since(const Diagnosis& diagnosis, const TaskQueue::Slot& slot);
+// Returns false if the reader may not see all of the keys. No keys stand for all.
+bool add_round_keys(const Diagnosis& diagnosis, const std::vector<Key>& keys, Things& things);
 
+void build_wait_graph(Diagnosis& diagnosis);
 void find_blocked_tasks(Diagnosis& diagnosis);
-// Call it after find_blocked_tasks(), which adds to `in_the_way`.
 void find_blocked_claims(Diagnosis& diagnosis);
 void find_unread_mail(Diagnosis& diagnosis);
 void find_parked_conflicts(Diagnosis& diagnosis);
 void find_missing_voters(Diagnosis& diagnosis);
 void find_blocked_rounds(Diagnosis& diagnosis);
+// Call it last, because it leaves out what is explained.
+void find_stalled_waits(Diagnosis& diagnosis);
 
 }  // namespace waggle::coord::inspection

@@ -74,6 +74,14 @@ Result<Document> swarm_summary(Context& context) {
                    {"keys", count(swarm.ledger.state().live_keys())},
                    {"agents", {std::move(agents)}},
                    {"max_lag", count(max_lag)}};
+  if (context.query.state == "history") {
+    Json::Array samples;
+    for (const Activity::Sample& sample : swarm.activity.samples())
+      append(samples, {{"uptime_ms", json_number(sample.uptime.count)},
+                       {"revision", count(sample.revision.value())},
+                       {"max_lag", count(sample.max_lag)}});
+    summary["history"] = {std::move(samples)};
+  }
   if (!context.reader.rights->everything(Act::kRead)) return summary;
   summary["state_bytes"] = count(swarm.ledger.state().bytes());
   summary["conflicts"] = count(swarm.conflicts.inbox().size());

@@ -12,7 +12,6 @@
 #include "base/text.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "features/claims/claim_record.h"
-#include "protocol/actor.h"
 
 namespace waggle::coord::inspection {
 namespace {
@@ -24,6 +23,7 @@ using Capabilities = std::set<std::string>;
 constexpr std::size_t kMaxDependencySteps = 10'000;
 constexpr std::size_t kMaxNeedSets = 1'000;
 constexpr std::size_t kMaxWorkerPatterns = 8;
+constexpr std::size_t kMaxDelayedSamples = 1'000;
 // A scanned task costs far less than a record that is sent.
 constexpr std::size_t kTasksPerScannedItem = 32;
 // After a restart, waiting workers need this long to ask again.
@@ -54,9 +54,11 @@ class TaskSurvey {
         reads_all_(context_.reader.rights->covers(Act::kRead, std::string(kTaskKeys) + '*')) {}
 
   void run() {
+    collect_demands();
     if (diagnosis_.subject.empty()) {
-      collect_demands();
       for (const auto& [id, slot] : slots_) examine(slot);
+      for (const auto& [needs, supply] : supplies_)
+        diagnosis_.sampled_tasks.push_back(supply.oldest);
     } else {
       examine_subject();
     }
@@ -73,6 +75,7 @@ class TaskSurvey {
     bool takes_any = false;
     std::vector<std::string_view> globs;  // of the ids that they take otherwise
     Backlog unserved;
+    const TaskSlot* oldest = nullptr;  // of the ready tasks
   };
   struct FullGroup {
     Backlog waiting;
@@ -92,11 +95,7 @@ class TaskSurvey {
 
   void collect_demands() {
     for (const auto& [claimant, notes] : swarm_.claimants.all()) {
-      const bool gone =
-          is_client_agent(claimant.agent)
-              ? notes.attended && notes.lost
-              : context_.step.sessions().holder(swarm_.ledger.id(), claimant.agent) == nullptr;
-      if (gone) continue;
+      if (swarm_.claimants.is_gone(claimant, notes)) continue;
       for (const TaskDemand& demand : notes.demands)
         demands_.emplace(Capabilities(demand.can.begin(), demand.can.end()),
                          task_id_of(demand.pattern));
@@ -140,73 +139,45 @@ class TaskSurvey {
       if (is_visible(task.id)) dead_.push_back(&slot);
       return;
     }
-    if (slot.held || !slot.waits_for.empty() || slot.not_before > context_.step.now() ||
-        !is_visible(task.id))
+    if (slot.held || slot.waits() || !is_visible(task.id)) return;
+    if (slot.not_before > context_.step.now()) {
+      if (diagnosis_.sampled_tasks.size() < kMaxDelayedSamples)
+        diagnosis_.sampled_tasks.push_back(&slot);
       return;
+    }
     if (FullGroup* group = full_group_of(task)) group->waiting.add(slot);
     Supply* supply = supply_for(task.needs);
+    if (supply == nullptr) return;
+    if (supply->oldest == nullptr || task.added < supply->oldest->task.added)
+      supply->oldest = &slot;
     const auto takes = [&](std::string_view glob) { return glob_match(glob, task.id); };
-    if (supply != nullptr && !supply->takes_any && std::ranges::none_of(supply->globs, takes))
+    if (!supply->takes_any && std::ranges::none_of(supply->globs, takes))
       supply->unserved.add(slot);
   }
 
-  // Examines the subject, and the tasks that it waits for, directly or not.
+  // Examines the tasks that the subject waits for, directly or not.
   void examine_subject() {
+    describe_subject();
+    for (const WaitNode* node : diagnosis_.graph.nodes())
+      if (node->kind == WaitNode::Kind::kTask) examine(slots_.find(task_id_of(node->name))->second);
+  }
+
+  void describe_subject() {
     const std::string_view subject = diagnosis_.subject;
     const std::string id(is_task_key(subject) ? task_id_of(subject) : subject);
     if (!check_task_id(id) || !is_visible(id)) return;
     const std::optional<Register> stored = register_of(swarm_.ledger.find(task_key(id)).get());
     const Result<Task> task = recover_task(id, stored ? stored->bytes : "");
     if (!task) return;
-    const auto found = slots_.find(id);
     diagnosis_.describe("task", fmt::format("Task {} {}.", quoted_name(id),
-                                            task->state == TaskState::kOpen && found != slots_.end()
-                                                ? stage_text(found->second)
+                                            task->state == TaskState::kOpen && slots_.contains(id)
+                                                ? stage_text(diagnosis_, id)
                                                 : fmt::format("is {}", to_text(task->state))));
-    if (found == slots_.end()) return;
-    collect_demands();
-    subject_ = &found->second;
-    std::vector<const TaskSlot*> reached{subject_};
-    std::set<std::string_view> seen;
-    for (std::size_t next = 0; next < reached.size(); ++next) {
-      const TaskSlot& slot = *reached[next];
-      if (next == kMaxDependencySteps) return report_wait(slot);
-      examine(slot);
-      if (const Claim* claim = visible_claim(slot.task.id)) diagnosis_.in_the_way.insert(claim);
-      const bool runs_or_rests = slot.held || slot.not_before > context_.step.now();
-      if (next > 0 && !slot.aside && runs_or_rests) report_wait(slot);
-      for (const std::string& other : slot.waits_for)
-        if (reached.size() <= kMaxDependencySteps && is_visible(other) && seen.insert(other).second)
-          reached.push_back(&slots_.find(other)->second);
-    }
   }
 
-  [[nodiscard]] std::string stage_text(const TaskSlot& slot) {
-    if (const Claim* claim = visible_claim(slot.task.id))
-      return "is held by " + quoted_name(holding_agent(*claim));
-    if (slot.held) return "is held by a worker";
-    if (!slot.waits_for.empty()) {
-      Things others;
-      for (const std::string& other : slot.waits_for)
-        if (is_visible(other)) others.add("task", other);
-      return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");
-    }
-    if (slot.not_before <= context_.step.now()) return "is ready for a worker";
-    return "may start in " + time_left_text((slot.not_before - context_.step.now()).count);
-  }
-
-  void report_wait(const TaskSlot& dependency) {
-    if (!diagnosis_.admit(Cause::kTaskWait)) return;
-    const std::string& id = dependency.task.id;
-    Finding finding{Cause::kTaskWait, diagnosis_.changed_at(task_key(subject_->task.id))};
-    finding.blocked.add("task", subject_->task.id);
-    finding.on.add("task", id);
-    if (const Claim* claim = visible_claim(id)) finding.on.add("agent", holding_agent(*claim));
-    finding.text = fmt::format("Task {} depends on {}, which {}.", finding.blocked.listed(),
-                               quoted_name(id), stage_text(dependency));
-    finding.advice = "Wait for it, or look at it more closely.";
-    finding.commands = {diagnosis_.command("why", id)};
-    if (diagnosis_.has_lasted(finding.since_wall_millis)) diagnosis_.add(std::move(finding));
+  // A dead dependency does not block a task that runs always.
+  [[nodiscard]] bool is_blocked(const std::string& id) {
+    return slots_.at(id).stuck() && is_visible(id);
   }
 
   // Returns false if there may be more than it has counted.
@@ -217,7 +188,7 @@ class TaskSurvey {
     for (std::size_t next = 0; next < reached.size(); ++next) {
       for (const std::string& other : reached[next]->waited_for_by) {
         if (++steps > kMaxDependencySteps / Diagnosis::kPerCause) return false;
-        if (!is_visible(other) || !seen.insert(other).second) continue;
+        if (!is_blocked(other) || !seen.insert(other).second) continue;
         dependents.add("task", other);
         reached.push_back(&slots_.find(other)->second);
       }
@@ -225,21 +196,14 @@ class TaskSurvey {
     return true;
   }
 
-  [[nodiscard]] std::string last_failure_text(const std::string& id) const {
-    const auto task = swarm_.tasks.active().find(id);
-    if (task == swarm_.tasks.active().end() || task->second.failures.empty()) return {};
-    const TaskFailure& last = task->second.failures.back();
-    return fmt::format(" The last attempt at {}, by {}, failed: {}", quoted_name(id),
-                       quoted_name(last.by.value()), printable(last.why, 200));
-  }
-
   void report_dead() {
     for (const TaskSlot* slot : dead_) {
       const std::string& id = slot->task.id;
       const bool blocks = std::ranges::any_of(
-          slot->waited_for_by, [&](const std::string& other) { return is_visible(other); });
+          slot->waited_for_by, [&](const std::string& other) { return is_blocked(other); });
       const Cause cause = blocks ? Cause::kDeadDependency : Cause::kDeadTask;
       if (!diagnosis_.admit(cause)) continue;
+      diagnosis_.explained.insert(task_key(id).value());
       Finding finding{cause, diagnosis_.changed_at(task_key(id))};
       finding.on.add("task", id);
       if (blocks) {
@@ -250,27 +214,13 @@ class TaskSurvey {
         finding.blocked.add("task", id);
         finding.text = fmt::format("Task {} is dead.", quoted_name(id));
       }
-      finding.text += last_failure_text(id);
+      finding.text += last_failure_text(diagnosis_, id);
       finding.advice = blocks ? "Fix the cause and retry it, or cancel it with its dependents."
                               : "Fix the cause and retry it, or cancel it.";
       if (diagnosis_.may(Act::kWrite, task_key(id).value()))
         finding.commands = {diagnosis_.command("task retry", id)};
       diagnosis_.add(std::move(finding));
     }
-  }
-
-  [[nodiscard]] std::int64_t ready_since(const TaskSlot& slot) const {
-    const Key key = task_key(slot.task.id);
-    std::int64_t since =
-        std::max(diagnosis_.changed_at(key), diagnosis_.changed_at(claim_key(key.value())));
-    if (slot.not_before > Instant{0})
-      since = std::max(since, diagnosis_.wall_millis_at(slot.not_before));
-    if (const auto task = swarm_.tasks.active().find(slot.task.id);
-        task != swarm_.tasks.active().end())
-      since = std::max(since, task->second.retry_wall_millis);
-    for (const std::string& other : slot.task.after)
-      since = std::max(since, diagnosis_.changed_at(task_key(other)));
-    return since;
   }
 
   // The connected members whose profiles declare the capabilities.
@@ -289,8 +239,9 @@ class TaskSurvey {
 
   void report_unserved(const Capabilities& needs, const Backlog& backlog) {
     if (backlog.oldest == nullptr) return;
-    Finding finding{Cause::kNoWorker, ready_since(*backlog.oldest), backlog.tasks};
+    Finding finding{Cause::kNoWorker, ready_since(diagnosis_, *backlog.oldest), backlog.tasks};
     if (!diagnosis_.has_lasted(finding.since_wall_millis)) return;
+    diagnosis_.explained.insert(task_key(backlog.oldest->task.id).value());
     if (!needs.empty()) finding.on = members_with(needs);
     const auto has_needs = [&](const auto& demand) {
       return std::ranges::includes(demand.first, needs);
@@ -309,7 +260,7 @@ class TaskSurvey {
     }
     if (has_unknown_worker_)
       finding.text += " The capabilities of a busy worker are unknown until it asks again.";
-    finding.text += last_failure_text(backlog.oldest->task.id);
+    finding.text += last_failure_text(diagnosis_, backlog.oldest->task.id);
     finding.advice = "Start a worker";
     if (!needs.empty())
       finding.advice += fmt::format(" with --can {}", fmt::join(needs, " --can "));
@@ -332,7 +283,8 @@ class TaskSurvey {
 
   void report_group(const std::string& name, const FullGroup& group) {
     // A group whose places change hands, or whose holders store checkpoints, is only busy.
-    Finding finding{Cause::kFullGroup, ready_since(*group.waiting.oldest), group.waiting.tasks};
+    Finding finding{Cause::kFullGroup, ready_since(diagnosis_, *group.waiting.oldest),
+                    group.waiting.tasks};
     for (const TaskSlot* holder : group.holders)
       finding.since_wall_millis =
           std::max(finding.since_wall_millis,
@@ -341,14 +293,22 @@ class TaskSurvey {
     // A place without a claim belongs to work that is being stopped, and is free in seconds.
     const bool frees_soon = group.holders.size() < *places.limits.begin();
     if (frees_soon) finding.since_wall_millis = context_.step.wall_millis();
-    if (!diagnosis_.has_lasted(finding.since_wall_millis) || !diagnosis_.admit(finding.cause))
+    if (!diagnosis_.has_lasted(finding.since_wall_millis)) return;
+    // Tasks that take no longer than usual do not block their group.
+    const auto is_on_time = [&](const TaskSlot* holder) {
+      const Key key = task_key(holder->task.id);
+      return diagnosis_.age(diagnosis_.changed_at(claim_key(key.value()))) <
+             diagnosis_.patience(key.value(), diagnosis_.min_age_millis);
+    };
+    if ((diagnosis_.min_age_millis > 0 && std::ranges::any_of(group.holders, is_on_time)) ||
+        !diagnosis_.admit(finding.cause))
       return;
+    diagnosis_.explained.insert(task_key(group.waiting.oldest->task.id).value());
     std::vector<std::string> holders;
     for (const TaskSlot* holder : group.holders) {
       const std::string& id = holder->task.id;
       if (!is_visible(id)) continue;
       const Claim* claim = visible_claim(id);
-      if (claim != nullptr) diagnosis_.in_the_way.insert(claim);
       if (holders.size() == Things::kNamed / 2) continue;
       finding.on.add("task", id);
       holders.push_back(quoted_name(id));
@@ -373,7 +333,6 @@ class TaskSurvey {
   const TaskQueue::Slots& slots_;
   const bool reads_all_;
   std::string key_;  // reused, so that an access check does not allocate
-  const TaskSlot* subject_ = nullptr;
   std::set<std::pair<Capabilities, std::string_view>> demands_;  // with the glob of the ids
   bool has_unknown_worker_ = false;
   std::optional<std::map<AgentId, Capabilities>> profiles_;
@@ -384,6 +343,50 @@ class TaskSurvey {
 };
 
 }  // namespace
+
+std::string last_failure_text(const Diagnosis& diagnosis, std::string_view id) {
+  const auto& active = diagnosis.context.swarm.tasks.active();
+  const auto task = active.find(id);
+  if (task == active.end() || task->second.failures.empty()) return {};
+  const TaskFailure& last = task->second.failures.back();
+  return fmt::format(" The last attempt at {}, by {}, failed: {}", quoted_name(id),
+                     quoted_name(last.by.value()), printable(last.why, 200));
+}
+
+std::int64_t ready_since(const Diagnosis& diagnosis, const TaskSlot& slot) {
+  const auto& active = diagnosis.context.swarm.tasks.active();
+  const Key key = task_key(slot.task.id);
+  std::int64_t since =
+      std::max(diagnosis.changed_at(key), diagnosis.changed_at(claim_key(key.value())));
+  if (slot.not_before > Instant{0})
+    since = std::max(since, diagnosis.wall_millis_at(slot.not_before));
+  if (const auto task = active.find(slot.task.id); task != active.end())
+    since = std::max(since, task->second.retry_wall_millis);
+  for (const std::string& other : slot.task.after)
+    since = std::max(since, diagnosis.changed_at(task_key(other)));
+  return since;
+}
+
+std::string stage_text(const Diagnosis& diagnosis, std::string_view id) {
+  const Context& context = diagnosis.context;
+  const TaskQueue::Slots& slots = context.swarm.tasks.queue().slots();
+  const TaskSlot& slot = slots.find(id)->second;
+  if (slot.aside) return "is dead";
+  if (const Claim* claim = context.swarm.claims.table().find(task_key(id).value());
+      claim != nullptr && may_see_claim(context, claim->pattern))
+    return "is held by " + quoted_name(holding_agent(*claim));
+  if (slot.held) return "is held by a worker";
+  if (slot.waits()) {
+    Things others;
+    for (const std::string& other : slot.waits_for)
+      if ((!slot.task.always || !slots.at(other).stuck()) &&
+          diagnosis.may(Act::kRead, task_key(other).value()))
+        others.add("task", other);
+    return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");
+  }
+  if (slot.not_before <= context.step.now()) return "is ready for a worker";
+  return "may start in " + time_left_text((slot.not_before - context.step.now()).count);
+}
 
 void find_blocked_tasks(Diagnosis& diagnosis) {
   TaskSurvey(diagnosis).run();

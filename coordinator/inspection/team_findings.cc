@@ -15,22 +15,10 @@ namespace waggle::coord::inspection {
 namespace {
 
 constexpr std::size_t kTimeoutsInARow = 2;
+// A message that was received this often is not just put off.
+constexpr std::uint64_t kFutileDeliveries = 3;
 // A failed round that nobody repeats stops being a finding after this time.
 constexpr std::int64_t kRecentRoundMillis = 300'000;
-
-// Returns false if the reader may not see all of the keys. No keys stand for all.
-bool add_round_keys(const Diagnosis& diagnosis, const std::vector<Key>& keys, Things& things) {
-  const Rights& rights = *diagnosis.context.reader.rights;
-  if (keys.empty()) {
-    things.add("round", "*");
-    return rights.everything(Act::kRead);
-  }
-  for (const Key& key : keys) {
-    if (!rights.covers(Act::kRead, key.value())) return false;
-    things.add(is_plain_key(key.value()) ? "key" : "round", key.value());
-  }
-  return true;
-}
 
 bool covers_subject(const Diagnosis& diagnosis, const std::vector<Key>& keys) {
   // A round over all keys does not make a key of every name.
@@ -92,20 +80,66 @@ void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound
   diagnosis.add(std::move(finding));
 }
 
+// The agents that write, or that hold, await or have added running work. They may read their mail
+// afterwards, unless somebody waits for a reply.
+std::set<std::string> occupied_agents(const Diagnosis& diagnosis) {
+  using enum WaitNode::Kind;
+  const Swarm& swarm = diagnosis.context.swarm;
+  std::set<std::string> agents;
+  // An anonymous `task wait` may belong to any agent that acts through commands.
+  const bool command_waits = std::ranges::any_of(diagnosis.graph.nodes(), [](const WaitNode* node) {
+    return node->kind == kTaskWait && node->name == kClientPrefix;
+  });
+  for (const auto& [agent, mailbox] : swarm.mail.mailboxes().all())
+    if (diagnosis.age(swarm.activity.last_accepted(agent)) < diagnosis.min_age_millis ||
+        (command_waits && !swarm.members.is_connected(agent)))
+      agents.insert(agent.value());
+  for (const WaitNode* node : diagnosis.graph.nodes()) {
+    if (node->kind == kTaskWait || node->kind == kClaimWait) agents.insert(node->name);
+    if (node->kind != kHold || !is_task_key(node->name)) continue;
+    agents.insert(holding_agent(*node->claim));
+    if (const auto task = swarm.tasks.active().find(task_id_of(node->name));
+        task != swarm.tasks.active().end())
+      agents.insert(shown_name(task->second.by));
+  }
+  for (const WaitNode* node : diagnosis.graph.nodes()) {
+    if (node->kind != kReplyWait) continue;
+    // The answer may have come as a message that is no reply.
+    agents.erase(node->name);
+    for (const WaitNode* asked : node->on) agents.erase(asked->name);
+  }
+  return agents;
+}
+
 }  // namespace
+
+bool add_round_keys(const Diagnosis& diagnosis, const std::vector<Key>& keys, Things& things) {
+  const Rights& rights = *diagnosis.context.reader.rights;
+  if (keys.empty()) {
+    things.add("round", "*");
+    return rights.everything(Act::kRead);
+  }
+  for (const Key& key : keys) {
+    if (!rights.covers(Act::kRead, key.value())) return false;
+    things.add(is_plain_key(key.value()) ? "key" : "round", key.value());
+  }
+  return true;
+}
 
 void find_unread_mail(Diagnosis& diagnosis) {
   Context& context = diagnosis.context;
   context.scanned += context.swarm.mail.mailboxes().all().size();
+  const std::set<std::string> occupied = occupied_agents(diagnosis);
   for (const auto& [agent, mailbox] : context.swarm.mail.mailboxes().all()) {
     if (!diagnosis.concerns(agent.value()) || !may_open_mailbox(context.reader, agent)) continue;
-    Finding finding{Cause::kUnreadMail,
-                    diagnosis.changed_at(message_key(agent, mailbox.ids.begin()->second))};
-    // A recipient that is working through a backlog is only busy.
-    if (!diagnosis.has_lasted(
-            std::max(finding.since_wall_millis, mailbox.acknowledged_wall_millis)) ||
-        !diagnosis.admit(finding.cause))
-      continue;
+    const Key oldest = message_key(agent, mailbox.ids.begin()->second);
+    Finding finding{Cause::kUnreadMail, diagnosis.changed_at(oldest)};
+    // A recipient that is working through a backlog, or on something else, is only busy.
+    std::int64_t busy = std::max(finding.since_wall_millis, mailbox.acknowledged_wall_millis);
+    if (occupied.contains(agent.value()) &&
+        context.swarm.mail.mailboxes().deliveries_of(oldest) < kFutileDeliveries)
+      busy = context.step.wall_millis();
+    if (!diagnosis.has_lasted(busy) || !diagnosis.admit(finding.cause)) continue;
     const bool connected = context.step.sessions().holder(context.reader.swarm, agent) != nullptr;
     const std::size_t size = mailbox.ids.size();
     finding.blocked.add("mailbox", agent.value());

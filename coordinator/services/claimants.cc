@@ -28,6 +28,7 @@ void Claimants::on_request(const Session& session, const ClaimRequest& request) 
   if (notes_.size() >= kMaxClaimants && !notes_.contains(claimant)) return;
   ClaimantNotes& notes = notes_[claimant];
   notes.asked = notes.active = step_.now();
+  if (is_task_key(request.pattern)) notes.worked = step_.now();
   notes.lost.reset();
   notes.attended = notes.attended || request.attended;
   if (request.verb != ClaimVerb::kTake || !check_claim_pattern(request.pattern) ||
@@ -83,6 +84,17 @@ const ClaimantNotes* Claimants::find(const Claimant& claimant) const {
   return found == notes_.end() ? nullptr : &found->second;
 }
 
+bool Claimants::is_attended(const Claimant& claimant) const {
+  const ClaimantNotes* notes = find(claimant);
+  return notes != nullptr && notes->attended;
+}
+
+bool Claimants::is_gone(const Claimant& claimant, const ClaimantNotes& notes) const {
+  if (is_client_agent(claimant.agent)) return notes.attended && notes.lost;
+  const Session* session = step_.sessions().holder(swarm_, claimant.agent);
+  return session == nullptr || session->process != claimant.process;
+}
+
 void Claimants::sweep() {
   if (notes_.empty() || step_.now() < next_scan_) return;
   next_scan_ = step_.now() + kClaimantScanInterval;
@@ -93,6 +105,7 @@ void Claimants::sweep() {
     if (found == notes_.end()) continue;
     ClaimantNotes& notes = found->second;
     notes.active = step_.now();
+    if (is_task_key(claim->pattern)) notes.worked = step_.now();
     if (notes.attended && step_.now() - notes.asked > kClaimantScanInterval)
       silent.insert(claim->holder);
   }
@@ -100,6 +113,8 @@ void Claimants::sweep() {
   std::erase_if(notes_, [&](const auto& entry) {
     const ClaimantNotes& notes = entry.second;
     const bool may_poll = !notes.attended && !notes.demands.empty();
+    if (may_poll && !is_client_agent(entry.first.agent) && !is_gone(entry.first, notes))
+      return false;
     return step_.now() - notes.active > (may_poll ? kPollingWorkerKept : kClaimantKept);
   });
 }

@@ -1,7 +1,8 @@
 #pragma once
 
 // Remembers what the senders of claim requests have said about themselves, for `waggle why`. A
-// sender is forgotten soon after it has stopped asking and holds no claim.
+// sender is forgotten soon after it has stopped asking and holds no claim, unless it is a
+// connected worker.
 
 #include <map>
 #include <optional>
@@ -31,6 +32,7 @@ struct ClaimantNotes {
   std::optional<Instant> renewed;   // one of its claims, by whichever session
   bool renews_often = false;        // it has renewed twice within a few seconds
   Instant asked;
+  Instant worked;               // it last asked for a task, or was seen holding one
   Instant active;               // it last asked, or was seen holding a claim
   std::optional<Instant> lost;  // last heard before its connection closed; it has not asked since
 };
@@ -49,6 +51,8 @@ class Claimants final : public SwarmService {
   // Null if it has not asked since the coordinator started.
   [[nodiscard]] const ClaimantNotes* find(const Claimant& claimant) const;
   [[nodiscard]] const std::map<Claimant, ClaimantNotes>& all() const { return notes_; }
+  [[nodiscard]] bool is_attended(const Claimant& claimant) const;
+  [[nodiscard]] bool is_gone(const Claimant& claimant, const ClaimantNotes& notes) const;
 
   void sweep() override;
 

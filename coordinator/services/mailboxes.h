@@ -43,6 +43,10 @@ class Mailboxes {
   [[nodiscard]] const std::set<AgentId>& instances() const { return instances_; }
   // In bytes; see limits::mail_quota().
   [[nodiscard]] std::uint64_t quota_used() const { return quota_used_; }
+  [[nodiscard]] std::uint64_t deliveries_of(const Key& message) const {
+    const auto found = deliveries_.find(message);
+    return found == deliveries_.end() ? 0 : found->second.count;
+  }
 
   [[nodiscard]] bool has_room(const AgentId& agent, std::size_t body_bytes) const;
   // Returns a refusal if this reader can take no further copy of the message.

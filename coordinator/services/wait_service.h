@@ -19,6 +19,17 @@ namespace waggle::coord {
 // query, which also renews its place.
 class WaitService final : public SwarmService {
  public:
+  using WaitId = std::pair<SessionId, RequestId>;
+  struct Wait {
+    AwaitQuery query;  // with the mailbox's name resolved
+    Instant until;
+    std::size_t watched = 0;  // the first of its tasks that could still progress; see by_task_
+    bool answered = false;    // it only keeps its tasks for the query about the next page
+
+    // A command that waits for tasks sends the token of the claim that it runs under as `after`.
+    [[nodiscard]] FenceToken enclosing() const { return FenceToken(query.after.value()); }
+  };
+
   WaitService(StepContext& step, const Ledger& ledger, const ReadFilter& filter, TaskService& tasks,
               const ProposalService& proposals, MailService& mail)
       : step_(step),
@@ -31,6 +42,7 @@ class WaitService final : public SwarmService {
   // Returns the size of an immediate answer, for the rate limiter.
   [[nodiscard]] std::size_t on_query(const Session& session, RequestId request,
                                      const AwaitQuery& query);
+  [[nodiscard]] const std::map<WaitId, Wait>& all() const { return waits_; }
 
   void on_withdrawn(const Session& session, RequestId request) override;
   void on_commit(const Commit& commit) override;
@@ -40,14 +52,6 @@ class WaitService final : public SwarmService {
   void on_clear() override;
 
  private:
-  using WaitId = std::pair<SessionId, RequestId>;
-  struct Wait {
-    AwaitQuery query;  // with the mailbox's name resolved
-    Instant until;
-    std::size_t watched = 0;  // the first of its tasks that could still progress; see by_task_
-    bool answered = false;    // it only keeps its tasks for the query about the next page
-  };
-
   [[nodiscard]] Status admit(const Session& session, AwaitQuery& query);
   // Watches a task of the wait that can still progress. Returns false if there is none.
   [[nodiscard]] bool watch_next_task(const WaitId& id, Wait& wait);

@@ -264,8 +264,8 @@ class Tasks(WhyCase):
         self.call(ada, "task_add", task_id="last", title="t", after=["a"])
         for _ in range(2):
             self.call(ada, "task_claim", ttl="1h")
-        self.assertEqual(self.json("why", "--min-age", "1h"),
-                         {"findings": [], "omitted": 0, "short_waits": 1})
+        reply = self.json("why", "--min-age", "1h")
+        self.assertEqual((reply["findings"], reply["omitted"], reply["short_waits"]), ([], 0, 1))
         finding = self.found("full_group", "--min-age", "0s")
         self.assertEqual(names(finding["blocked"]), ["c"])
         self.assertIn("'a' (worker 'ada'), 'b' (worker 'ada')", finding["text"])
@@ -387,7 +387,7 @@ class Answers(WhyCase):
             self.call(ada, "sync", keys=["route"], timeout="30s")
             self.assertEqual(self.call(ada, "why")["findings"], [])
             self.call(bob, "message_ack", message_ids=[f"m{number}"])
-        self.assertEqual(self.out("why"), "Nothing is stuck.\n")
+        self.assertRegex(self.out("why"), "^Nothing is stuck.\n")
 
     def test_a_restart_keeps_stored_causes_and_assumes_little_about_a_busy_worker(self) -> None:
         coordinator = self.serve()

@@ -8,7 +8,7 @@ import { agentLink, card, keyLink, loaded, muted, taskLink, timeAgo } from "../u
 
 // One answer can take the coordinator tens of milliseconds.
 const POLL = { every: 5000 };
-const SEVERE = ["deadlock", "crashed_worker", "frozen_worker", "dead_dependency"];
+const SEVERE = ["limit_reached", "deadlock", "crashed_worker", "frozen_worker", "dead_dependency"];
 
 /** @typedef {Replies["why"]["findings"][number]} Finding */
 
@@ -24,7 +24,7 @@ function thingLink({ type, name }) {
     case "mailbox":
       return agentLink(name, `mailbox of ${name}`);
     case "key":
-      return keyLink(name);
+      return name === "*" ? link("keys") : keyLink(name);
     case "claim":
       return link("claims", { match: name });
     case "conflict":
@@ -71,6 +71,14 @@ function findingItem({ cause, text, blocked, blocked_count, on, since_ms, ...rem
   );
 }
 
+/** @param {Replies["why"]} reply It has no findings. */
+function verdict({ restricted, progress = "none" }) {
+  if (restricted) return "The access rules may hide causes.";
+  return progress === "none"
+    ? "No cause was found, but there is no sign of progress."
+    : "Nothing is stuck.";
+}
+
 export const findings = () =>
   card(
     "What is stuck",
@@ -78,8 +86,8 @@ export const findings = () =>
       reply.findings.map(findingItem),
       reply.omitted > 0 && muted(`${plural(reply.omitted, "more finding")} not shown`),
       reply.rejoining && muted("The coordinator has just started, and workers may still return."),
-      reply.findings.length + reply.omitted === 0 &&
-        !reply.rejoining &&
-        muted(reply.restricted ? "The access rules may hide causes." : "Nothing is stuck."),
+      reply.findings.length + reply.omitted === 0 && !reply.rejoining && muted(verdict(reply)),
+      reply.findings.every(({ cause }) => cause !== "standstill") &&
+        [reply.summary, ...(reply.oldest ?? [])].map((line) => line && h("p", {}, muted(line))),
     ]),
   );
