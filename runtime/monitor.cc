@@ -16,6 +16,8 @@ namespace {
 
 constexpr Millis kRecentWindow{60'000};
 constexpr Millis kStuckAfter{30'000};
+constexpr std::int64_t kHistoryIntervalMillis = 5'000;
+constexpr std::int64_t kHistoryIntervals = 60;
 
 template <typename Map>
 std::uint64_t count_or_zero(const Map& counts, const typename Map::key_type& key) {
@@ -69,6 +71,7 @@ Transport& Monitor::watch(Transport& transport, const Coordinator& core) {
   window_.clear();  // a new core counts from zero
   const std::lock_guard lock(mutex_);
   latest_.reset();
+  history_.clear();
   return meter_;
 }
 
@@ -91,6 +94,22 @@ void Monitor::sample(const Host& host, const CoordinatorRuntimeOptions& options,
   for (const auto& [name, count] : next.measured) counters.push_back({name, count});
   const std::lock_guard lock(mutex_);
   latest_ = std::make_shared<const MonitorSample>(std::move(next));
+  extend_history(*latest_);
+}
+
+void Monitor::extend_history(const MonitorSample& sample) {
+  const std::int64_t interval = sample.time.wall_millis / kHistoryIntervalMillis;
+  // The wall clock may have been set back.
+  history_.erase(history_.upper_bound(interval), history_.end());
+  history_.erase(history_.begin(), history_.lower_bound(interval - kHistoryIntervals));
+  if (history_.contains(interval)) return;
+  MetricSet metrics = metrics_of({sample.time, {}, sample.traffic, {}, sample.measured});
+  std::erase_if(metrics.families, [](const auto& family) {
+    return family.first != "waggle_commit_duration_seconds" &&
+           !family.first.starts_with("waggle_transport_");
+  });
+  history_[interval] = std::make_shared<const MetricSample>(
+      MetricSample{sample.time.wall_millis, std::move(metrics)});
 }
 
 void Monitor::add_recent_counts(MonitorSample& sample) {
@@ -116,9 +135,10 @@ void Monitor::add_recent_counts(MonitorSample& sample) {
 Observation Monitor::observe() const {
   std::unique_lock lock(mutex_);
   const std::shared_ptr<const MonitorSample> latest = latest_;
+  Observation observation;
+  if (!history_.empty()) observation.histories[{}] = history_;
   lock.unlock();
 
-  Observation observation;
   observation.ready = latest != nullptr;
   if (latest == nullptr) return observation;
   const Millis age = monotonic_now() - latest->time.monotonic;

@@ -27,6 +27,7 @@ class Monitor {
 
  private:
   void add_recent_counts(MonitorSample& sample);
+  void extend_history(const MonitorSample& sample);
 
   const Coordinator* core_ = nullptr;
   TrafficMeter meter_;
@@ -34,8 +35,9 @@ class Monitor {
   std::uint64_t batches_ = 0;
   Instant last_progress_;
 
-  mutable std::mutex mutex_;  // guards latest_
+  mutable std::mutex mutex_;  // guards the following
   std::shared_ptr<const MonitorSample> latest_;
+  MetricHistory history_;
 };
 
 }  // namespace waggle

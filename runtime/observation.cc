@@ -28,6 +28,20 @@ void Observation::merge(const Observation& other, const MetricLabels& labels) {
   live = live && other.live;
   ready = ready && other.ready;
   wall_millis = std::max(wall_millis, other.wall_millis);
+  for (const auto& [own_labels, samples] : other.histories) histories[labels] = samples;
+}
+
+std::vector<MetricSample> Observation::history() const {
+  std::vector<MetricSample> samples;
+  if (histories.empty()) return samples;
+  for (const auto& first : histories.begin()->second) {
+    const auto has_interval = [&](const auto& part) { return part.second.contains(first.first); };
+    if (!std::ranges::all_of(histories, has_interval)) continue;
+    MetricSample& sample = samples.emplace_back(MetricSample{first.second->wall_millis, {}});
+    for (const auto& [labels, part] : histories)
+      sample.metrics.merge(part.at(first.first)->metrics, labels);
+  }
+  return samples;
 }
 
 }  // namespace waggle

@@ -3,6 +3,8 @@
 // What a server reports to monitoring systems.
 
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,15 +25,26 @@ struct HealthCheck {
 };
 [[nodiscard]] CheckStatus worst_status(const std::vector<HealthCheck>& checks);
 
+// Earlier values of the metrics that the dashboard charts.
+struct MetricSample {
+  std::int64_t wall_millis = 0;
+  MetricSet metrics;
+};
+// By the number of the sampling interval, which the parts of a server agree on.
+using MetricHistory = std::map<std::int64_t, std::shared_ptr<const MetricSample>>;
+
 struct Observation {
   // Adds one part of a larger server. The labels mark its series and its checks' evidence.
   void merge(const Observation& other, const MetricLabels& labels);
+  // The samples of the intervals for which every part has one, oldest first.
+  [[nodiscard]] std::vector<MetricSample> history() const;
 
   MetricSet metrics;
   std::vector<HealthCheck> checks;
   bool live = true;              // false if the process is stuck
   bool ready = true;             // a critical check also makes the server unready
   std::int64_t wall_millis = 0;  // when it was sampled
+  std::map<MetricLabels, MetricHistory> histories{};  // of each part
 };
 
 }  // namespace waggle

@@ -93,6 +93,22 @@ void select_metrics(const QueryString& query, MetricSet& metrics) {
   });
 }
 
+Json sample_json(std::int64_t wall_millis, const MetricSet& metrics) {
+  return Json().set("time_ms", wall_millis).set("metrics", metrics_json(metrics));
+}
+
+// Only of the metrics that `seen` still has, so the caller's permissions and choice apply.
+Json::Array metric_history_json(const Observation& seen) {
+  Json::Array samples;
+  for (MetricSample& sample : seen.history()) {
+    std::erase_if(sample.metrics.families, [&](const auto& family) {
+      return !seen.metrics.families.contains(family.first);
+    });
+    samples.push_back(sample_json(sample.wall_millis, sample.metrics));
+  }
+  return samples;
+}
+
 Response serve_identity(const Caller& caller) {
   return json_response(Json::object({{"agent", principal(caller.who).value()},
                                      {"swarm", caller.options.swarm},
@@ -351,8 +367,11 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
   select_metrics(target.query, metrics);
   if (!target.path.starts_with(kApiPrefix))
     return {200, kPrometheusMedia, prometheus_text(metrics)};
-  return json_response(
-      Json().set("time_ms", seen.wall_millis).set("metrics", metrics_json(metrics)));
+  Json body = sample_json(seen.wall_millis, metrics);
+  if (const auto flag = target.query.find("history");
+      flag != target.query.end() && flag->second == "true")
+    body.set("history", metric_history_json(seen));
+  return json_response(body);
 }
 
 Response Gateway::deny(const Connection& connection, int status, const Error& error) const {

@@ -168,6 +168,8 @@ class Variants(ReplyCase):
             client.ask(call)
         for path in ("/v1/whoami", "/v1/metrics", "/healthz", "/readyz"):
             self.request("GET", path)
+        for path in ("/v1/metrics", "/v1/swarm_summary"):
+            self.assertTrue(self.request("GET", path, "history=true")[1]["history"])
         self.assertEqual(self.request("GET", "/v1/get", "key=gone")[0], 404)
         events = self.events("/v1/events", "since=1")
         while next(events)[1].get("key") != "gone":

@@ -76,6 +76,21 @@ test("rates use the server's clock, and a restart is a gap", (context) => {
   assert.equal(commitRates(context, samples), "20 gap 3");
 });
 
+test("the server's samples come once, before the page's own and without a gap", (context) => {
+  commitRates(context, [
+    [0, 10_000, 60],
+    [2000, 12_000, 62],
+  ]);
+  const history = [0, 10, 60].map((revision, index) => ({ uptime_ms: index * 5000, revision }));
+  const data = { uptime_ms: 12_000, revision: 62, history };
+  swarmSeries.prepend({ data });
+  swarmSeries.prepend({ data: { ...data } });
+  assert.deepEqual(
+    swarmSeries.points.map(({ time, values, afterGap }) => `${time} ${values.commits} ${afterGap}`),
+    ["-5000 2 false", "0 10 false", "2000 1 false"],
+  );
+});
+
 test("an outage is a gap from its start, and no rate spans it", (context) => {
   const outage = [[0, 1000, 0], [1000, 2000, 5], [2000], [3000]];
   assert.equal(commitRates(context, outage), "5 gap");

@@ -148,6 +148,8 @@ function app() {
   // Sampled in every view, so that the charts have no gap when the user returns to them.
   swarmSeries.add(summary);
   coordinatorSeries.add(query("metrics", { names: METRIC_NAMES }));
+  swarmSeries.prepend(query("swarm_summary", { history: true }, ONCE));
+  coordinatorSeries.prepend(query("metrics", { names: METRIC_NAMES, history: true }, ONCE));
   return [
     sidebar(identity, summary.data),
     h(

@@ -43,9 +43,11 @@ declare global {
   interface Metrics {
     time_ms: number;
     metrics: Metric[];
+    history?: Metrics[];
   }
 
   type KeyRecord = Parsed<api.GetReply>;
+  type SwarmSample = Parsed<api.SwarmSample>;
   type Summary = Parsed<api.SwarmSummaryReply>;
   type HealthCheck = Parsed<api.HealthCheck>;
   type Claim = Parsed<api.ClaimItem>;

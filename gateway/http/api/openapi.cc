@@ -25,6 +25,8 @@ constexpr std::string_view kSharedComponents = R"({
       "description": "Also require that this node owns the swarm"},
     "metricNames": {"name": "names", "in": "query", "schema": {"type": "string"},
       "description": "Only these metrics, separated by commas"},
+    "metricHistory": {"name": "history", "in": "query", "schema": {"type": "boolean"},
+      "description": "Add the commit latency and the traffic of the last five minutes"},
     "idempotencyKey": {"name": "Idempotency-Key", "in": "header",
       "schema": {"type": "string", "minLength": 1, "maxLength": 255},
       "description": "A retry with the same key returns the first result"},
@@ -288,8 +290,9 @@ void add_other_paths(Json& paths) {
                                     named_schema("ChangeStreamEvent"), kEventMedia));
   add("/v1/whoami", describe_method("whoami", "Show the caller's identity and default swarm", {},
                                     named_schema("Identity")));
-  add("/v1/metrics",
-      describe_method("metrics_json", "Read the metrics as JSON", names, named_schema("Metrics")));
+  add("/v1/metrics", describe_method("metrics_json", "Read the metrics as JSON",
+                                     shared_parameters({"metricNames", "metricHistory"}),
+                                     named_schema("Metrics")));
   add("/metrics", describe_method("metrics", "Read the metrics for Prometheus", names,
                                   object_with("type", "string"), "text/plain"));
   add("/healthz", describe_method("liveness", "Check that the process is not stuck", {},

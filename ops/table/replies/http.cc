@@ -20,9 +20,14 @@ Metric: One series of a metric
   sum? number: Their sum, in seconds
   buckets? number[][]: Pairs of an upper bound in seconds and the count within it
 
+MetricSample: Earlier values of the commit latency and the traffic
+  time_ms integer: When they were sampled, in Unix milliseconds
+  metrics Metric[]: The series
+
 Metrics: The metrics that the caller may see
   time_ms integer: When they were sampled, in Unix milliseconds
   metrics Metric[]: The series
+  history? MetricSample[]: With `history=true`, samples of the last five minutes, oldest first
 
 Probe: The result of a liveness or readiness probe
   ...HealthReply

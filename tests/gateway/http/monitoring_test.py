@@ -41,6 +41,9 @@ class Metrics(MonitoringCase):
             self.assertGreater(metrics[name], 0, name)
         self.assertEqual(self.call("/v1/metrics?names=a,b&names=keys")["metrics"],
                          [{"name": "waggle_keys", "labels": {"swarm": "default"}, "value": 1}])
+        history = self.call("/v1/metrics?names=commit_duration_seconds&history=true")["history"]
+        self.assertEqual({metric["name"] for sample in history for metric in sample["metrics"]},
+                         {"waggle_commit_duration_seconds"})
 
     def test_a_returning_agent_saves_the_bytes_that_it_already_has(self):
         self.serve_http("--memory")

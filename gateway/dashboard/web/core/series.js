@@ -25,6 +25,8 @@ export class Series {
   points = [];
   /** @type {Sample | undefined} */
   #last;
+  /** @type {Sample | undefined} */
+  #prepended;
 
   /**
    * @param {(sample: Sample) => number} clock The server's time, in milliseconds.
@@ -49,6 +51,26 @@ export class Series {
       if (seconds !== 0)
         this.#addPoint(seconds > 0 ? this.measure(before, data, seconds) : undefined);
     }
+  }
+
+  /**
+   * Puts the server's own samples before the points that the page has collected.
+   * @param {Loading<Sample & {history?: Sample[]}>} result
+   */
+  prepend({ data }) {
+    if (!data?.history || !this.#last || data === this.#prepended) return;
+    this.#prepended = data;
+    const samples = [...data.history, data];
+    const offset = Date.now() - Math.max(this.clock(data), this.clock(this.#last));
+    const first = this.points.at(0);
+    const earlier = samples.slice(1).flatMap((sample, index) => {
+      const time = this.clock(sample) + offset;
+      const seconds = (this.clock(sample) - this.clock(samples[index])) / 1000;
+      if (seconds <= 0 || time >= (first?.time ?? Infinity)) return [];
+      return { time, values: this.measure(samples[index], sample, seconds), afterGap: false };
+    });
+    if (first?.values) first.afterGap = false;
+    this.points.unshift(...earlier);
   }
 
   /** @param {Point["values"]} [values] */
@@ -98,7 +120,7 @@ export function quantile(samples, name, share) {
   return low;
 }
 
-/** @type {Series<Summary>} */
+/** @type {Series<SwarmSample>} */
 export const swarmSeries = new Series(
   (summary) => summary.uptime_ms,
   (before, after, seconds) => ({
