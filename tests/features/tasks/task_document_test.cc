@@ -66,7 +66,7 @@ constexpr Wrong kWrongTasks[] = {
     {R"([1])", "expected a JSON object"},
     {R"({})", "\"title\" is missing"},
     {R"({"title":""})", "\"title\": expected a string"},
-    {R"({"title":"t","prio":1})", "\"prio\" is unknown; expected after, backoff_ms, body"},
+    {R"({"title":"t","prio":1})", "\"prio\" is unknown; expected after, always, backoff_ms"},
     {R"({"title":"t","priority":1001})",
      "\"priority\": expected a whole number from -1000 to 1000"},
     {R"({"title":"t","priority":0.5})", "expected a whole number"},
