@@ -19,6 +19,7 @@ const assertSame = (actual, expected) => assert(Buffer.from(actual).equals(expec
 async function relayTo(swarm, limit = Infinity) {
   const relay = { up: 0, down: 0, cuts: 0 };
   const server = createServer((near) => {
+    if (!swarm.directUrl) return near.destroy(); // the coordinator is restarting
     const far = connect(new URL(swarm.directUrl).port, "127.0.0.1");
     for (const [from, to, direction] of [
       [near, far, "up"],

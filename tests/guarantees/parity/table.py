@@ -127,7 +127,9 @@ def values(name):
                   f'agent.put("app/value", {typescript})', "Rejected")
     if name == "admin":
         yield Row(lambda agent: agent.put("app/value", "x" * 9_000_000),
-                  'agent.put("app/value", "x".repeat(9e6))', "Rejected")
+                  'agent.put("app/value", "x".repeat(9e6))')
+        yield Row(lambda agent: len(agent.get("app/value")),
+                  'agent.get("app/value").then((value) => value.length)')
     yield from [
         Row(lambda agent: agent.get(HALF_EMOJI), r'agent.get("\ud83d")', "Rejected"),
         call("incr", key="app/cost", amount=0.1 + 0.2),
