@@ -41,7 +41,7 @@ void write(wire::UploadRequest::Builder to, const UploadRequest& from) {
 
 UploadRequest read(wire::UploadRequest::Reader from) {
   const capnp::Data::Reader bytes = from.getBytes();
-  check_count(bytes, kChunksPerMessage * kValueChunkBytes, "uploaded bytes");
+  check_count(bytes, kValueChunkBytes, "uploaded bytes");
   return {SessionId(from.getSession()),
           RequestId(from.getRequest()),
           read_key(from.getKey()),

@@ -205,8 +205,10 @@ void Reads::on_poll(const Session& session, const SubscriptionPoll& poll) {
 }
 
 void Reads::on_value_request(const Session& session, const ValueRequest& request) {
+  // Pipelined fetches together may get as much as a single one.
+  constexpr std::size_t kDiscount = kValueResultBytes / Allowances::kAnswersAtOnce;
   if (Swarm* swarm = swarms_.find(session.swarm))
-    limiter_.charge_reply(session, {}, swarm->values.on_request(session, request));
+    limiter_.charge_reply(session, {}, swarm->values.on_request(session, request) / kDiscount);
   else
     step_.send_error(session, request.request, Code::kNotFound,
                      fmt::format("there is no swarm '{}' here", session.swarm.value()));

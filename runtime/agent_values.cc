@@ -104,7 +104,7 @@ Result<ContentType> AgentValues::read(const Key& key, const Stub& stub, const Va
       client = *std::move(dialled);
       // A queued value that is gone here has been committed.
       const Stub stored{stub.content, stub.size, stub.hash, stub.queued ? 0 : stub.id};
-      remote = client->fetcher(key, stored, timeout_millis);
+      remote = client->fetcher(key, stored, timeout_millis, range);
     }
     return remote(index);
   };

@@ -61,7 +61,19 @@ Result<MessagePtr> Conversation::next(Instant until) {
   if (const auto* notice = get_if<ClaimResult>(message ? message->get() : nullptr);
       notice != nullptr && !notice->request)
     revoked_ = {notice->token, notice->text};
+  if (!message || *message == nullptr) return message;
+  for (const std::weak_ptr<Ahead>& one : ahead_)
+    if (const auto sent = one.lock(); sent && request_of(sent->request) == request_of(**message))
+      sent->answer = *message;
   return message;
+}
+
+std::shared_ptr<Conversation::Ahead> Conversation::send_ahead(Message request) {
+  auto ahead = std::make_shared<Ahead>(Ahead{std::move(request), monotonic_now()});
+  if (session_ && port_->send(ahead->request)) ahead->sent_in = session_;
+  std::erase_if(ahead_, [](const std::weak_ptr<Ahead>& one) { return one.expired(); });
+  ahead_.push_back(ahead);
+  return ahead;
 }
 
 void Conversation::withdraw_if_stopped(RequestId request) {
@@ -197,7 +209,8 @@ Status Conversation::repeat_until_answered(Asking& asking, Instant deadline) {
     }
     if (asking.one_session && asking.unheard > 0)
       return failed(Code::kUnknown, "the connection was lost; the update may have been applied");
-    const Status sent = port_->send(asking.build());
+    const Status sent =
+        std::exchange(asking.sent_in, {}) == session_ ? Status() : port_->send(asking.build());
     if (sent) {
       ++asking.sendings;
       waits_since = std::min(waits_since, monotonic_now());

@@ -19,6 +19,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -56,6 +57,7 @@ class Conversation {
     std::optional<RequestId> request;  // as an error names it; none: `take` reads errors itself
     bool for_others = false;           // it waits for what others do, not only for the line
     bool one_session = false;          // another session would not recognize a duplicate
+    SessionId sent_in;                 // by send_ahead(); 0: not sent yet
     // Optional, for work that a new session starts again: the time that it may then take.
     std::function<std::int64_t()> millis_per_session;
     std::uint64_t sendings = 0;  // given to the port
@@ -72,6 +74,15 @@ class Conversation {
   // kOverloaded when it may come back only after the deadline.
   [[nodiscard]] Status ask(Asking& asking, Instant deadline);
   [[nodiscard]] Error no_answer(std::string_view to) const;
+
+  // A pipelined request: it is sent while earlier ones are unanswered, and asked after them.
+  struct Ahead {
+    Message request;
+    Instant sent_at;
+    SessionId sent_in = {};  // 0: it could not be sent
+    MessagePtr answer = {};  // set if it arrives during another question
+  };
+  [[nodiscard]] std::shared_ptr<Ahead> send_ahead(Message request);
 
   // While `stop` says true, what waits ends with kUnavailable, "interrupted"; may be empty.
   void stop_when(std::function<bool()> stop) { stop_ = std::move(stop); }
@@ -105,6 +116,7 @@ class Conversation {
   Welcome welcome_;
   SessionId session_;  // 0: hello has to be said
   std::optional<Error> ended_;
+  std::vector<std::weak_ptr<Ahead>> ahead_;
   std::pair<FenceToken, std::string> revoked_;  // by the newest notice
   std::string outage_;  // why no cluster node serves the swarm; empty if none has said so
   Millis answer_took_;  // the last one

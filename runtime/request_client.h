@@ -95,7 +95,9 @@ class RequestClient {
   // The two transfers alone, of a value's chunks as they are stored.
   [[nodiscard]] Result<Stub> upload(const Key& key, ValueSource& chunks,
                                     std::int64_t timeout_millis);
-  [[nodiscard]] FetchChunk fetcher(const Key& key, const Stub& stub, std::int64_t timeout_millis);
+  // It reads ahead up to the end of `range`.
+  [[nodiscard]] FetchChunk fetcher(const Key& key, const Stub& stub, std::int64_t timeout_millis,
+                                   ByteRange range = {});
   // An ephemeral key, which lives for the time to live of its policy: a client has no session that
   // stays. Gives the refusal; nothing: it was taken. Errors: there was no answer.
   [[nodiscard]] Result<std::optional<EphemeralRefusal>> write_ephemeral(

@@ -47,7 +47,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     request.base = base;
     request.prefix = prefix;
     request.compact = true;
-    const auto answer = p.exchange<DeltaChunk>(std::move(request), deadline, "the delta request");
+    const auto answer = p.exchange<DeltaChunk>(request, deadline, "the delta request");
     if (!answer) return std::unexpected(answer.error());
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
     const DeltaChunk& chunk = *answer;

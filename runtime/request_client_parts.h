@@ -96,12 +96,16 @@ struct RequestClient::Parts {
   [[nodiscard]] Result<std::optional<Stub>> upload(const Key& key, ValueSource& chunks,
                                                    std::uint64_t attempt,
                                                    std::int64_t timeout_millis);
+  // Returns all that the coordinator has of the upload, once it has answered this chunk.
+  [[nodiscard]] Result<Stub> await_chunk(Conversation::Ahead& sent, std::int64_t timeout_millis);
 
   // Sends `request` until the Answer or an error with its id arrives. `what` names it in a timeout.
-  // With `waits_for_others`, a late answer does not indicate a slow connection.
+  // With `waits_for_others`, a late answer does not indicate a slow connection. `ahead` is set if
+  // the request was pipelined.
   template <typename Answer, typename Request>
-  [[nodiscard]] Result<Answer> exchange(Request request, Instant deadline, std::string_view what,
-                                        bool waits_for_others = false) {
+  [[nodiscard]] Result<Answer> exchange(const Request& request, Instant deadline,
+                                        std::string_view what, bool waits_for_others = false,
+                                        const Conversation::Ahead* ahead = nullptr) {
     const RequestId id = request.request;
     std::optional<Result<Answer>> answer;
     Conversation::Asking asking;
@@ -111,8 +115,9 @@ struct RequestClient::Parts {
     if constexpr (std::is_same_v<Request, SyncRequest>)
       asking.millis_per_session = [&] { return report_wait(request); };
     asking.build = [&] {
-      request.session = talk.session();
-      return request;
+      Request copy = request;
+      copy.session = talk.session();
+      return copy;
     };
     asking.take = [&](const Message& message) {
       if (const auto* result = get_if<Answer>(&message); result && result->request == id) {
@@ -122,7 +127,13 @@ struct RequestClient::Parts {
       }
       return answer ? Conversation::Heard::kAnswer : Conversation::Heard::kNothing;
     };
-    Status asked = talk.ask(asking, deadline);
+    if (ahead != nullptr && ahead->answer == nullptr) {
+      asking.sent_in = ahead->sent_in;
+    } else if (ahead != nullptr &&
+               Conversation::heard_later(*ahead->answer, asking) == Conversation::Heard::kNothing) {
+      asking.take(*ahead->answer);
+    }
+    Status asked = answer ? Status() : talk.ask(asking, deadline);
     if (answer) return std::move(*answer);
     if (asked.error().code == Code::kTimeout) return std::unexpected(talk.no_answer(what));
     return std::unexpected(std::move(asked.error()));

@@ -61,8 +61,8 @@ Result<QueryResult> RequestClient::query(Ask ask, std::int64_t timeout_millis) {
   Parts& p = *parts_;
   const bool waits = waits_for_revision(ask);
   Query request{{}, p.random.id<RequestId>(), std::move(ask)};
-  auto result = successful(
-      p.exchange<QueryResult>(std::move(request), p.until(timeout_millis), "the query", waits));
+  auto result =
+      successful(p.exchange<QueryResult>(request, p.until(timeout_millis), "the query", waits));
   if (!result) return result;
   p.learn(result->at);
   return p.sealing.open(std::move(*result));
@@ -131,8 +131,7 @@ Result<std::string> RequestClient::ask_presence(PresenceRequest request,
                                                 std::int64_t timeout_millis) {
   Parts& p = *parts_;
   request.request = p.last_presence_request = p.last_presence_request.next();
-  auto reply = p.exchange<PresenceReply>(std::move(request), p.until(timeout_millis),
-                                         "the presence request");
+  auto reply = p.exchange<PresenceReply>(request, p.until(timeout_millis), "the presence request");
   if (!reply) return std::unexpected(reply.error());
   return std::move(reply->payload);
 }
@@ -142,8 +141,7 @@ Result<std::string> RequestClient::ask_realtime(
   Parts& p = *parts_;
   RealtimePacket packet = make(++p.realtime_sequence);
   packet.request = p.random.id<RequestId>();
-  auto reply = p.exchange<RealtimePacket>(std::move(packet), p.until(timeout_millis),
-                                          "the real-time request");
+  auto reply = p.exchange<RealtimePacket>(packet, p.until(timeout_millis), "the real-time request");
   if (!reply) return std::unexpected(reply.error());
   return std::move(reply->payload);
 }

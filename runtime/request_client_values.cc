@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -20,20 +19,18 @@ namespace {
 // last token is random, so it is free, but cannot be resumed.
 constexpr std::uint64_t kUploadTries = 8;
 
-// Messages of one chunk keep the commits of other agents short. Where even the quickest round trip
-// is long, more chunks fill the link, unless it is so slow that an interruption would lose much.
-class MessageSize {
+// The number of chunks in flight. On a very slow link, more than one would only queue.
+class ChunkWindow {
  public:
-  [[nodiscard]] std::size_t chunks() const { return chunks_; }
-  void note_round_trip(Millis took) {
-    quickest_ = std::min(quickest_, took);
-    const bool grow = quickest_ > Millis{10} && took < Millis{1'000};
-    chunks_ = std::clamp<std::size_t>(grow ? 2 * chunks_ : chunks_ / 2, 1, kChunksPerMessage);
+  [[nodiscard]] std::size_t size() const { return size_; }
+  void note_answer(const Conversation::Ahead& sent) {
+    const bool quick = monotonic_now() - sent.sent_at < Millis{1'000};
+    size_ = std::clamp<std::size_t>(quick ? size_ + 1 : size_ / 2, 1,
+                                    kValueResultBytes / kValueChunkBytes);
   }
 
  private:
-  std::size_t chunks_ = 1;
-  Millis quickest_ = kLongestWait;
+  std::size_t size_ = 1;
 };
 
 }  // namespace
@@ -70,59 +67,77 @@ Result<std::optional<Stub>> RequestClient::Parts::upload(const Key& key, ValueSo
   Stub read{chunks.content};
   Stub received = read;
   std::uint64_t token = random.next();
-  for (MessageSize size;;) {
-    UploadRequest request{{}, random.id<RequestId>(), key, token, read};
-    // The coordinator may be ahead, and then these chunks are only compared by their hash.
-    const bool skipping = read.size < received.size;
-    for (std::size_t i = 0; i < (skipping ? 1 : size.chunks()); ++i) {
+  // Each chunk in flight, with the value up to its end.
+  std::deque<std::pair<std::shared_ptr<Conversation::Ahead>, Stub>> in_flight;
+  ChunkWindow window;
+  for (bool ended = false; !ended || !in_flight.empty();) {
+    if (!ended && in_flight.size() < window.size()) {
       Result<std::string> chunk = chunks.next();
       if (!chunk) return std::unexpected(std::move(chunk.error()));
-      if (chunk->empty()) break;
+      ended = chunk->empty();
+      if (ended) continue;
+      const Stub before = read;
       read.extend(*chunk);
-      request.bytes = i == 0 ? *std::move(chunk) : std::move(request.bytes) + *chunk;
+      if (before.size == 0 && chunks.rewind && attempt + 1 < kUploadTries)
+        token = read.hash.low + attempt;
+      // The coordinator may be ahead. It then compares the hash with the next chunk that it lacks.
+      if (read.size <= received.size) continue;
+      UploadRequest request{talk.session(), random.id<RequestId>(), key, token,
+                            before,         *std::move(chunk)};
+      in_flight.emplace_back(talk.send_ahead(std::move(request)), read);
+      continue;
     }
-    if (request.bytes.empty()) return skipping ? std::nullopt : std::optional(read);
-    if (request.before.size == 0 && chunks.rewind && attempt + 1 < kUploadTries)
-      request.token = token = read.hash.low + attempt;
-    if (!skipping) {
-      const Instant sent_at = monotonic_now();
-      const Result<UploadResult> result =
-          exchange<UploadResult>(std::move(request), until(timeout_millis), "the upload");
-      if (!result) return std::unexpected(result.error());
-      received = result->received;
-      size.note_round_trip(monotonic_now() - sent_at);
-    }
-    if (read.size >= received.size && !read.same_value(received)) return std::nullopt;
+    const auto& [sent, expected] = in_flight.front();
+    const Result<Stub> stored = await_chunk(*sent, timeout_millis);
+    if (!stored) return std::unexpected(stored.error());
+    received = *stored;
+    if (received.size <= expected.size && !received.same_value(expected)) return std::nullopt;
+    window.note_answer(*sent);
+    in_flight.pop_front();
   }
+  return read.same_value(received) ? std::optional(read) : std::nullopt;
 }
 
-FetchChunk RequestClient::fetcher(const Key& key, const Stub& stub, std::int64_t timeout_millis) {
-  struct Fetched {
-    std::uint32_t next = 0;  // the index of the first of `chunks`
-    std::deque<std::string> chunks;
-    MessageSize size;
+Result<Stub> RequestClient::Parts::await_chunk(Conversation::Ahead& sent,
+                                               std::int64_t timeout_millis) {
+  auto& request = get_as<UploadRequest>(sent.request);
+  auto result = exchange<UploadResult>(request, until(timeout_millis), "the upload", false, &sent);
+  if (result && result->received.size < request.before.size) {
+    // It may have arrived before a chunk that had to be repeated.
+    request.request = random.id<RequestId>();
+    result = exchange<UploadResult>(request, until(timeout_millis), "the upload");
+  }
+  if (!result) return std::unexpected(std::move(result.error()));
+  return result->received;
+}
+
+FetchChunk RequestClient::fetcher(const Key& key, const Stub& stub, std::int64_t timeout_millis,
+                                  ByteRange range) {
+  struct Fetches {
+    std::uint32_t first = 0;  // the index of the first one in flight
+    std::deque<std::shared_ptr<Conversation::Ahead>> in_flight;
+    ChunkWindow window;
   };
-  return [=, this, held = std::make_shared<Fetched>()](std::uint32_t index) -> Result<std::string> {
-    if (index != held->next || held->chunks.empty()) {
-      Parts& p = *parts_;
-      ValueRequest request{{}, p.random.id<RequestId>()};
-      for (std::uint32_t next = index; next < stub.chunks() && next < index + held->size.chunks();
-           ++next)
-        request.chunks.push_back({key, stub, next});
-      const Instant sent_at = monotonic_now();
-      Result<ValueResult> result =
-          p.exchange<ValueResult>(std::move(request), p.until(timeout_millis), "the download");
-      if (!result) return std::unexpected(std::move(result.error()));
-      if (result->chunks.empty()) return std::unexpected(value_is_gone(key));
-      held->next = index;
-      held->chunks.assign(std::move_iterator(result->chunks.begin()),
-                          std::move_iterator(result->chunks.end()));
-      held->size.note_round_trip(monotonic_now() - sent_at);
+  const std::uint64_t end = std::min(range.end(), stub.large() ? stub.size : 0);
+  return [=, this, held = std::make_shared<Fetches>()](std::uint32_t index) -> Result<std::string> {
+    Parts& p = *parts_;
+    auto& [first, in_flight, window] = *held;
+    if (std::exchange(first, index + 1) != index) in_flight.clear();
+    while (in_flight.size() < window.size()) {
+      const auto next = static_cast<std::uint32_t>(index + in_flight.size());
+      if (next > index && next * kValueChunkBytes >= end) break;
+      in_flight.push_back(p.talk.send_ahead(
+          ValueRequest{p.talk.session(), p.random.id<RequestId>(), {{key, stub, next}}}));
     }
-    std::string chunk = std::move(held->chunks.front());
-    held->chunks.pop_front();
-    ++held->next;
-    return chunk;
+    const std::shared_ptr<Conversation::Ahead> sent = std::move(in_flight.front());
+    in_flight.pop_front();
+    Result<ValueResult> result =
+        p.exchange<ValueResult>(get_as<ValueRequest>(sent->request), p.until(timeout_millis),
+                                "the download", false, sent.get());
+    if (!result) return std::unexpected(std::move(result.error()));
+    if (result->chunks.empty()) return std::unexpected(value_is_gone(key));
+    window.note_answer(*sent);
+    return std::move(result->chunks.front());
   };
 }
 
@@ -130,7 +145,7 @@ Result<ContentType> RequestClient::read_value(const Key& key, const Stub& stub,
                                               const ValueSink& sink, std::int64_t timeout_millis,
                                               ByteRange range) {
   return waggle::read_value(parts_->swarm, parts_->sealing.keys(), key, stub, range,
-                            fetcher(key, stub, timeout_millis), sink);
+                            fetcher(key, stub, timeout_millis, range), sink);
 }
 
 Status RequestClient::store_large_values(std::vector<Entry>& entries, std::int64_t timeout_millis) {

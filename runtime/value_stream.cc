@@ -193,7 +193,7 @@ Result<ContentType> read_value(const SwarmId& swarm, const GroupKeys* keys, cons
                                const Stub& stub, ByteRange range, const FetchChunk& fetch,
                                const ValueSink& sink) {
   const bool opens = keys != nullptr && stub.content == ContentType::kSealed;
-  const std::uint64_t end = range.offset + std::min(range.length, UINT64_MAX - range.offset);
+  const std::uint64_t end = range.end();
   const std::uint64_t chunk_bytes = stub.large() ? kValueChunkBytes : limits::kValueBytes;
   // Offsets count the plain bytes, so a sealed value is read from its start.
   auto index =

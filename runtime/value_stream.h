@@ -2,6 +2,7 @@
 
 // The two ends of a streamed value, and the sealing of one that is too large for a register.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -31,6 +32,8 @@ using ValueSink = std::function<Status(std::string_view bytes)>;
 struct ByteRange {
   std::uint64_t offset = 0;
   std::uint64_t length = UINT64_MAX;
+
+  [[nodiscard]] std::uint64_t end() const { return offset + std::min(length, UINT64_MAX - offset); }
 };
 
 // True if the operation puts a register that may not fit in a message, once it is sealed.

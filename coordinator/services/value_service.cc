@@ -63,12 +63,9 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
     if (uploads_.size() >= kUploadsMax) abandon(std::ranges::min_element(uploads_, {}, last_use));
     upload.received.id = kUploadedId | step_.random().next();
   }
-  for (std::size_t at = 0; at < request.bytes.size(); at += kValueChunkBytes) {
-    std::string chunk = request.bytes.substr(at, kValueChunkBytes);
-    const auto index = static_cast<std::uint32_t>(upload.received.size / kValueChunkBytes);
-    upload.received.extend(chunk);
-    ledger_.store_chunk(request.key, upload.received.id, index, std::move(chunk));
-  }
+  const auto index = static_cast<std::uint32_t>(upload.received.size / kValueChunkBytes);
+  upload.received.extend(request.bytes);
+  ledger_.store_chunk(request.key, upload.received.id, index, request.bytes);
   upload.used_wall_millis = step_.wall_millis();
   uploaded_ += request.bytes.size();
   store(name, &upload);

@@ -12,10 +12,9 @@
 
 namespace waggle {
 
-inline constexpr std::size_t kChunksPerMessage = 8;
 inline constexpr std::size_t kChunksPerValueRequest = 256;
 // An answer ends with the chunk that takes it to this size.
-inline constexpr std::size_t kValueResultBytes = kChunksPerMessage * kValueChunkBytes;
+inline constexpr std::size_t kValueResultBytes = 8 * kValueChunkBytes;
 static_assert(kValueResultBytes + limits::kValueBytes < limits::kFrameBytes);
 
 // Appends to the sender's upload for that key and token, if it has exactly what `before` describes.
@@ -27,7 +26,7 @@ struct UploadRequest {
   Key key;
   std::uint64_t token = 0;  // chosen by the sender, which resumes under the same one
   Stub before = {};
-  std::string bytes = {};  // whole chunks, except at the end of the value
+  std::string bytes = {};  // one chunk, which is whole unless it ends the value
 };
 struct UploadResult {
   static constexpr MessageKind kKind{43, "upload_result"};

@@ -24,10 +24,13 @@ Journal::Progress commit(CommitStore& store, const Batch& batch, std::string& fa
 }
 
 std::size_t changes_in(const Batch& batch) {
+  constexpr std::size_t kChunkBytesPerChange = std::size_t{32} << 10;
   std::size_t changes = 0;
   for (const Row& row : batch.rows) {
     const auto* logged = std::get_if<LogRow>(&row);
     changes += logged != nullptr ? logged->count : 1;
+    if (const auto* chunk = std::get_if<ChunkRow>(&row))
+      changes += chunk->bytes.size() / kChunkBytesPerChange;
   }
   return changes;
 }

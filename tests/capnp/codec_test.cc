@@ -139,8 +139,7 @@ BOOST_AUTO_TEST_CASE(uploads_and_fetches_are_checked_when_they_are_decoded) {
   BOOST_CHECK(refused(
       ValueRequest{{}, {}, std::vector(kChunksPerValueRequest + 1, ValueChunk{Key("k"), large})},
       "chunks"));
-  UploadRequest upload{{}, {}, Key("k"),
-                       1,  {}, std::string(kChunksPerMessage * kValueChunkBytes, 'x')};
+  UploadRequest upload{{}, {}, Key("k"), 1, {}, std::string(kValueChunkBytes, 'x')};
   BOOST_CHECK(decodes(upload));
   upload.bytes += 'x';
   BOOST_CHECK(refused(upload, "uploaded bytes"));

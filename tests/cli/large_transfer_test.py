@@ -74,6 +74,7 @@ class Transfers(LargeCase):
         for words in (["put", "k", "--file", "big"], ["get", "k"], ["export"]):
             with open(self.directory / "out", "wb") as out:
                 self.assertLess(self.peak_of("state", *words, stdout=out), most, words)
+        self.assertFalse(self.json("status")["counters"].get("over_limit_answers"))
         self.assertLess(self.peak_of("state", "import", "out", "--swarm", "copy"), most)
 
     def peak_of(self, *arguments, **options):

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <thread>
 
@@ -12,6 +13,7 @@
 
 #include "protocol/messages/claims.h"
 #include "protocol/messages/session.h"
+#include "protocol/messages/values.h"
 #include "protocol/messages/writes.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/message_port.h"
@@ -667,4 +669,28 @@ BOOST_AUTO_TEST_CASE(a_write_speaks_of_the_state_that_it_names_and_never_of_a_la
   const Context other = write(Cursor{foreign, Revision(2)});
   BOOST_TEST((other.epoch == foreign));
   BOOST_TEST(other.seen.value() == 2u);
+}
+
+BOOST_AUTO_TEST_CASE(a_pipelined_transfer_survives_lost_chunks_and_answers) {
+  const Serving serving;
+  std::map<std::size_t, int> counts;  // by the kind of message
+  const auto loses_some = [&](const Message& message) {
+    return !is_one_of<UploadRequest, UploadResult, ValueRequest, ValueResult>(message) ||
+           ++counts[message.index()] % 11 != 4;
+  };
+  auto client = client_over(serving, loses_some, loses_some);
+  std::string value;
+  for (char fill = 'a'; fill < 'k'; ++fill) value.append(kValueChunkBytes + 1, fill);
+  ValueSource pipe = source_of({ContentType::kBytes, value});
+  pipe.rewind = nullptr;
+  const Register stored = client->store_value(Key("k"), pipe, kPatienceMillis).value();
+
+  std::string read;
+  const ValueSink sink = [&](std::string_view bytes) {
+    read += bytes;
+    return to_status(client->query(GetQuery{{Key("other")}, {}}, kPatienceMillis));
+  };
+  BOOST_TEST(
+      client->read_value(Key("k"), stub_of(&stored).value(), sink, kPatienceMillis).has_value());
+  BOOST_TEST((read == value));
 }

@@ -1,5 +1,6 @@
 #include "runtime/io/flow/flow_receiver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/limits.h"
@@ -11,6 +12,8 @@ std::optional<std::string> FlowReceiver::add(const FlowFrame& frame, Instant now
   if (frame.offset == 0) incoming = {frame.message, frame.total, now, {}};
   const bool continues = frame.message == incoming.message && frame.offset == incoming.bytes.size();
   if (!continues) return std::nullopt;
+  // Fewer copies than by doubling, and still in proportion to what the peer has sent.
+  incoming.bytes.reserve(std::min<std::size_t>(incoming.total, 8 * frame.body.size()));
   if (!append(frame, incoming.bytes) || incoming.bytes.size() > incoming.total) {
     incoming = {};
     return std::nullopt;

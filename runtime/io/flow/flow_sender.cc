@@ -173,7 +173,7 @@ bool FlowSender::write_part(Queued& next, Instant now, const Write& write) {
 bool FlowSender::write_mark(FlowFrame frame, Instant now, const Write& write) {
   frame.session = session_;
   frame.number = sent_ + frame.body.size() + 1;
-  if (!write(Frame(encode_flow_frame(frame)))) return false;
+  if (!write(Frame::adopt(encode_flow_frame(frame)))) return false;
   marked_ = sent_ = frame.number;
   if (marks_.size() == kMarksMax) marks_.pop_front();  // the peer does not answer
   marks_.push_back({frame.number, sent_ - confirmed_, now});

@@ -341,7 +341,7 @@ void ZmqAgentTransport::send_up(const SendUp& up) {
   FlowSender& sender = flow_.sender;
   if (up.order == SendOrder::kIfIdle && sender.busy()) return flush_flow();
   if (locator_.enabled()) locator_.on_sent(*up.message, monotonic_now());
-  Frame frame(compress_frame(encode(*up.message), up.compression));
+  Frame frame = Frame::adopt(compress_frame(encode(*up.message), up.compression));
   const std::size_t queued = sender.queued_bytes();
   if (frame.size() > limits::kFrameBytes || queued > limits::kPeerInboxBytes) {
     ++counters_.dropped;

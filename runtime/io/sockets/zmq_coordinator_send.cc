@@ -41,10 +41,10 @@ void ZmqCoordinatorTransport::send(const Send& send) {
 
 const Frame* ZmqCoordinatorTransport::encoded(const MessagePtr& message) {
   if (encoded_message_ != message) {
-    const std::string bytes = encode(*message);
+    std::string bytes = encode(*message);
     encoded_message_ = message;
     encoded_fits_ = bytes.size() <= limits::kFrameBytes;
-    encoded_frame_ = encoded_fits_ ? Frame(bytes) : Frame();
+    encoded_frame_ = encoded_fits_ ? Frame::adopt(std::move(bytes)) : Frame();
     ++counters_.encoded;
   }
   if (encoded_fits_) return &encoded_frame_;

@@ -87,6 +87,16 @@ int Frame::connection() const {
   return zmq_msg_get(message_.handle(), ZMQ_SRCFD);
 }
 
+Frame Frame::adopt(std::string bytes) {
+  constexpr std::size_t kCopiedBytesMax = std::size_t{8} << 10;
+  if (bytes.size() <= kCopiedBytesMax) return Frame(bytes);
+  const auto release = [](void* /*data*/, void* hint) { delete static_cast<std::string*>(hint); };
+  auto* const owned = new std::string(std::move(bytes));
+  Frame frame;
+  frame.message_ = zmq::message_t(owned->data(), owned->size(), release, owned);
+  return frame;
+}
+
 Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
   struct Counted {
     Frame frame;

@@ -27,6 +27,8 @@ class Frame {
  public:
   Frame() = default;
   explicit Frame(std::string_view bytes) : message_(bytes) {}
+  // Takes over a large string instead of copying it.
+  [[nodiscard]] static Frame adopt(std::string bytes);
   Frame(const Frame& other) { message_.copy(other.message_); }
   Frame(Frame&& other) noexcept = default;
   Frame& operator=(const Frame& other) { return *this = Frame(other); }
