@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -53,9 +54,16 @@ Result<std::string> read_chunk(int fd, const std::string& file) {
 struct InputFile {
   FileHandle owned{nullptr, std::fclose};
   int fd = STDIN_FILENO;
+  struct stat opened_as{};
   std::string head;  // all of a small value, or more than 1 MiB of a large one
 
   [[nodiscard]] bool is_large() const { return head.size() > limits::kValueBytes; }
+  [[nodiscard]] bool has_changed() const {
+    struct stat now{};
+    return S_ISREG(opened_as.st_mode) && fstat(fd, &now) == 0 &&
+           (now.st_size != opened_as.st_size || now.st_mtim.tv_sec != opened_as.st_mtim.tv_sec ||
+            now.st_mtim.tv_nsec != opened_as.st_mtim.tv_nsec);
+  }
 };
 
 Result<InputFile> open_input(const std::string& file) {
@@ -65,6 +73,7 @@ Result<InputFile> open_input(const std::string& file) {
     if (!input.owned) return wrong(fmt::format("cannot open '{}': {}", file, std::strerror(errno)));
     input.fd = fileno(input.owned.get());
   }
+  (void)fstat(input.fd, &input.opened_as);  // the read reports a failure
   while (!input.is_large()) {
     const Result<std::string> chunk = read_chunk(input.fd, file);
     if (!chunk) return std::unexpected(chunk.error());
@@ -78,10 +87,13 @@ ValueSource stream_of(InputFile opened, const std::string& file) {
   const auto input = std::make_shared<InputFile>(std::move(opened));
   ValueSource source;
   source.next = [=]() -> Result<std::string> {
-    return input->head.empty() ? read_chunk(input->fd, file) : std::exchange(input->head, {});
+    if (!input->head.empty()) return std::exchange(input->head, {});
+    Result<std::string> chunk = read_chunk(input->fd, file);
+    if (input->has_changed()) return wrong(input_name(file) + " changed while it was being read");
+    return chunk;
   };
-  struct stat info{};
-  if (fstat(input->fd, &info) != 0 || !S_ISREG(info.st_mode)) return source;
+  const struct stat& info = input->opened_as;
+  if (!S_ISREG(info.st_mode)) return source;
   // Standard input need not start at the beginning of its file.
   const off_t start = lseek(input->fd, 0, SEEK_CUR) - std::ssize(input->head);
   if (info.st_size > start) source.size = info.st_size - start;
@@ -107,12 +119,18 @@ Status replace_file(const std::string& file, const std::string& partial,
   const int fd = open(partial.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
                       exists ? (info.st_mode & 0777) | S_IRUSR | S_IWUSR : 0666);
   if (fd < 0) return cannot_write(file);
+  if (flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+    close(fd);
+    return wrong(fmt::format("another process is saving this value in '{}'", file));
+  }
   Status filled = fill(fd);
   const off_t size = lseek(fd, 0, SEEK_CUR);
   if (filled && ftruncate(fd, size) != 0) filled = cannot_write(file);
   if (close(fd) != 0 && filled) filled = cannot_write(file);
   if (filled && rename(partial.c_str(), file.c_str()) != 0) return cannot_write(file);
   if (!filled && size == 0) unlink(partial.c_str());
+  if (!filled && size > 0)
+    filled.error().text += fmt::format("; the first part is in '{}'", partial);
   return filled;
 }
 

@@ -150,6 +150,23 @@ class Interruptions(LargeCase):
         self.put("k", changed)
         self.assert_value("k", changed)
 
+    def test_a_file_that_changes_during_its_upload_is_refused(self):
+        self.serve()
+        put = self.half_uploaded()
+        os.truncate(self.directory / "big", MIB)
+        put.send_signal(signal.SIGCONT)
+        self.assertEqual(put.wait(program.PATIENCE), 1)
+        self.assertIn(b"changed while", put.stderr.read())
+        self.expect(3, "state", "get", "k")
+
+    def test_a_second_download_to_the_same_file_is_refused(self):
+        self.serve()
+        get = self.half_downloaded()
+        self.refused(1, "another process", "state", "get", "k", "--output", "copy")
+        get.send_signal(signal.SIGCONT)
+        self.assertEqual(get.wait(program.PATIENCE), 0)
+        self.assert_copy()
+
     def test_an_upload_outlasts_a_killed_coordinator(self):
         coordinator = self.serve()
         put = self.half_uploaded()

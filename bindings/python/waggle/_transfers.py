@@ -4,6 +4,7 @@ import contextlib
 import io
 import json
 import os
+import stat
 import uuid
 from collections.abc import Callable, Iterator
 from typing import IO, Any, TypeAlias, TypeVar
@@ -28,6 +29,14 @@ class FileOperations(Operations[R]):
         return self.put(key, Source(file), **options)
 
 
+def _stamp(file: IO[bytes]) -> tuple[int, int] | None:
+    """The size and modification time of a regular file that is open only for reading."""
+    if not isinstance(file, io.BufferedReader) or not isinstance(file.raw, io.FileIO):
+        return None
+    status = os.fstat(file.fileno())
+    return (status.st_size, status.st_mtime_ns) if stat.S_ISREG(status.st_mode) else None
+
+
 class Reader:
     """What the native module reads a value from."""
 
@@ -37,10 +46,14 @@ class Reader:
         self.start = file.tell() if getattr(file, "seekable", bool)() else None
         self._file = file
         self._check = check
+        self._stamp = _stamp(file)
 
     def read(self, size: int) -> bytes:
         self._check()
-        return bytes(memoryview(self._file.read(size)))  # refuses a file in text mode
+        chunk = bytes(memoryview(self._file.read(size)))  # refuses a file in text mode
+        if _stamp(self._file) != self._stamp:
+            raise OSError("the file changed while it was being read")
+        return chunk
 
     def rewind(self) -> None:
         self._file.seek(self.start or 0)
@@ -136,4 +149,8 @@ def loaded(native: Native, record: Reply, parse: Callable[[bytes], Any], check: 
     whole = download(native, record, buffer, check)
     del whole["stub"]
     decoders: dict[str, Callable[[bytes], Any]] = {"json": parse, "text": bytes.decode}
-    return Reply(whole, value=decoders.get(whole["type"], bytes)(buffer.getvalue()))
+    try:
+        return Reply(whole, value=decoders.get(whole["type"], bytes)(buffer.getvalue()))
+    except ValueError as error:
+        raise Rejected(f"the value of '{record['key']}' is not valid {whole['type']}; "
+                       "read its bytes with get_file()") from error

@@ -200,6 +200,10 @@ export async function loadValue(
   if (record.stub === undefined) return valueOf(record);
   const bytes = await (await blobOf(bytesOf(connection, record, signal))).arrayBuffer();
   if (record.type === "bytes") return new Uint8Array(bytes);
-  const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
-  return record.type === "json" ? parseJson(text) : text;
+  try {
+    const text = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true }).decode(bytes);
+    return record.type === "json" ? parseJson(text) : text;
+  } catch (error) {
+    throw new Rejected(`cannot read '${record.key}' as ${record.type} (${error}); use getStream()`);
+  }
 }
