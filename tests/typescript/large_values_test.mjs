@@ -121,6 +121,15 @@ await scenario("transfers continue after cuts", async (swarm) => {
   assert(relay.cuts > 8 && Math.max(relay.up, relay.down) < 3 * DATA.length, JSON.stringify(relay));
 });
 
+await scenario("an update keeps a value detached, and bad text is refused", async (swarm) => {
+  const [client] = await connectBoth(swarm);
+  await client.put("note", "a", { detach: true });
+  await client.update("note", (old) => `${old}b`);
+  assert("~detach" in (await client.getRecord("note")).metadata);
+  await client.put("file", DATA, { type: "text" });
+  await assert.rejects(client.get("file"), /as text.*getStream/);
+});
+
 await scenario("a download outlasts a restart, and stays with its version", async (swarm) => {
   const client = swarm.client({ url: (await relayTo(swarm)).url });
   await client.put("file", DATA);

@@ -40,7 +40,9 @@ function metadataAfter(
   options: UpdateOptions,
 ): Record<string, string> {
   const isKept = ([name]: string[]) =>
-    name === "~ttl_ms" ? options.ttl === undefined : !options.metadata && !name!.startsWith("~");
+    name === "~ttl_ms"
+      ? options.ttl === undefined
+      : name === "~detach" || (!options.metadata && !name!.startsWith("~"));
   return { ...Object.fromEntries(Object.entries(old).filter(isKept)), ...options.metadata };
 }
 
