@@ -41,6 +41,10 @@ class Conversation {
   // If the options say so, each progress of a transfer moves the deadline.
   void follow_transfers(TransferOptions options, Millis timeout);
   [[nodiscard]] bool measures_silence() const { return silence_max_.count > 0; }
+  // Reports that a page has arrived, of a result that may take many.
+  void note_page() const {
+    if (on_progress_) on_progress_(0, 0);
+  }
 
   // That long from now.
   [[nodiscard]] static Instant in(std::int64_t millis);

@@ -50,6 +50,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     const auto answer = p.exchange<DeltaChunk>(request, deadline, "the delta request");
     if (!answer) return std::unexpected(answer.error());
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
+    if (!latest.empty()) p.talk.note_page();
     const DeltaChunk& chunk = *answer;
     const bool moved_on = at.revision && chunk.epoch != at.epoch && !latest.empty();
     // New rules end the session, so the request has brought a new welcome.

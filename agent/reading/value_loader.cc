@@ -157,6 +157,8 @@ bool ValueLoader::on_message(const Message& message) {
     fail(remove(load), taken.error());
   else if (load->missing.empty())
     complete(remove(load));
+  else
+    follower_.note_progress({});
   // The others wait for their turn, so this is their progress too.
   for (Load& other : loads_)
     other.deadline = std::max(other.deadline, step_.in(other.silence.count));
