@@ -262,7 +262,7 @@ const Setting kSettings[] = {
        return store(as_whole(raw, 0, kRateMax), config.limits.keys);
      }},
     {"limits", "value_bytes", "WAGGLE_VALUE_BYTES", "\"1MiB\"",
-     "Maximum size of a value. Larger values are rejected (too_large).",
+     "Maximum size of a value (too_large). At the default, a register may have up to 1 GiB.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, 1, limits::kValueBytes, "a size from 1 to 1MiB"),
                     config.limits.value_bytes);
