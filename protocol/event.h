@@ -92,6 +92,7 @@ struct Measured {  // what transport and store counted, to be told with the stat
   std::vector<NamedCount> counters;
   std::int64_t memory_room = INT64_MAX;     // what is left of the process's budget; may be negative
   std::uint64_t history_room = UINT64_MAX;  // the largest state whose history can be discarded
+  std::uint64_t disk_room = UINT64_MAX;     // the free bytes above the reserve
 };
 struct HistoryRead;
 struct AncestorLoaded {  // answers a LoadAncestor

@@ -64,13 +64,16 @@ std::uint64_t deletion_reserve(std::uint64_t reserve) {
   return std::min(reserve / 4, std::uint64_t{40} << 20);
 }
 
+std::uint64_t disk_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
+  const auto space = std::ranges::find(counters, "disk_free_bytes", &NamedCount::name);
+  return space == counters.end() ? UINT64_MAX : space->count - std::min(space->count, reserve);
+}
+
 // Discarding a history first copies its live values, which are at most as large as the log.
 std::uint64_t history_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
   const auto log = std::ranges::find(counters, "store_log_bytes", &NamedCount::name);
-  const auto space = std::ranges::find(counters, "disk_free_bytes", &NamedCount::name);
-  if (log == counters.end() || space == counters.end()) return UINT64_MAX;
-  const std::uint64_t room = space->count - std::min(space->count, deletion_reserve(reserve));
-  return log->count <= room ? UINT64_MAX : room;
+  const std::uint64_t room = disk_room(counters, deletion_reserve(reserve));
+  return log == counters.end() || log->count <= room ? UINT64_MAX : room;
 }
 
 }  // namespace
@@ -341,6 +344,7 @@ void CoordinatorRuntime::Parts::measure() {
     for (const auto& [name, count] : options.counters()) counters.push_back({name, count});
   monitor.sample(*service.host, options, counters);
   Measured measured{std::move(counters)};
+  measured.disk_room = disk_room(measured.counters, options.disk_reserve_bytes);
   measured.history_room = history_room(measured.counters, options.disk_reserve_bytes);
   if (options.memory_budget_bytes != UINT64_MAX) {
     alarms.watch_memory(memory);

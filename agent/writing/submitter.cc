@@ -87,7 +87,7 @@ void Submitter::on_welcome(const Welcome& welcome) {
   gap_.reset();
   probe_after_.reset();
   window_closed_ = false;
-  delay_reported_ = false;
+  reported_delay_.reset();
   resend_at_ = Instant::never();
   submit_wanted_ = true;
 }
@@ -371,7 +371,7 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
     if (!HlcClock::too_far_ahead(pending.mutation.hlc, there))
       return step_.count("ignored_old_clocks");
     shift_clock(clock_is_ahead(there) ? there - step_.clocks().wall_millis : 0);
-  } else if (!std::exchange(delay_reported_, true)) {
+  } else if (std::exchange(reported_delay_, outcome.reason) != outcome.reason) {
     link_.report(link_.state(), outcome.code, "writes are delayed: " + outcome.text);
   }
   window_closed_ = outcome.reason != Reason::kClockAhead;
@@ -399,7 +399,8 @@ void Submitter::on_progress() {
   // Under a rate limit, progress and refusals alternate until the outbox is empty.
   if (!window_closed_ && (!rate_limited_ || outbox_.unanswered() == 0)) {
     rate_limited_ = false;
-    if (std::exchange(delay_reported_, false)) link_.report(link_.state(), Code::kCommitted, {});
+    if (std::exchange(reported_delay_, std::nullopt))
+      link_.report(link_.state(), Code::kCommitted, {});
   }
   resend_millis_ =
       patience_after(step_.now() - waiting_since_, Millis{step_.options().resend_millis}).count;

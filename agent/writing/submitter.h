@@ -107,7 +107,7 @@ class Submitter final : public Component {
   std::uint64_t window_ = limits::kWindow / 2;  // writes in flight; a rate limit halves it
   bool window_closed_ = false;                  // until resend_at_, after a temporary refusal
   bool rate_limited_ = false;
-  bool delay_reported_ = false;
+  std::optional<Reason> reported_delay_;
   std::map<Incarnation, Seq> answered_in_session_;  // the highest sequence numbers
   std::deque<Acknowledged> acknowledged_;           // recent commits, which a restore may lose
 };

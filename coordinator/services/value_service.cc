@@ -12,9 +12,12 @@
 namespace waggle::coord {
 namespace {
 
-constexpr std::int64_t kUploadIdleMillis = std::int64_t{3600} * 1000;
+constexpr std::int64_t kUploadReservedMillis = std::int64_t{10} * 60'000;
+constexpr std::int64_t kUnreservedUploadMillis = std::int64_t{50} * 60'000;
 constexpr std::size_t kUploadsMax = 1'024;  // beyond: the longest idle one is dropped
 constexpr std::int64_t kQueuedRetryMillis = 100;
+// The newest chunks are in the write-ahead log too.
+constexpr std::uint64_t kStoredTwiceBytes = std::uint64_t{64} << 20;
 
 AgentId uploader_of(const Session& session) {
   return session.who != nullptr ? session.who->agent : AgentId();
@@ -54,19 +57,20 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
   if (!upload.received.same_value(request.before)) return upload.received;
   if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
   if (ledger_.full()) return failed(Code::kOverloaded, ledger_.state_full_text());
-  if (Violation text = check_quota(request.bytes.size())) {
+  upload.reserved_until = step_.wall_millis() + kUploadReservedMillis;
+  if (found != uploads_.end()) found->second = upload;
+  if (Violation text = make_room(request.bytes.size())) {
     if (found != uploads_.end()) abandon(found);  // it would keep the swarm full
     return failed(Code::kOverloaded, *std::move(text));
   }
   if (found == uploads_.end()) {
-    const auto last_use = [](const auto& one) { return one.second.used_wall_millis; };
+    const auto last_use = [](const auto& one) { return one.second.reserved_until; };
     if (uploads_.size() >= kUploadsMax) abandon(std::ranges::min_element(uploads_, {}, last_use));
     upload.received.id = kUploadedId | step_.random().next();
   }
   const auto index = static_cast<std::uint32_t>(upload.received.size / kValueChunkBytes);
   upload.received.extend(request.bytes);
   ledger_.store_chunk(request.key, upload.received.id, index, request.bytes);
-  upload.used_wall_millis = step_.wall_millis();
   uploaded_ += request.bytes.size();
   store(name, &upload);
   return uploads_.insert_or_assign(name, upload).first->second.received;
@@ -79,7 +83,10 @@ std::uint64_t ValueService::quota() const {
              : options.detached_bytes_max;
 }
 
-Violation ValueService::check_quota(std::uint64_t more) const {
+Violation ValueService::make_room(std::uint64_t more) {
+  for (auto upload = uploads_.begin(); upload != uploads_.end() && bytes() + more > quota();)
+    upload =
+        upload->second.reserved_until <= step_.wall_millis() ? abandon(upload) : std::next(upload);
   if (bytes() + more <= quota()) return std::nullopt;
   return fmt::format(
       "the swarm's detached values and unfinished uploads have {} bytes, and at most {} are "
@@ -96,7 +103,7 @@ void ValueService::store(const UploadName& name, const Upload* upload) {
   row_key.fixed64(token);
   ByteWriter value;
   if (upload != nullptr) {
-    value.signed_number(upload->used_wall_millis);
+    value.signed_number(upload->reserved_until);
     value.raw(to_register(upload->received).bytes);
   }
   step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads, row_key.take(), value.take()});
@@ -108,11 +115,11 @@ void ValueService::restore() {
     UploadName name{Key(key.string(limits::kKeyBytes)), AgentId(key.string(limits::kIdBytes)),
                     key.fixed64()};
     ByteReader value("upload", row.value);
-    const std::int64_t used = value.signed_number();
+    const std::int64_t reserved_until = value.signed_number();
     const std::optional<Stub> received = decode_stub(value.take(value.remaining()));
     if (!key.finish() || !received) continue;
     uploaded_ += received->size;
-    uploads_.emplace(std::move(name), Upload{*received, used});
+    uploads_.emplace(std::move(name), Upload{*received, reserved_until});
   }
 }
 
@@ -135,8 +142,10 @@ ValueService::Uploads::iterator ValueService::abandon(Uploads::iterator upload) 
 
 void ValueService::sweep() {
   if (!step_.may_delete()) return;
+  // On a low disk, no upload can finish, and they would block the writes of every swarm.
+  if (!step_.writable()) return on_clear();
   for (auto upload = uploads_.begin(); upload != uploads_.end();)
-    upload = step_.wall_millis() - upload->second.used_wall_millis >= kUploadIdleMillis
+    upload = step_.wall_millis() - upload->second.reserved_until >= kUnreservedUploadMillis
                  ? abandon(upload)
                  : std::next(upload);
 }
@@ -152,13 +161,13 @@ void ValueService::on_purged(const Key& key) {
 
 // ---- references --------------------------------------------------------------------------------
 
-ValueService::UploadRange ValueService::uploads_of(const Session& session, const Key& key) const {
+ValueService::UploadRange ValueService::uploads_of(const Session& session, const Key& key) {
   return {uploads_.lower_bound({key, uploader_of(session), 0}),
           uploads_.upper_bound({key, uploader_of(session), UINT64_MAX})};
 }
 
 std::optional<std::uint64_t> ValueService::find_id(const Session& session, const Key& key,
-                                                   const Stub& stub) const {
+                                                   const Stub& stub) {
   for (const auto& [name, upload] : uploads_of(session, key))
     if (upload.received.same_value(stub)) return upload.received.id;
   // Otherwise the answer would tell a writer what the key holds.
@@ -167,7 +176,7 @@ std::optional<std::uint64_t> ValueService::find_id(const Session& session, const
   return current && current->same_value(stub) ? std::optional(current->id) : std::nullopt;
 }
 
-Outcome ValueService::await_upload(const Session& session, const Key& key, const Stub& stub) const {
+Outcome ValueService::await_upload(const Session& session, const Key& key, const Stub& stub) {
   if (stub.size > quota())
     return ledger_.refusal(key, Code::kRejected, Reason::kStateFull,
                            fmt::format("the value for '{}' has {} bytes, but the swarm's detached "
@@ -175,12 +184,20 @@ Outcome ValueService::await_upload(const Session& session, const Key& key, const
                                        key.value(), stub.size, quota()));
   std::uint64_t arrived = 0;
   for (const auto& [name, upload] : uploads_of(session, key))
-    arrived = std::max(arrived, std::min(upload.received.size, stub.size));
+    if (upload.reserved_until > step_.wall_millis())
+      arrived = std::max(arrived, std::min(upload.received.size, stub.size));
   Outcome later = ledger_.unchanged();
-  if (Violation text = check_quota(stub.size - arrived)) {
+  if (Violation text = make_room(stub.size - arrived)) {
     later.code = Code::kOverloaded;
     later.reason = Reason::kStateFull;
     later.text = *std::move(text);
+  } else if (arrived == 0 &&
+             step_.disk_room() < stub.size + std::min(stub.size, kStoredTwiceBytes)) {
+    // Otherwise each attempt would fill the disk again.
+    later.code = Code::kUnavailable;
+    later.reason = Reason::kDiskFull;
+    later.text = fmt::format("the coordinator's disk has no room for the {} bytes of '{}'",
+                             stub.size, key.value());
   } else {
     later.code = Code::kUnavailable;
     later.retry_millis = kQueuedRetryMillis;  // starts the upload
@@ -205,6 +222,14 @@ std::optional<Outcome> ValueService::bind(const Session& session, Mutation& muta
         to_register({stub->content, stub->size, stub->hash, *id}).bytes;
     entry.signature.reset();  // it covers the stub, not the value
     bound_ = true;
+  }
+  for (const Entry& entry : mutation.entries) {
+    const std::optional<Stub> stub = stub_of(entry.op);
+    for (auto& [name, upload] : uploads_of(session, entry.key)) {
+      if (!stub || upload.received.id != stub->id) continue;
+      upload.reserved_until = step_.wall_millis();
+      store(name, &upload);
+    }
   }
   return std::nullopt;
 }

@@ -47,8 +47,8 @@ class ValueService final : public SwarmService {
   [[nodiscard]] std::uint64_t bytes() const {
     return ledger_.state().detached_bytes() + conflicts_.detached_bytes() + uploaded_;
   }
-  // Says why, if the swarm has no room for that many more detached bytes.
-  [[nodiscard]] Violation check_quota(std::uint64_t more) const;
+  // Discards unreserved uploads until that many more detached bytes fit. Says why if they do not.
+  [[nodiscard]] Violation make_room(std::uint64_t more);
   // Call it before the ledger finishes the group.
   void release_unused();
 
@@ -61,22 +61,22 @@ class ValueService final : public SwarmService {
   using UploadName = std::tuple<Key, AgentId, std::uint64_t>;
   struct Upload {
     Stub received;
-    std::int64_t used_wall_millis = 0;
+    // In wall time. Each chunk extends it, and a put of the stub ends it, even if it is refused.
+    std::int64_t reserved_until = 0;
   };
   using Uploads = std::map<UploadName, Upload>;
-  using UploadRange = std::ranges::subrange<Uploads::const_iterator>;
+  using UploadRange = std::ranges::subrange<Uploads::iterator>;
 
   // Without a disk, the values are in memory after all, and the state's limit applies too.
   [[nodiscard]] std::uint64_t quota() const;
   [[nodiscard]] Status check_upload(const Session& session, const UploadRequest& request) const;
   [[nodiscard]] Result<Stub> append(const UploadName& name, const UploadRequest& request);
-  [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key) const;
+  [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key);
   // The answer to a put whose value is still queued at its agent.
-  [[nodiscard]] Outcome await_upload(const Session& session, const Key& key,
-                                     const Stub& stub) const;
+  [[nodiscard]] Outcome await_upload(const Session& session, const Key& key, const Stub& stub);
   // The id under which the store has the stub's bytes for this session.
   [[nodiscard]] std::optional<std::uint64_t> find_id(const Session& session, const Key& key,
-                                                     const Stub& stub) const;
+                                                     const Stub& stub);
   // True if the key's record or parked conflict refers to the value.
   [[nodiscard]] bool is_used(const Key& key, std::uint64_t id) const;
   void store(const UploadName& name, const Upload* upload);

@@ -267,7 +267,9 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   }
   jobs_.set_write(nullptr);
   ledger_.set_cause(nullptr, nullptr);
-  if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable) return outcome;
+  if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable ||
+      outcome.code == Code::kOverloaded)
+    return outcome;
   WAGGLE_CHECK(outcome.final());
   if (!outcome.text.empty()) outcome.text = beginning_of(outcome.text, kOutcomeTextBytes);
   access_.audit_denial(session, outcome);
@@ -389,7 +391,7 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
     return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());
   }
   if (const std::uint64_t bytes = bytes_to_detach(mutation); bytes > 0)
-    if (Violation text = values_.check_quota(bytes)) {
+    if (Violation text = values_.make_room(bytes)) {
       step_.count("overloaded");
       return make_outcome(Code::kOverloaded, Reason::kStateFull, head, *std::move(text));
     }

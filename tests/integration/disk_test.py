@@ -4,6 +4,7 @@ everything else goes on, and writes resume when there is space."""
 import json
 import os
 import signal
+import subprocess
 
 import namespaces
 import small_disk
@@ -93,6 +94,30 @@ class FullDisk(program.Case):
         self.assertRegex(serve.messages, r"ALARM: the disk of the coordinator is nearly full: .* MiB "
                                          r"are free at '.*', the reserve is 8.0 MiB; writes resume")
         self.assertEqual(serve.messages.count("ALARM"), 1)
+
+    def test_an_unfinished_upload_does_not_keep_the_disk_low(self):
+        self.disk.grow("128m")
+        self.serve_on_disk(reserve="116MiB")
+        put = self.spawn("state", "put", "k", stdin=subprocess.PIPE)
+        put.stdin.write(os.urandom(6 << 20))
+        put.stdin.flush()
+        self.disk.grow("118m")
+        self.until(lambda: not self.writable(), "writes are refused")
+        self.until(lambda: self.json("status")["counters"]["detached_bytes_largest"] == 0,
+                   "the upload is discarded")
+        self.out("compact", "--history")
+        self.until(self.writable, "writes resume")
+
+    def test_a_queued_value_waits_until_the_disk_has_room_for_it(self):
+        self.serve_on_disk(reserve="60MiB")
+        self.until(lambda: "disk_free_bytes" in self.json("status")["counters"], "the first sample")
+        (self.directory / "file").write_bytes(os.urandom(5 << 20))
+        agent = self.attached_agent("a", "--data", "a")
+        agent.send({"op": "put", "key": "k", "file": "file", "id": 1})
+        self.assertIn("disk has no room", agent.wait_for("link", code="unavailable")["text"])
+        self.out("state", "put", "other", "v")
+        self.disk.grow("256m")
+        self.assertEqual(agent.wait_for("settled", id=1)["code"], "committed")
 
     def check(self, name):
         checks = json.loads(self.waggle("health", "--json").stdout)["checks"]

@@ -274,11 +274,21 @@ BOOST_AUTO_TEST_CASE(uploads_and_detached_values_share_one_quota) {
   BOOST_REQUIRE(send_chunk("other", second, 0));
   restart();
   BOOST_TEST(mentions(send_chunk("other", second, 1).error(), "limits.detached_bytes_max"));
-  put_text("d/fits", std::string(100, 'x'));
+  put_text("d/fits", std::string(kValueChunkBytes + 100, 'x'));  // the upload was discarded
   BOOST_TEST((write("d/more", PutOp{ContentType::kText, "x"}).reason == Reason::kStateFull));
   BOOST_TEST(write("inline", PutOp{ContentType::kText, "x"}).changed);
   BOOST_TEST(write("k", DeleteOp{}).changed);
-  BOOST_TEST(send_chunk("other", second, 1).has_value());
+  BOOST_TEST(send_chunk("other", second, 0).value().same_value(second.stub(1)));
+}
+
+BOOST_AUTO_TEST_CASE(an_idle_upload_gives_way_when_the_quota_is_reached) {
+  options.detached_bytes_max = first.bytes.size();
+  restart();
+  upload("idle", first);
+  BOOST_TEST(!send_chunk("k", first, 0).has_value());
+  wait(kHourMillis / 5);
+  upload_and_put("k", first);
+  BOOST_TEST(holds("k", first));
 }
 
 BOOST_AUTO_TEST_CASE(an_upload_serves_only_its_owner_and_its_key) {

@@ -259,6 +259,35 @@ class LargeValuesTest(SwarmCase):
         bob.delete("first")
         self.assertSame(bob.get_record("k", at_least=ada.put("end", 1).revision).value, LARGE)
 
+    def test_the_uploads_of_refused_puts_do_not_fill_the_quota(self):
+        self.server.end()
+        self.serve(config='[limits]\ndetached_bytes_max = "7MiB"\n')
+        ada = self.join()
+        ada.put("k", LARGE)
+        for start in (b"a", b"b", b"c"):
+            self.assertRaises(waggle.Conflict, ada.put, "k", start + LARGE, if_absent=True)
+        ada.put("other", LARGE)
+        self.assertSame(ada.get("k"), LARGE)
+
+    def test_a_file_that_changes_during_its_upload_is_refused(self):
+        class Shrinking(io.BufferedReader):
+            def read(self, size):
+                if self.tell() >= 2 * MIB:
+                    os.truncate(self.name, 0)
+                return super().read(size)
+
+        ada, path = self.join(), self.directory / "file"
+        path.write_bytes(LARGE)
+        with Shrinking(io.FileIO(path)) as file:
+            self.assertRaisesRegex(waggle.Rejected, "changed while", ada.put_file, "k", file)
+        self.assertIsNone(ada.get("k"))
+
+    def test_a_large_value_that_is_not_of_its_type_is_a_clear_error(self):
+        ada = self.join()
+        for kind in ("text", "json"):
+            ada.put_file(kind, io.BytesIO(LARGE), type=kind)
+            self.assertRaisesRegex(waggle.Rejected, f"not valid {kind}", ada.get, kind)
+
     def test_many_abandoned_uploads_do_not_block_a_key(self):
         ada = self.join()
         for number in range(10):
