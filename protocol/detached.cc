@@ -94,7 +94,8 @@ std::optional<DetachedValue> detach(std::string_view key, const Register& value,
     if (!wanted || value.bytes.empty() || value.content == ContentType::kDetached ||
         keyspace_of(key) != nullptr)
       return std::nullopt;
-    DetachedValue split{{}, {make_part(value, version, 0)}};
+    DetachedValue split;
+    split.parts.push_back(make_part(value, version, 0));
     split.rest = to_register(split.parts.front().stub);
     return split;
   }
