@@ -23,7 +23,7 @@ struct AwaitQuery {
   std::int64_t wait_millis = 0;
   AgentId mailbox{};       // empty: the sender's own
   std::string reply_to{};  // only replies to this message
-  Revision after{};        // only messages committed later
+  Revision after{};        // only later messages; for tasks, the token of the enclosing claim
   std::uint32_t limit = 0;
   std::vector<std::string> tasks{};
 };
