@@ -19,18 +19,24 @@ namespace {
 // last token is random, so it is free, but cannot be resumed.
 constexpr std::uint64_t kUploadTries = 8;
 
-// The number of chunks in flight. On a very slow link, more than one would only queue.
+// The number of chunks in flight. It grows until they begin to queue, on the link or at the
+// coordinator, where the writes of other agents would wait behind them.
 class ChunkWindow {
  public:
   [[nodiscard]] std::size_t size() const { return size_; }
   void note_answer(const Conversation::Ahead& sent) {
-    const bool quick = monotonic_now() - sent.sent_at < Millis{1'000};
-    size_ = std::clamp<std::size_t>(quick ? size_ + 1 : size_ / 2, 1,
-                                    kValueResultBytes / kValueChunkBytes);
+    const Millis took = monotonic_now() - sent.sent_at;
+    quickest_ = std::min(quickest_, took);
+    const bool queued = took - quickest_ > quickest_ + kJitter;
+    size_ = std::clamp<std::size_t>(queued ? size_ - 1 : size_ + 1, 1, kSizeMax);
   }
 
  private:
+  static constexpr std::size_t kSizeMax = kValueResultBytes / kValueChunkBytes;
+  static constexpr Millis kJitter{3};
+
   std::size_t size_ = 1;
+  Millis quickest_ = kLongestWait;
 };
 
 }  // namespace
