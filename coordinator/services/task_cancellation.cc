@@ -50,6 +50,8 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
     if (auto denied = check_may_cancel(session, entry.key, active_.at(other)))
       return *std::move(denied);
 
+  delay_clean_ups(active_.at(id),
+                  [this](const std::string& one) { return queue_.slots().at(one).waited_for_by; });
   std::vector<Change> changes;
   std::size_t bytes = 0;
   for (const std::string& other : dependents) {
@@ -98,6 +100,22 @@ std::vector<std::string> TaskService::dependents_of(const std::string& id) const
   ids.reserve(found.size());
   for (const TaskQueue::Slot* slot : found) ids.push_back(slot->task.id);
   return ids;
+}
+
+void TaskService::delay_clean_ups(const Task& cancelled, const DirectDependents& dependents) {
+  const Instant stopped_at = ready_at(step_.now(), stop_millis_left(cancelled));
+  std::set<std::string> seen;
+  for (std::vector<std::string> stack{cancelled.id}; !stack.empty();) {
+    const std::set<std::string> next = dependents(stack.back());
+    stack.pop_back();
+    for (const std::string& id : next) {
+      if (!seen.insert(id).second) continue;
+      if (const auto task = active_.find(id); task != active_.end() && task->second.always)
+        queue_.wait_for_stop(id, cancelled.id, stopped_at);
+      else
+        stack.push_back(id);
+    }
+  }
 }
 
 void TaskService::cancel_one(const std::string& id, const AgentId& by,

@@ -44,14 +44,15 @@ Revision revision_added(const Record* task) {
   return Revision(parse_number<std::uint64_t>(member_text(document->bytes, "added")).value_or(0));
 }
 
-// How much longer an attempt that has missed its deadline may run.
-std::int64_t stop_millis_left(const Task& task, std::int64_t wall_millis) {
-  if (task.failures.empty() || task.failures.back().why != kDeadlinePassed) return 0;
-  const std::int64_t since = wall_millis - task.failures.back().wall_millis;
-  return since >= 0 && since < limits::kTaskStopMillis ? limits::kTaskStopMillis - since : 0;
-}
-
 }  // namespace
+
+std::int64_t TaskService::stop_millis_left(const Task& task) const {
+  if (task.failures.empty() || task.failures.back().why != kDeadlinePassed) return 0;
+  const std::int64_t since = step_.wall_millis() - task.failures.back().wall_millis;
+  // The clock may have been set back a little.
+  if (std::abs(since) >= limits::kTaskStopMillis) return 0;
+  return limits::kTaskStopMillis - std::max<std::int64_t>(since, 0);
+}
 
 void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId& by,
                          std::vector<Change>& changes) {
@@ -184,12 +185,16 @@ void TaskService::restore() {
   wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
   std::vector<std::pair<Revision, EndedTasks::Ended>> ended;
   std::vector<Task> open;
+  std::vector<Task> unstopped;                          // cancelled, but their work may still run
+  std::map<std::string, std::set<std::string>> behind;  // the cancelled and "always" dependents
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     const std::optional<Register> document = register_of(record.get());
     if (!document) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
     if (task) by_age_.emplace(task->added, task->id);
+    if (task && task->state == (task->always ? TaskState::kOpen : TaskState::kCancelled))
+      for (const std::string& dependency : task->after) behind[dependency].insert(task->id);
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
@@ -205,6 +210,9 @@ void TaskService::restore() {
           set_deadline(task->id,
                        step_.now() + Millis{task->deadline_millis + limits::kTaskStopMillis});
       }
+      if (task->state == TaskState::kCancelled &&
+          (stopping_.contains(task->id) || stop_millis_left(*task) > 0))
+        unstopped.push_back(*std::move(task));
     } else {
       open.push_back(*std::move(task));
     }
@@ -216,7 +224,7 @@ void TaskService::restore() {
   for (Task& task : open) {
     enqueue(task, start_time(task, std::max(backoff_of(task), task.retry_after_millis)));
     const Claim* claim = claims_.table().find(task_key(task.id).value());
-    const std::int64_t stop_millis = stop_millis_left(task, step_.wall_millis());
+    const std::int64_t stop_millis = stop_millis_left(task);
     if (claim != nullptr && task.state == TaskState::kOpen) {
       queue_.hold(task.id);
       if (claim->asked) assignments_[{claim->holder, claim->asked}] = task.id;
@@ -232,6 +240,8 @@ void TaskService::restore() {
     if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
     remember(std::move(task));
   }
+  for (const Task& task : unstopped)
+    delay_clean_ups(task, [&](const std::string& id) { return behind[id]; });
 }
 
 Instant TaskService::next_wake() const {

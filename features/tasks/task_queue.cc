@@ -9,10 +9,14 @@
 namespace waggle {
 namespace {
 
+void note_stop(TaskQueue::Slot& slot, Instant stopped_at) {
+  slot.stopped_at = std::max(slot.stopped_at, stopped_at);
+  if (slot.task.always) slot.not_before = std::max(slot.not_before, stopped_at);
+}
+
 void add_blocker(TaskQueue::Slot& slot, const TaskQueue::Slot& blocker) {
   ++slot.blockers;
-  Instant& delayed = slot.task.always ? slot.not_before : slot.stopped_at;
-  delayed = std::max(delayed, blocker.stopped_at);
+  note_stop(slot, blocker.stopped_at);
 }
 
 }  // namespace
@@ -124,6 +128,19 @@ std::vector<std::string> TaskQueue::set_aside(std::string_view id, Instant stopp
   return was_stuck ? std::vector<std::string>() : spread_stuck(found->second);
 }
 
+void TaskQueue::wait_for_stop(const std::string& waiter, const std::string& id,
+                              Instant stopped_at) {
+  Slot& slot = tasks_.at(waiter);
+  displace(slot);
+  note_stop(slot, stopped_at);
+  if (const auto work = tasks_.find(id);
+      work != tasks_.end() && work->second.held && !work->second.stuck()) {
+    slot.waits_for.insert(id);
+    work->second.waited_for_by.insert(waiter);
+  }
+  place(slot);
+}
+
 void TaskQueue::give_back(std::string_view id, Instant not_before) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end() && found->second.held);
@@ -168,7 +185,7 @@ void TaskQueue::reschedule(const std::function<Instant(const std::string&, Insta
   later_.clear();
   for (auto& [id, slot] : tasks_) {
     if (slot.held || slot.not_before == Instant{0}) continue;
-    slot.not_before = moved(id, slot.not_before);
+    slot.not_before = std::max(moved(id, slot.not_before), slot.stopped_at);
     place(slot);
   }
 }

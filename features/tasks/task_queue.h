@@ -81,6 +81,8 @@ class TaskQueue {
   // It is dead, and no longer counts for its group. Returns the tasks that this makes stuck.
   // The "always" tasks behind it do not start before `stopped_at`. REQUIRES: it is in the queue.
   std::vector<std::string> set_aside(std::string_view id, Instant stopped_at = Instant{0});
+  // Keeps an "always" task from starting before `stopped_at`, or while the task `id` is held.
+  void wait_for_stop(const std::string& waiter, const std::string& id, Instant stopped_at);
   // False if a task of this group would exceed limits::kTaskGroups.
   [[nodiscard]] bool has_room_for_group(const std::string& group) const;
   // REQUIRES: hold() or set_aside() was called.

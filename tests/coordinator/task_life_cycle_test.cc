@@ -115,6 +115,27 @@ BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_cancelled_work_across_a_restart) {
   BOOST_TEST(dependency_outcomes(grant.task.value().bytes).at("t").state == "cancelled");
 }
 
+BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_the_work_at_the_start_of_a_cancelled_chain) {
+  for (const bool timed_out : {false, true}) {
+    TaskBench before;
+    before.add("t", timed_out ? R"(,"deadline_ms":1000)" : "");
+    before.add("next", R"(,"after":["t"])");
+    before.add("tidy", R"(,"after":["next"],"always":true)");
+    const ClaimResult taken = before.take("b", "~task/t");
+    before.pass(1'200);
+    BOOST_TEST(before.cancel("t", true).changed);
+    TaskBench restarted(CoreBench::defaults(), before.stored());
+    for (TaskBench* bench : {&before, &restarted}) {
+      BOOST_TEST(!bench->starts("tidy"));
+      if (timed_out)
+        bench->pass(limits::kTaskStopMillis);
+      else
+        bench->tell("b", ClaimVerb::kRelease, taken.pattern, taken.token);
+      BOOST_TEST(bench->starts("tidy"));
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_running_clean_up_can_finish_after_its_dependency_is_retried) {
   TaskBench bench;
   bench.add("t");
