@@ -27,13 +27,7 @@ namespace waggle {
 namespace {
 
 constexpr std::chrono::milliseconds kTaskTimeout = std::chrono::seconds(10);
-// A service manager also signals the work's child processes, so a failure this shortly before or
-// after an interrupt is attributed to it.
-constexpr std::chrono::milliseconds kBeforeInterrupt{100};
-constexpr std::chrono::seconds kAfterInterrupt{1};
 constexpr std::chrono::seconds kWorkStopTime{5};
-// Follows an ending that costs no attempt, and so has no backoff.
-constexpr std::chrono::seconds kFreeEndingPause{1};
 
 bool is_outage(StatusCode code) {
   return code == StatusCode::kTimeout || code == StatusCode::kUnavailable ||
@@ -121,7 +115,8 @@ class TaskBoard::Attempt {
   std::expected<TaskEnd, WorkFailure> supervise(const TaskWork& work,
                                                 const std::stop_token& interrupt) {
     std::atomic<bool> survived_interrupt = false;
-    const StopTimer survival(interrupt, kAfterInterrupt, [&] { survived_interrupt = true; });
+    const StopTimer survival(interrupt, limits::kAfterInterrupt,
+                             [&] { survived_interrupt = true; });
     const StopTimer grace(interrupt, grace_, [this] { stop_.request_stop(); });
     const StopTimer warning(stop_.get_token(), kWorkStopTime, [this] {
       agent_.running_tasks().warn(
@@ -129,7 +124,7 @@ class TaskBoard::Attempt {
     });
     auto end = run_catching(work, task_, stop_.get_token());
     if (!end && end.error().retry && interrupt.stop_possible() && !survived_interrupt &&
-        !sleep_unless_stopped(kBeforeInterrupt, interrupt))
+        !sleep_unless_stopped(limits::kBeforeInterrupt, interrupt))
       stop_.request_stop();
     return end;
   }
@@ -230,7 +225,7 @@ Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask
   if (!task) return std::unexpected(std::move(task.error()));
   Expected<TaskOutcome> outcome = Attempt(agent_, *std::move(task), wanted).run(work, interrupt);
   if (outcome == TaskOutcome::kGivenBack || outcome == TaskOutcome::kLost)
-    sleep_unless_stopped(kFreeEndingPause, interrupt);
+    sleep_unless_stopped(limits::kFreeEndingPause, interrupt);
   return outcome;
 }
 

@@ -23,6 +23,7 @@
 #include "cli/process/watchdog.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "features/tasks/limits.h"
 #include "protocol/features.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/random.h"
@@ -36,10 +37,6 @@ constexpr milliseconds kWatchdogDelay{500};  // lets a running worker act first
 // The coordinator can announce a revoked claim only to a session that it has heard from lately.
 constexpr milliseconds kRenewalIntervalMax{2'000};
 constexpr milliseconds kRevocationPoll{100};
-// A service manager also signals the command, so a failure this shortly before or after an
-// interrupt is attributed to it.
-constexpr milliseconds kBeforeInterrupt{100};
-constexpr milliseconds kAfterInterrupt{1'000};
 constexpr int kRetryPauseMillis = 200;
 constexpr std::int64_t kGiveBackMillis = 2'000;
 // Linux refuses to start a program with an environment entry above 128 KiB.
@@ -225,7 +222,7 @@ int ClaimedRun::attend() {
     if (const std::optional<int> result = reap_children(child_)) code = code_of(*result);
     if (!lost_ && watchdog.fired())
       lose("it expired while this process was suspended or waited for a slow link");
-    if (const int signal = next_signal(); signal != 0) pass_on(signal, processes);
+    if (const int signal = next_signal(); signal != 0) pass_on(signal);
     if (code && !others_live(processes)) return *code;
     if (lost_ && cause_ == ClaimEndCause::kCancelled && Clock::now() >= renew_at) {
       // It is refused, but keeps the task's place in its group.
@@ -266,14 +263,12 @@ int ClaimedRun::next_signal() {
   return 0;
 }
 
-void ClaimedRun::pass_on(int signal, ProcessTree& processes) {
+void ClaimedRun::pass_on(int signal) {
   passed_ = signal;
   if (!own_group_ && line_.signals().from_terminal()) return;  // the command got it too
-  if (signal == SIGHUP) {  // it need not mean that the command should end
-    (void)kill(own_group_ ? -child_ : child_, signal);
-    return;
-  }
-  processes.signal(signal);
+  // The command may pass it on to other process groups, which must not get it twice.
+  (void)kill(own_group_ ? -child_ : child_, signal);
+  if (signal == SIGHUP) return;  // it need not mean that the command should end
   if (draining_since_) kill_after(kStopGrace);
   if (std::exchange(signal_, signal) != 0) kill_after({});
 }
@@ -286,9 +281,10 @@ void ClaimedRun::pause(milliseconds time) {
 
 bool ClaimedRun::interrupted(int code) {
   const bool terminated = code == kSignalled + SIGTERM || code == kSignalled + SIGINT;
-  if (signal() == 0) pause(terminated ? kAfterInterrupt : kBeforeInterrupt);
+  if (signal() == 0) pause(terminated ? limits::kAfterInterrupt : limits::kBeforeInterrupt);
   return signal_ != 0 ||
-         (draining_since_ && (terminated || Clock::now() < *draining_since_ + kAfterInterrupt));
+         (draining_since_ &&
+          (terminated || Clock::now() < *draining_since_ + limits::kAfterInterrupt));
 }
 
 int ClaimedRun::code_of(int result) {
@@ -305,7 +301,7 @@ bool ClaimedRun::others_live(ProcessTree& processes) {
   }
   if (ended == 0) return true;
   kill_after(kStopGrace);  // a daemon that ignores the signal must not hold this process up
-  return processes.signal(0);
+  return processes.signal(lost_ || std::exchange(rest_signalled_, true) ? 0 : SIGTERM);
 }
 
 ClaimedRun::Clock::time_point ClaimedRun::watchdog_deadline() const {

@@ -108,7 +108,7 @@ class ClaimedRun {
   [[nodiscard]] int attend();
   [[nodiscard]] int code_of(int result);
   [[nodiscard]] int next_signal();
-  void pass_on(int signal, ProcessTree& processes);
+  void pass_on(int signal);
   [[nodiscard]] bool others_live(ProcessTree& processes);
   void renew();
   void lose(const std::string& why, ClaimEndCause cause = ClaimEndCause::kLost);
@@ -128,7 +128,8 @@ class ClaimedRun {
   Clock::time_point kill_at_ = Clock::time_point::max();
   std::chrono::milliseconds grace_{0};
   std::optional<Clock::time_point> draining_since_;
-  std::string checkpoint_;  // how far the last holder came
+  std::string checkpoint_;       // how far the last holder came
+  bool rest_signalled_ = false;  // what an interrupted command has left in other process groups
   pid_t child_ = -1;
   int ended_fd_ = -1;
   int signal_ = 0;

@@ -35,8 +35,6 @@ constexpr std::int64_t kIdleWaitMillis = 250;
 constexpr std::int64_t kSlotWaitMillis = limits::kTaskStopMillis + 1'000;
 // An absent coordinator may delay the stop of a command past its deadline by only this much.
 constexpr std::int64_t kOverdueCheckMillis = 1'000;
-// Follows an ending that costs no attempt, and so has no backoff.
-constexpr std::chrono::seconds kFreeEndingPause{1};
 
 // Output that cannot be stored fails the task without a retry, which would fail the same way.
 std::string output_report(std::string output) {
@@ -75,7 +73,7 @@ class TaskWorker {
     bool all_done = true;
     std::string_view outcome;
     while (reserve_task()) {
-      if (outcome == "given back" || outcome == "lost") run_.pause(kFreeEndingPause);
+      if (outcome == "given back" || outcome == "lost") run_.pause(limits::kFreeEndingPause);
       if (run_.signal() != 0) return run_.signalled();
       const Result<ClaimResult> taken = take_task();
       if (run_.signal() != 0) return run_.signalled();

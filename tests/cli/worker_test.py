@@ -49,6 +49,17 @@ class Workers(program.Case):
     def release(self):
         self.out("claim", "release", "~task/t", "--token", self.json("task", "show", "t")["token"])
 
+    def test_a_worker_inside_claim_run_drains(self):
+        outer = self.start("claim", "run", "--coordinator", self.endpoint, "lock", "--",
+                           program.PROGRAM, "task", "run", "--coordinator", self.endpoint,
+                           "--grace", "1m", "--", "sh", "-c", WAIT)
+        self.until(self.pids.read_text, "the command starts")
+        outer.signal(signal.SIGTERM)
+        outer.wait_for_message("stopping after the current task")
+        (self.directory / "go").touch()
+        outer.wait()
+        self.assertEqual(self.json("task", "show", "t")["stage"], "done")
+
     def test_a_released_claim_stops_the_command(self):
         worker = self.busy_worker()
         self.release()
