@@ -100,20 +100,22 @@ Result<Json::Array> filter_at_coordinator(ClientExecutor& executor, const std::s
 }
 
 // Neither a body nor a result ever changes, so a later version of the task has the same ones.
-void copy_detached_members(const Record* from, Json& task) {
+void copy_members(const Record* from, Json& task) {
   const Json whole = parse_json(register_of(from).value_or(Register{}).bytes).value_or(Json());
   for (const char* name : {"body", "result"}) {
     const std::string stub = fmt::format("{}_detached", name);
-    if (task.find(stub) != nullptr && whole.find(name) != nullptr)
-      task.set(name, *whole.find(name));
+    const bool existed =
+        std::string_view(name) == "body" || Arguments(task).text("stage") == "done";
+    if (existed && whole.find(name) != nullptr) task.set(name, *whole.find(name));
     task.erase(stub);
   }
 }
 
-Status fetch_detached_members(ClientExecutor& executor, Json::Array& tasks) {
+// Fetches the bodies and results that are detached, or all of them.
+Status fetch_members(ClientExecutor& executor, Json::Array& tasks, bool all) {
   std::map<Key, Json*> incomplete;
   for (Json& task : tasks)
-    if (task.find("body_detached") != nullptr || task.find("result_detached") != nullptr)
+    if (all || task.find("body_detached") != nullptr || task.find("result_detached") != nullptr)
       incomplete.emplace(task_key(Arguments(task).text("id")), &task);
   while (!incomplete.empty()) {
     GetQuery query;
@@ -123,7 +125,7 @@ Status fetch_detached_members(ClientExecutor& executor, Json::Array& tasks) {
     if (!read) return std::unexpected(read.error());
     for (const Change& change : read->changes)
       if (const auto task = incomplete.extract(change.key))
-        copy_detached_members(change.record.get(), *task.mapped());
+        copy_members(change.record.get(), *task.mapped());
   }
   return {};
 }
@@ -176,10 +178,14 @@ std::string task_filter_text(const Arguments& arguments) {
 }
 
 Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& arguments) {
-  const std::string text = task_filter_text(arguments);
+  const bool by_priority = arguments.text("order") == "priority";
+  // That order needs all the tasks, but not their bodies.
+  const bool bodies_later = by_priority && arguments.has("limit") && arguments.flag("bodies");
+  Arguments listed = arguments;
+  if (bodies_later) listed.set("bodies", false);
+  const std::string text = task_filter_text(listed);
   const Result<TaskFilter> filter = read_task_filter(text);
   if (!filter) return std::unexpected(filter.error());
-  const bool by_priority = arguments.text("order") == "priority";
   const std::size_t limit = arguments.has("limit") ? arguments.natural("limit") : SIZE_MAX;
   Result<Json::Array> tasks = filter_at_coordinator(executor, text, by_priority ? SIZE_MAX : limit);
   if (!tasks && tasks.error().code == Code::kUnsupported)
@@ -191,7 +197,7 @@ Result<Json::Array> list_tasks(ClientExecutor& executor, const Arguments& argume
   });
   if (filter->newest_first) std::ranges::reverse(*tasks);
   tasks->resize(std::min(tasks->size(), limit));
-  if (Status fetched = fetch_detached_members(executor, *tasks); !fetched)
+  if (Status fetched = fetch_members(executor, *tasks, bodies_later); !fetched)
     return std::unexpected(fetched.error());
   return tasks;
 }
