@@ -45,6 +45,7 @@ std::string_view select_delete(Arguments& arguments) {
 
 // And `task retry` without a task.
 std::string_view select_retry(Arguments& arguments) {
+  if (arguments.json().members().size() == 1) arguments.erase("order");  // it selects no task
   if (arguments.has("task_id") || arguments.json().members().empty()) return "task_retry";
   arguments.erase("all");
   return "task_retry_all";

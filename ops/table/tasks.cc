@@ -144,6 +144,7 @@ Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& reque
     by_age.emplace(task.natural("added"), task.text("id"));
   }
   Json::Array retried;
+  std::optional<Error> error;
   for (const auto& [added, id] : by_age) {
     const Result<Reply> reply =
         executor.commit({{task_key(id), {}, PutOp{ContentType::kJson, task_retry_report()}, {}}});
@@ -155,10 +156,12 @@ Result<Reply> call_task_retry_all(ClientExecutor& executor, const Request& reque
     if (reply && (reply->code == Code::kConflict ||
                   Arguments(reply->body).text("reason") == to_text(Reason::kClosed)))
       continue;
-    const Error error = reply ? Error{reply->code, reply->message} : reply.error();
-    return failed(error.code, fmt::format("{} (tasks retried before this error: {})", error.text,
-                                          retried.size()));
+    error = reply ? Error{reply->code, reply->message} : reply.error();
+    if (error->code != Code::kDenied) break;  // the next task may be allowed
   }
+  if (error)
+    return failed(error->code, fmt::format("{} ({} of {} tasks were retried)", error->text,
+                                           retried.size(), by_age.size()));
   return Reply{Json::object({{"retried", std::move(retried)}})};
 }
 
