@@ -13,13 +13,13 @@ constexpr std::string_view kManifestCheckTask = "updating the store's manifest c
 
 void BackgroundListener::OnBackgroundError(rocksdb::BackgroundErrorReason reason,
                                            rocksdb::Status* status) {
-  using Reason = rocksdb::BackgroundErrorReason;
+  using Cause = rocksdb::BackgroundErrorReason;
   using Severity = rocksdb::Status::Severity;
-  const bool compaction = reason == Reason::kCompaction;
+  const bool compaction = reason == Cause::kCompaction;
   const std::string cause = status->ToString();
   // RocksDB gives up for good on any I/O error but a full disk. A table that could not be written
   // loses nothing, so the job can be repeated. kFlush stands for a write-ahead log instead.
-  if (status->IsIOError() && (compaction || reason == Reason::kFlushNoWAL))
+  if (status->IsIOError() && (compaction || reason == Cause::kFlushNoWAL))
     *status = rocksdb::Status(*status, compaction ? Severity::kSoftError : Severity::kHardError);
   if (status->severity() != Severity::kSoftError) has_stopped_ = true;
   if (!compaction) manifest_.set_trusted(false);
