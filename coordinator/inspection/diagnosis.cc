@@ -24,11 +24,12 @@ constexpr std::int64_t kDefaultStallMillis = 30'000;
 constexpr std::int64_t kUnknownTaskFactor = 10;
 
 constexpr std::array kCauseNames = {
-    "limit_reached",    "deadlock",           "crashed_worker", "frozen_worker", "stalled_holder",
-    "refused_requests", "failing_task",       "delayed_task",   "missing_reply", "standstill",
-    "dead_dependency",  "missing_capability", "no_worker",      "full_group",    "parked_conflict",
-    "missing_voters",   "missing_offers",     "round_timeouts", "unread_mail",   "dead_task",
-    "claim_wait",       "task_wait"};
+    "limit_reached",  "deadlock",         "crashed_worker",  "frozen_worker",
+    "stalled_holder", "refused_requests", "failing_task",    "delayed_task",
+    "missing_reply",  "standstill",       "dead_dependency", "missing_capability",
+    "no_worker",      "full_group",       "parked_conflict", "missing_voters",
+    "missing_offers", "round_timeouts",   "failing_rounds",  "unapplied_proposal",
+    "unread_mail",    "dead_task",        "claim_wait",      "task_wait"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kTaskWait) + 1);
 
 Json things_json(const Things& things) {
@@ -134,8 +135,7 @@ std::int64_t Diagnosis::patience(std::string_view pattern, std::int64_t min_age)
   const Activity& activity = context.swarm.activity;
   if (const std::optional<std::int64_t> usual = activity.usual_millis(pattern))
     return std::max(min_age, kUsualFactor * *usual);
-  if (!is_task_key(pattern)) return min_age;
-  return std::max(kUnknownTaskFactor * min_age, kUsualFactor * activity.usual_task_millis());
+  return is_task_key(pattern) ? kUnknownTaskFactor * min_age : min_age;
 }
 
 bool Diagnosis::may_see_refusals(const AgentId& agent) const {
@@ -287,6 +287,7 @@ Result<Document> why(Context& context) {
   find_unread_mail(diagnosis);
   find_parked_conflicts(diagnosis);
   find_missing_voters(diagnosis);
+  find_unapplied_proposals(diagnosis);
   find_blocked_rounds(diagnosis);
   find_stalled_waits(diagnosis);
   return diagnosis.answer();

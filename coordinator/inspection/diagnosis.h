@@ -37,6 +37,8 @@ enum class Cause : std::uint8_t {
   kMissingVoters,
   kMissingOffers,
   kRoundTimeouts,
+  kFailingRounds,
+  kUnappliedProposal,
   kUnreadMail,
   kDeadTask,
   // These are normal, so they are reported only for a subject.
@@ -165,6 +167,7 @@ void find_blocked_claims(Diagnosis& diagnosis);
 void find_unread_mail(Diagnosis& diagnosis);
 void find_parked_conflicts(Diagnosis& diagnosis);
 void find_missing_voters(Diagnosis& diagnosis);
+void find_unapplied_proposals(Diagnosis& diagnosis);
 void find_blocked_rounds(Diagnosis& diagnosis);
 // Call it last, because it leaves out what is explained.
 void find_stalled_waits(Diagnosis& diagnosis);

@@ -264,7 +264,8 @@ class TaskSurvey {
     finding.advice = "Start a worker";
     if (!needs.empty())
       finding.advice += fmt::format(" with --can {}", fmt::join(needs, " --can "));
-    finding.advice += ", or cancel the work.";
+    finding.advice +=
+        fmt::format(" in swarm {}, or cancel the work.", quoted_name(swarm_.ledger.id().value()));
     finding.commands = {diagnosis_.command("task show", backlog.oldest->task.id)};
     diagnosis_.add(std::move(finding));
   }

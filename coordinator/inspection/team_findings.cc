@@ -1,11 +1,13 @@
 // Finds what waits for an agent's attention: mail, parked conflicts, proposals and rounds.
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/glob.h"
+#include "base/json/document_fields.h"
 #include "coordinator/admission/dependencies.h"
 #include "coordinator/inspection/diagnosis.h"
 #include "protocol/actor.h"
@@ -14,11 +16,14 @@
 namespace waggle::coord::inspection {
 namespace {
 
-constexpr std::size_t kTimeoutsInARow = 2;
+constexpr std::size_t kFailuresInARow = 2;
 // A message that was received this often is not just put off.
 constexpr std::uint64_t kFutileDeliveries = 3;
 // A failed round that nobody repeats stops being a finding after this time.
 constexpr std::int64_t kRecentRoundMillis = 300'000;
+constexpr std::int64_t kRecentProposalMillis = 3'600'000;
+constexpr std::size_t kRecentProposals = 32;
+constexpr std::size_t kReasonBytes = 300;
 
 bool covers_subject(const Diagnosis& diagnosis, const std::vector<Key>& keys) {
   // A round over all keys does not make a key of every name.
@@ -54,8 +59,22 @@ void find_missing_offers(Diagnosis& diagnosis, const Round& round) {
   diagnosis.add(std::move(finding));
 }
 
+// A parked conflict has a finding of its own.
+bool has_failed(const FinishedRound& round) {
+  return round.timed_out || (!round.dry_run && exit_code(round.outcome) != 0 &&
+                             round.outcome != RoundOutcome::kParked);
+}
+
+std::string failure_reason(const Diagnosis& diagnosis, const FinishedRound& round) {
+  for (const KeyAnswers& key : round.keys)
+    if (exit_code(key.report.outcome) != 0 && !key.report.text.empty() &&
+        diagnosis.may(Act::kRead, key.report.key.value()))
+      return key.report.text;
+  return diagnosis.context.reader.rights->everything(Act::kRead) ? round.text : std::string();
+}
+
 // `failures` are the latest rounds on the same keys, newest first.
-void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound*>& failures) {
+void report_failed_rounds(Diagnosis& diagnosis, const std::vector<const FinishedRound*>& failures) {
   StepContext& step = diagnosis.context.step;
   const FinishedRound& last = *failures.front();
   Finding finding{Cause::kRoundTimeouts,
@@ -63,6 +82,18 @@ void report_timeouts(Diagnosis& diagnosis, const std::vector<const FinishedRound
   if (!add_round_keys(diagnosis, last.first_asked, finding.blocked)) return;
   if (!last.scheduled && step.wall_millis() - last.wall_millis > kRecentRoundMillis) return;
   bool concerned = diagnosis.subject.empty() || covers_subject(diagnosis, last.first_asked);
+  if (!last.timed_out) {
+    if (!concerned) return;
+    const std::string reason = printable(failure_reason(diagnosis, last), kReasonBytes);
+    finding.cause = Cause::kFailingRounds;
+    finding.on = finding.blocked;
+    finding.text = fmt::format("The last {} rounds on {} failed, the latest with {}{}{}.",
+                               failures.size(), finding.blocked.listed(), to_text(last.outcome),
+                               reason.empty() ? "" : ": ", reason);
+    finding.advice = "Start the missing voters, or correct the offers. Then run it again.";
+    finding.commands = {diagnosis.command("agent ls")};
+    return diagnosis.add(std::move(finding));
+  }
   for (const std::string& member : last.missing.names) {
     // The next round does not wait for a member that has gone.
     if (!diagnosis.context.swarm.members.is_connected(AgentId(member))) continue;
@@ -136,16 +167,21 @@ void find_unread_mail(Diagnosis& diagnosis) {
     Finding finding{Cause::kUnreadMail, diagnosis.changed_at(oldest)};
     // A recipient that is working through a backlog, or on something else, is only busy.
     std::int64_t busy = std::max(finding.since_wall_millis, mailbox.acknowledged_wall_millis);
-    if (occupied.contains(agent.value()) &&
-        context.swarm.mail.mailboxes().deliveries_of(oldest) < kFutileDeliveries)
-      busy = context.step.wall_millis();
+    const std::uint64_t deliveries = context.swarm.mail.mailboxes().deliveries_of(oldest);
+    const bool futile = deliveries >= kFutileDeliveries;
+    if (occupied.contains(agent.value()) && !futile) busy = context.step.wall_millis();
     if (!diagnosis.has_lasted(busy) || !diagnosis.admit(finding.cause)) continue;
-    const bool connected = context.step.sessions().holder(context.reader.swarm, agent) != nullptr;
+    // An agent that acts through commands has no lasting session.
+    const bool connected =
+        futile || context.step.sessions().holder(context.reader.swarm, agent) != nullptr;
     const std::size_t size = mailbox.ids.size();
     finding.blocked.add("mailbox", agent.value());
     finding.on.add("agent", agent.value());
     finding.text = fmt::format("{} has {} unacknowledged message{}{}.", finding.on.listed(), size,
                                size == 1 ? "" : "s", connected ? "" : " and is not connected");
+    if (futile)
+      finding.text += fmt::format(" It has received {} {} times, so handling that one may fail.",
+                                  quoted_name(mailbox.ids.begin()->second), deliveries);
     finding.advice = "Let it receive and acknowledge its mail.";
     if (const AgentId owner = owner_of_instance(agent); owner != agent && !connected)
       finding.advice +=
@@ -230,6 +266,40 @@ void find_missing_voters(Diagnosis& diagnosis) {
   }
 }
 
+void find_unapplied_proposals(Diagnosis& diagnosis) {
+  const Swarm& swarm = diagnosis.context.swarm;
+  const SwarmState::Shown visible = swarm.filter.visible_to(*diagnosis.context.reader.rights);
+  for (const std::string& id :
+       swarm.proposals.closed() | std::views::reverse | std::views::take(kRecentProposals)) {
+    const RecordPtr record = swarm.ledger.find(proposal_key(id));
+    const Register* const document = register_in(record.get());
+    if (document == nullptr || diagnosis.age(record->commit_wall_millis) > kRecentProposalMillis ||
+        !visible(proposal_key(id)))
+      continue;
+    const Json reason = parse_json(member_text(document->bytes, "not_applied")).value_or(Json());
+    if (reason.text() == nullptr) continue;
+    const Result<Proposal> proposal = recover_proposal(id, document->bytes);
+    if (!proposal) continue;
+    Finding finding{Cause::kUnappliedProposal, record->commit_wall_millis};
+    bool concerned = diagnosis.concerns(id) || diagnosis.is_subject(proposal->by.value());
+    for (const Key& key : keys_written(*proposal)) {
+      if (!visible(key) || diagnosis.changed_at(key) > finding.since_wall_millis) continue;
+      finding.blocked.add("key", key.value());
+      concerned = concerned || diagnosis.is_subject(key.value());
+    }
+    if (!concerned || finding.blocked.count == 0 ||
+        !diagnosis.has_lasted(finding.since_wall_millis))
+      continue;
+    finding.on.add("proposal", id);
+    finding.text =
+        fmt::format("Proposal {} was approved, but did not write {}: {}.", quoted_name(id),
+                    finding.blocked.listed(), printable(*reason.text(), kReasonBytes));
+    finding.advice = "Remove the cause, and propose it again.";
+    finding.commands = {diagnosis.command("proposal show", id)};
+    diagnosis.add(std::move(finding));
+  }
+}
+
 void find_blocked_rounds(Diagnosis& diagnosis) {
   const Context& context = diagnosis.context;
   for (const Round* round : context.rounds.unfinished(context.reader.swarm))
@@ -237,11 +307,11 @@ void find_blocked_rounds(Diagnosis& diagnosis) {
   std::map<std::uint64_t, std::vector<const FinishedRound*>> failures;
   std::set<std::uint64_t> succeeded;
   for (const FinishedRound& round : context.swarm.journal.rounds()) {
-    if (!round.timed_out) succeeded.insert(round.scope);
+    if (!has_failed(round)) succeeded.insert(round.scope);
     if (!succeeded.contains(round.scope)) failures[round.scope].push_back(&round);
   }
   for (const auto& [scope, rounds] : failures)
-    if (rounds.size() >= kTimeoutsInARow) report_timeouts(diagnosis, rounds);
+    if (rounds.size() >= kFailuresInARow) report_failed_rounds(diagnosis, rounds);
 }
 
 }  // namespace waggle::coord::inspection

@@ -217,7 +217,8 @@ class WaitReport {
         return {Cause::kStalledHolder,
                 is_task(&root) ? "If the work hangs, restart its worker. Give such tasks a "
                                  "deadline, and let long ones store checkpoints."
-                               : "If the holder hangs or has forgotten the claim, release it."};
+                               : "This is normal for a leader with a standby. If the holder hangs "
+                                 "or has forgotten the claim, release it."};
       case kDelay:
         return {Cause::kDelayedTask, "Wait, or cancel it and add it with an earlier start."};
       case kRetry:
@@ -335,6 +336,17 @@ class WaitReport {
     return words;
   }
 
+  // The writes of others, such as a heartbeat, say nothing about these waits.
+  [[nodiscard]] std::int64_t last_write_of_parties() const {
+    std::int64_t last = 0;
+    for (const WaitNode* node : graph_.nodes()) {
+      if (node->kind != kHold && node->kind != kAgent && !node->is_request()) continue;
+      const AgentId agent(node->kind == kHold ? holding_agent(*node->claim) : node->name);
+      last = std::max(last, activity_.last_accepted(agent));
+    }
+    return last;
+  }
+
   void judge_progress() {
     const WaitChain open =
         select([](const WaitNode* node) { return node->is_request() || is_task(node); });
@@ -347,39 +359,44 @@ class WaitReport {
 
     Finding finding{Cause::kStandstill, context_.step.wall_millis()};
     show_oldest(open, finding);
-    const std::int64_t usual = Diagnosis::kUsualFactor * activity_.usual_task_millis();
-    std::int64_t patience = std::max(diagnosis_.stall_millis(), usual);
+    std::int64_t usual = 0;
+    std::int64_t patience = diagnosis_.stall_millis();
     bool explained = !reported_.empty();
     for (const WaitNode* node : select(is_task)) {
       if (node->kind == kDelay) continue;
       finding.blocked.add_claimed(node->name);
       finding.since_wall_millis = std::min(finding.since_wall_millis, node->moved);
       // Work that has just started gets its time.
-      patience = std::max(patience, node->patience);
+      usual = std::max(usual, activity_.usual_millis(node->name).value_or(0));
+      patience = std::max({patience, node->patience, Diagnosis::kUsualFactor * usual});
       explained = explained || is_explained(node) ||
                   (node->kind == kHold && diagnosis_.age(node->moved) < node->patience &&
                    last_failure_text(diagnosis_, task_id_of(node->name)).empty());
     }
     // The times of tasks would tell of those that the reader may not see.
-    const bool by_tasks = std::ranges::any_of(open, is_task) &&
+    const bool by_tasks = finding.blocked.count > 0 &&
                           context_.reader.rights->covers(Act::kRead, std::string(kTaskKeys) + '*');
-    const std::int64_t last = by_tasks ? activity_.last_progress() : activity_.last_commit();
+    const bool by_waits = !by_tasks && std::ranges::any_of(open, &WaitNode::is_request);
+    std::int64_t last = by_tasks ? activity_.last_progress() : activity_.last_commit();
+    if (by_waits) last = last_write_of_parties();
     const std::int64_t started = context_.step.wall_millis() - context_.step.uptime().count;
     const std::int64_t recent =
-        std::max({diagnosis_.min_age_millis, by_tasks ? usual : 0, kMinEvidenceMillis});
+        std::max({diagnosis_.min_age_millis, by_tasks ? Diagnosis::kUsualFactor * usual : 0,
+                  kMinEvidenceMillis});
     if (last > 0 && diagnosis_.age(last) < recent) {
       diagnosis_.progress = "recent";
       return;
     }
     diagnosis_.progress = "none";
     std::string& summary = diagnosis_.summary;
+    const char* const unwritten =
+        by_waits ? "No agent that waits or is awaited wrote anything" : "Nothing was written";
     summary = fmt::format(
-        "{} {}.", by_tasks ? "No task was completed or stored a checkpoint" : "Nothing was written",
+        "{} {}.", by_tasks ? "No task was completed or stored a checkpoint" : unwritten,
         last > 0 ? "in the last " + age_text(last)
                  : fmt::format("since the coordinator started {} ago", age_text(started)));
     if (by_tasks && usual > 0)
-      summary += fmt::format(" Tasks usually take up to {}.",
-                             time_left_text(activity_.usual_task_millis()));
+      summary += fmt::format(" Tasks usually take up to {}.", time_left_text(usual));
     if (open.empty())
       summary += fmt::format(" No work is open, so {} may be idle, or waiting for a key.",
                              members.listed());

@@ -106,6 +106,13 @@ class WaitSurvey {
     graph_.start_at(graph_.define(kRetry, key, [&](WaitNode& node) {
       node.text = fmt::format("task {} was started {} times without being completed",
                               quoted_name(task_id_of(key)), run.starts);
+      const auto task = swarm_.tasks.active().find(task_id_of(key));
+      if (run.repeated && is_visible(*run.repeated) && task != swarm_.tasks.active().end() &&
+          std::cmp_less(task->second.attempts + 1, run.starts))
+        node.text += fmt::format(
+            "; {} gives it back without a failure, as a worker does that keeps being stopped or "
+            "cannot start its command",
+            quoted_name(holding_agent(*run.repeated)));
       node.moved = run.first_started;
       node.patience = diagnosis_.stall_millis();
     }));

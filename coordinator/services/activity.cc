@@ -30,6 +30,11 @@ auto& bounded_entry(Map& map, const typename Map::key_type& key) {
 
 }  // namespace
 
+void Activity::on_request(const ClaimRequest& request) {
+  if (request.verb != ClaimVerb::kRelease || is_task_key(request.pattern)) return;
+  if (const auto run = runs_.find(request.pattern); run != runs_.end()) run->second.released = true;
+}
+
 void Activity::on_accepted(const Session& session) {
   const AgentId agent = actor_of(session);
   bounded_entry(accepted_, agent) = step_.wall_millis();
@@ -95,7 +100,7 @@ void Activity::on_commit(const Commit& commit) {
 
 void Activity::on_claim_changed(std::string_view pattern, const Record& record) {
   if (!record.metadata.contains("holder")) {
-    if (!is_task_key(pattern)) return end_run(pattern, true);
+    if (!is_task_key(pattern)) return end_run(pattern, false);
     if (const auto run = runs_.find(pattern); run != runs_.end()) run->second.held = false;
     return;
   }
@@ -104,6 +109,7 @@ void Activity::on_claim_changed(std::string_view pattern, const Record& record) 
     run.kind = kind_of(pattern);
     run.started = last_commit_;
     if (run.starts++ == 0) run.first_started = last_commit_;
+    if (run.starts > 1) run.repeated = claim_of(claim_key(pattern), record);
   } else if (is_task_key(pattern) && checkpoint_of(&record)) {
     run.starts = 0;
     last_progress_ = last_commit_;
@@ -113,10 +119,9 @@ void Activity::on_claim_changed(std::string_view pattern, const Record& record) 
 void Activity::end_run(std::string_view pattern, bool completed) {
   const auto run = runs_.find(pattern);
   if (run == runs_.end()) return;
-  if (completed && run->second.started > 0) {
+  if ((completed || run->second.released) && run->second.started > 0) {
     const std::int64_t millis = last_commit_ - run->second.started;
     update_usual(bounded_entry(usual_millis_, run->second.kind), millis);
-    if (is_task_key(pattern)) update_usual(usual_task_millis_, millis);
   }
   runs_.erase(run);
 }
@@ -124,6 +129,9 @@ void Activity::end_run(std::string_view pattern, bool completed) {
 void Activity::on_clear() {
   runs_.clear();
   refusals_.clear();
+  usual_millis_.clear();
+  accepted_.clear();
+  last_progress_ = 0;
 }
 
 void Activity::sweep() {

@@ -23,9 +23,11 @@ class Activity final : public SwarmService {
   struct Run {
     std::string kind;
     bool held = false;
+    bool released = false;  // the duration of a claim that expires is not a usual one
     std::int64_t started = 0;
     std::int64_t first_started = 0;
-    std::uint32_t starts = 0;  // since its last checkpoint
+    std::uint32_t starts = 0;       // since its last checkpoint
+    std::optional<Claim> repeated;  // its latest grant, from the second on
   };
   // An agent's latest refusals, which all had the same code.
   struct Refusals {
@@ -44,6 +46,8 @@ class Activity final : public SwarmService {
   Activity(StepContext& step, const Ledger& ledger, const Claims& claims, const TaskService& tasks)
       : step_(step), ledger_(ledger), claims_(claims), tasks_(tasks) {}
 
+  // Call it before the request is decided.
+  void on_request(const ClaimRequest& request);
   // These take the result of a write, or of a request for a claim.
   void on_accepted(const Session& session);
   void on_refused(const Session& session, std::string_view key, const Error& error);
@@ -54,8 +58,6 @@ class Activity final : public SwarmService {
   [[nodiscard]] std::int64_t last_accepted(const AgentId& agent) const;
   // The longest recent time for which this claim, or a completed task like it, was held.
   [[nodiscard]] std::optional<std::int64_t> usual_millis(std::string_view pattern) const;
-  // The same for all tasks; 0 if none was completed.
-  [[nodiscard]] std::int64_t usual_task_millis() const { return usual_task_millis_; }
   [[nodiscard]] const std::map<std::string, Run, std::less<>>& runs() const { return runs_; }
   [[nodiscard]] const std::map<AgentId, Refusals>& refusals() const { return refusals_; }
   [[nodiscard]] const std::deque<Sample>& samples() const { return samples_; }
@@ -77,7 +79,6 @@ class Activity final : public SwarmService {
   const TaskService& tasks_;
   std::int64_t last_commit_ = 0;
   std::int64_t last_progress_ = 0;
-  std::int64_t usual_task_millis_ = 0;
   std::map<std::string, Run, std::less<>> runs_;      // by the pattern of the claim
   std::map<std::string, std::int64_t> usual_millis_;  // by kind
   std::map<AgentId, std::int64_t> accepted_;

@@ -38,6 +38,7 @@ class ProposalService final : public SwarmService, public KeyspaceHandler {
   [[nodiscard]] std::size_t open_count() const { return open_.size(); }
   [[nodiscard]] bool is_open(const std::string& id) const { return open_.contains(id); }
   [[nodiscard]] std::vector<const Proposal*> open_proposals() const;
+  [[nodiscard]] const std::deque<std::string>& closed() const { return closed_; }
   // The keys of the open proposals on which the agent may vote and has not voted.
   [[nodiscard]] std::vector<Key> awaiting_vote_of(const AgentId& agent) const;
 

@@ -123,6 +123,37 @@ class Roots(StallCase):
         self.background("sync", "route", "--timeout", "5m")
         self.assertEqual(names(self.found("missing_reply", *SOON)["on"]), ["ada"])
 
+    def test_rounds_that_keep_failing_are_found_until_one_succeeds(self) -> None:
+        self.serve(config='[[policy]]\nprefix = "k"\nstrategy = "quorum"\nvoters = ["a", "b"]\n')
+        self.call(self.attached_agent("a"), "offer", key="k", value=1)
+        for _ in range(2):
+            self.waggle("sync", "k")
+        self.assertIn("no_quorum", self.found("failing_rounds", "k")["text"])
+        self.call(self.attached_agent("b"), "offer", key="k", value=1)
+        self.out("sync", "k")
+        self.assertEqual(self.causes(), [])
+
+    def test_an_unapplied_proposal_is_found_until_its_key_is_written(self) -> None:
+        def propose() -> str:
+            return self.out("propose", "t", "--electorate", "ada", "--option", "n", "--option", "s",
+                            "--write-choice", "site", "--for", "1h").strip()
+
+        self.begin()
+        first = propose()
+        token = self.json("claim", "take", "site", "--ttl", "1h")["token"]
+        self.out("vote", first, "n", "--id", "ada")
+        self.assertEqual(names(self.found("unapplied_proposal", "site")["on"]), [first])
+        self.out("claim", "release", "site", "--token", token)
+        self.out("vote", propose(), "n", "--id", "ada")
+        self.assertEqual(self.causes(*SOON), [])
+
+    def test_a_worker_that_keeps_returning_a_task_is_named(self) -> None:
+        self.begin()
+        self.out("task", "add", "t")
+        for _ in range(3):
+            self.expect(127, "task", "run", "--as", "ada", "--", "./absent")
+        self.assertIn("'ada' gives it back", self.found("failing_task", *SOON)["text"])
+
     def test_repeated_refusals_are_found_and_hidden_like_their_keys(self) -> None:
         rules = self.directory / "rules.toml"
         rules.write_text(RULES)
@@ -196,6 +227,14 @@ class Progress(StallCase):
         for task in "bc":
             self.out("task", "done", task, "--token", tokens[task])
         self.assertEqual(progress(), "idle")
+
+    def test_the_writes_of_others_are_no_progress_of_waiting_agents(self) -> None:
+        self.begin()
+        self.out("task", "add", "t", "--not-before", "10h")
+        self.assertEqual(self.json("why", "--min-age", "1h")["progress"], "recent")
+        self.begin_call(self.attached_agent("ada"), "message_receive", wait="1h")
+        self.out("state", "put", "heartbeat", "1")
+        self.says("no sign of progress", "--min-age", "1h")
 
     def test_long_tasks_in_a_full_group_and_mail_for_their_lead_are_no_findings(self) -> None:
         def early_findings(allowed_millis: int) -> list[Fields]:

@@ -2273,7 +2273,7 @@ FindingCause: TypeAlias = Literal[
     "no_worker", "full_group", "parked_conflict", "missing_voters", "missing_offers",
     "round_timeouts", "unread_mail", "dead_task", "claim_wait", "task_wait", "limit_reached",
     "stalled_holder", "refused_requests", "failing_task", "delayed_task", "missing_reply",
-    "standstill"
+    "standstill", "failing_rounds", "unapplied_proposal"
 ]
 
 

@@ -5646,7 +5646,7 @@ export type GeoPoint = {
 };
 
 /** Why something is blocked */
-export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill";
+export type FindingCause = "deadlock" | "crashed_worker" | "frozen_worker" | "dead_dependency" | "missing_capability" | "no_worker" | "full_group" | "parked_conflict" | "missing_voters" | "missing_offers" | "round_timeouts" | "unread_mail" | "dead_task" | "claim_wait" | "task_wait" | "limit_reached" | "stalled_holder" | "refused_requests" | "failing_task" | "delayed_task" | "missing_reply" | "standstill" | "failing_rounds" | "unapplied_proposal";
 
 /** Something that a finding is about */
 export type Thing = {
