@@ -96,12 +96,15 @@ class FullDisk(program.Case):
         self.assertEqual(serve.messages.count("ALARM"), 1)
 
     def test_an_unfinished_upload_does_not_keep_the_disk_low(self):
-        self.disk.grow("128m")
-        self.serve_on_disk(reserve="116MiB")
-        put = self.spawn("state", "put", "k", stdin=subprocess.PIPE)
-        put.stdin.write(os.urandom(6 << 20))
+        self.disk.grow("512m")
+        self.serve_on_disk(reserve="192MiB")
+        put = self.enterContext(subprocess.Popen(
+            [program.PROGRAM, "state", "put", "k", "--coordinator", self.endpoint],
+            stdin=subprocess.PIPE, env=program.environment()))
+        self.addCleanup(put.kill)
+        put.stdin.write(os.urandom(80 << 20))
         put.stdin.flush()
-        self.disk.grow("118m")
+        self.disk.grow("256m")
         self.until(lambda: not self.writable(), "writes are refused")
         self.until(lambda: self.json("status")["counters"]["detached_bytes_largest"] == 0,
                    "the upload is discarded")
@@ -109,9 +112,9 @@ class FullDisk(program.Case):
         self.until(self.writable, "writes resume")
 
     def test_a_queued_value_waits_until_the_disk_has_room_for_it(self):
-        self.serve_on_disk(reserve="60MiB")
+        self.serve_on_disk(reserve="32MiB")
         self.until(lambda: "disk_free_bytes" in self.json("status")["counters"], "the first sample")
-        (self.directory / "file").write_bytes(os.urandom(5 << 20))
+        (self.directory / "file").write_bytes(os.urandom(24 << 20))
         agent = self.attached_agent("a", "--data", "a")
         agent.send({"op": "put", "key": "k", "file": "file", "id": 1})
         self.assertIn("disk has no room", agent.wait_for("link", code="unavailable")["text"])
