@@ -45,7 +45,7 @@ function claimHasEnded(error: unknown): error is WaggleError {
 }
 
 /** The work can throw anything, including values that String() refuses. */
-function describe(error: unknown): { why: string; output?: string } {
+function describe(error: unknown): { why: string; output: string } {
   try {
     const stacks: unknown[] = [];
     for (let one = error; one instanceof Error && stacks.length <= CAUSES_MAX; one = one.cause)
@@ -54,7 +54,8 @@ function describe(error: unknown): { why: string; output?: string } {
     const output = stacks.join("\nCaused by: ") || text;
     return { why: text.slice(0, STORED_LENGTH), output: output.slice(-STORED_LENGTH) };
   } catch {
-    return { why: "the work threw a value that cannot be converted to text" };
+    const why = "the work threw a value that cannot be converted to text";
+    return { why, output: why };
   }
 }
 

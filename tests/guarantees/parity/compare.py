@@ -5,10 +5,10 @@ import re
 import waggle
 
 # These differ between any two runs: times, and ids that are random or derived from the time.
-# The reason for a failed attempt quotes the exception of its language.
+# The reason and the output of a failed attempt quote the exception of its language.
 VARYING = re.compile(r"\w+_at|(decided|elapsed|ended|latency|parked|since|started|updated)_ms|at|"
                      r"not_before|since|stamp|time|\w*tick|hash|previous|reported_under|round|"
-                     r"swarm|token|why")
+                     r"stub|swarm|token|why|output")
 RANDOM_ID = re.compile(r"\b[0-9a-f]{16}\b|(?<=@)\d+\.\d+\.\d+")  # also in the position of a node
 # Only a replica or only the HTTP API adds these to a reply.
 EXTRAS = {"at", "code", "cursor", "id", "key", "more", "ok", "pending"}
