@@ -20,6 +20,7 @@
 #include "features/tasks/task_filter.h"
 #include "ops/builders.h"
 #include "ops/waits.h"
+#include "ops/worker_times.h"
 #include "protocol/work_keys.h"
 #include "runtime/io/random.h"
 

@@ -23,6 +23,7 @@
 #include "ops/builders.h"
 #include "ops/queries/records.h"
 #include "ops/record_json.h"
+#include "ops/worker_times.h"
 #include "protocol/features.h"
 #include "protocol/messages/session.h"
 

@@ -2,7 +2,6 @@
 
 // The bounds of tasks.
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 
@@ -27,12 +26,6 @@ inline constexpr std::int64_t kTaskBackoffMillisMax = std::int64_t{3600} * 1000;
 inline constexpr std::int64_t kQueuedReportMillis = 10'000;
 // How long work may go on after its deadline: `task run` sends SIGKILL 5 s after SIGTERM.
 inline constexpr std::int64_t kTaskStopMillis = 6'000;
-// A service manager also signals the work's child processes, so a failure this shortly before or
-// after an interrupt is attributed to it.
-inline constexpr std::chrono::milliseconds kBeforeInterrupt{100};
-inline constexpr std::chrono::milliseconds kAfterInterrupt{1'000};
-// Follows an ending that costs no attempt, and so has no backoff.
-inline constexpr std::chrono::milliseconds kFreeEndingPause{1'000};
 // The dependents that one cancellation rewrites. Beyond: `rejected`.
 inline constexpr std::size_t kCancelledDependents = 20'000;
 inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
