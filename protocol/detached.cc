@@ -117,8 +117,9 @@ Status attach(const Key& key, Register& value, const LoadPart& load) {
   if (const std::optional<Stub> stub = stub_of(&value)) {
     if (stub->large()) return {};
     Result<std::string> bytes = load(key, *stub);
-    if (bytes) value = {stub->content, *std::move(bytes)};
-    return to_status(bytes);
+    if (!bytes) return to_status(bytes);
+    value = {stub->content, *std::move(bytes)};
+    return {};
   }
   if (!is_task_key(key.value())) return {};
   for (const std::string_view member : kTaskMembers) {

@@ -188,7 +188,7 @@ class CommitGate(program.Case):
             for op, arguments in (("patch", {"patch": {"a": 2}}), ("append", {"text": "x"}),
                                   ("incr", {}), ("setfield", {"field": "a", "value": 2})):
                 self.assertFalse(self.ask(op, key=key, **arguments).get("ok"), op)
-            self.refused(4, "as a whole", "state", "patch", key, '{"a": 2}')
+            self.assertIn("as a whole", self.expect(1, "state", "patch", key, '{"a": 2}').stderr)
             self.ask("offer", key=key, value="offered")
             self.ask("sync", keys=[key], timeout="2s")
             self.ask("withdraw", key=key)

@@ -362,7 +362,8 @@ BOOST_AUTO_TEST_CASE(an_update_whose_value_is_gone_makes_an_older_reader_join_ag
   const auto gone = [](const ValuePlace& place) -> Result<std::string> {
     return std::unexpected(value_is_gone(place.key));
   };
-  BOOST_TEST(holds_alternative<NoSession>(with_values(std::move(update), SwarmId("s"), 0, gone)));
+  const auto sent = with_values(std::move(update), SwarmId("s"), 0, gone);
+  BOOST_TEST(holds_alternative<NoSession>(sent));
 }
 
 BOOST_AUTO_TEST_CASE(the_history_reads_a_replaced_value_until_the_log_has_passed_it) {

@@ -254,10 +254,11 @@ class LargeValuesTest(SwarmCase):
         self.assertRaisesRegex(waggle.Rejected, "may have only", ada.put, "k", LARGE + LARGE)
         bob.put("first", LARGE)
         ada.nowait.put("k", LARGE)
-        self.until(lambda: "detached_bytes_max" in str(ada.status()), "the delay")
+        self.until(lambda: "detached_bytes_max" in str(ada._session.link), "the delay")
         bob.put("small", bytes(MIB // 2), detach=True)
         bob.delete("first")
-        self.assertSame(bob.get_record("k", at_least=ada.put("end", 1).revision).value, LARGE)
+        bob.get_record("k", at_least=ada.put("end", 1).revision)
+        self.assertSame(bob.get("k"), LARGE)
 
     def test_the_uploads_of_refused_puts_do_not_fill_the_quota(self):
         self.server.end()
@@ -292,7 +293,8 @@ class LargeValuesTest(SwarmCase):
         ada = self.join()
         for number in range(10):
             start = LARGE[:MIB] + bytes([number])
-            self.assertRaises(OSError, ada.put_file, "k", HookedFile(start + LARGE, break_file))
+            with self.assertRaisesRegex(waggle.Rejected, "the disk is gone"):
+                ada.put_file("k", HookedFile(start + LARGE, break_file))
         ada.put("k", LARGE)
         self.assertSame(ada.get("k"), LARGE)
 

@@ -25,12 +25,13 @@ constexpr std::size_t kWriter = 1;
 
 struct DetachingWorld : SmallWorld {
   DetachingWorld()
-      : SmallWorld(kPlan,
-                   {.power_failures = false, .intercept = [this](std::size_t, MessagePtr message) {
-                      fetches += holds_alternative<ValueRequest>(*message);
-                      return loses_fetches && holds_alternative<ValueRequest>(*message) ? nullptr
-                                                                                        : message;
-                    }}) {
+      : SmallWorld(kPlan, {.power_failures = false,
+                           .intercept = [this](std::size_t, const MessagePtr& message) {
+                             fetches += holds_alternative<ValueRequest>(*message);
+                             return loses_fetches && holds_alternative<ValueRequest>(*message)
+                                        ? nullptr
+                                        : message;
+                           }}) {
     on_delivery = [this](std::size_t, const Delivery& delivery) {
       if (const auto* done = get_if<ReadDone>(&delivery))
         answer = register_of(done->changes.at(0).record.get()).value().bytes;
