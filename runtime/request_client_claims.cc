@@ -14,6 +14,15 @@ namespace {
 
 // A waiter that lost its place queues again if at least this much of its time remains.
 constexpr std::int64_t kWorthWaitingMillis = 1'000;
+constexpr std::int64_t kRenewWhileFetchingMillis = 1'000;
+
+ClaimRequest renewal_of(const ClaimResult& grant) {
+  ClaimRequest renewal;
+  renewal.verb = ClaimVerb::kRenew;
+  renewal.pattern = grant.pattern;
+  renewal.token = grant.token;
+  return renewal;
+}
 
 }  // namespace
 
@@ -75,11 +84,7 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     return wait_again();
   // What was granted in line is held for a short time only, until its holder shows that it lives.
   if (place > 0 && *answer && (*answer)->code == Code::kCommitted) {
-    ClaimRequest confirm;
-    confirm.verb = ClaimVerb::kRenew;
-    confirm.pattern = (*answer)->pattern;
-    confirm.token = (*answer)->token;
-    Result<ClaimResult> confirmed = claim(std::move(confirm), timeout_millis);
+    Result<ClaimResult> confirmed = claim(renewal_of(**answer), timeout_millis);
     if (!confirmed) p.talk.withdraw_if_stopped(request.request);
     // This process stood still for longer than the grant lasts. Asked again, under the same number:
     // it may have been granted once more meanwhile.
@@ -93,11 +98,20 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
     }
     answer = std::move(confirmed);
   }
-  const auto fetch = [&](const Key& key, const Stub& stub) {
-    return fetcher(key, stub, timeout_millis)(0);
+  std::optional<ClaimResult> ended;
+  Instant renew_at = Conversation::in(kRenewWhileFetchingMillis);
+  const auto fetch = [&](const Key& key, const Stub& stub) -> Result<std::string> {
+    Result<std::string> bytes = fetcher(key, stub, timeout_millis)(0);
+    if (!bytes || Conversation::in(0) < renew_at) return bytes;
+    renew_at = Conversation::in(kRenewWhileFetchingMillis);
+    const Result<ClaimResult> renewed = claim(renewal_of(**answer), timeout_millis);
+    if (!renewed || renewed->reason != Reason::kStaleToken) return bytes;
+    ended = *renewed;
+    return failed(renewed->code, renewed->text);
   };
-  // The claim is held in any case, and the grant names the results that it lacks.
+  // The grant names the results that it lacks.
   if (*answer && !attach_results(**answer, fetch)) (*answer)->detached_results.clear();
+  if (ended) return *std::move(ended);
   return *std::move(answer);
 }
 

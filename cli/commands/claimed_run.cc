@@ -164,6 +164,13 @@ Result<ClaimResult> ClaimedRun::take(std::int64_t wait_millis, bool quiet) {
   checkpoint_ = taken->checkpoint ? taken->checkpoint->bytes : std::string();
   // Of a wait the time at which it was granted is not known: the first renewal tells.
   lasts_until_ = (wait_millis > 0 ? Clock::now() : asked) + ttl();
+  // On a slow link, much of that time may have passed.
+  if (const auto now = Clock::now(); lasts_until_ - now < ttl() / 2) {
+    Result<ClaimResult> renewed =
+        client_.claim(request_to(ClaimVerb::kRenew), config_.timeout_millis);
+    if (renewed && renewed->reason == Reason::kStaleToken) return renewed;
+    if (renewed && renewed->code == Code::kCommitted) lasts_until_ = now + ttl();
+  }
   return taken;
 }
 

@@ -81,6 +81,13 @@ class TaskWorker {
       if (!taken) return fail(taken.error(), line_.json);
       const bool none = taken->code == Code::kNotFound || taken->code == Code::kTimeout;
       if (none && (tally_.worked || index_ > 0)) break;
+      if (taken->reason == Reason::kStaleToken) {  // it ended while its input was on its way
+        say(taken->text);
+        outcome = "lost";
+        all_done = false;
+        tally_.worked = true;
+        continue;
+      }
       if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line_.json);
       tally_.worked = true;
       outcome = run_attempt(*taken);

@@ -16,8 +16,15 @@
 #include "protocol/actor.h"
 #include "protocol/claim_end.h"
 #include "protocol/detached.h"
+#include "protocol/features.h"
 
 namespace waggle::coord {
+namespace {
+
+// A worker cannot renew its claim until the grant has arrived, so it fetches further results later.
+constexpr std::size_t kPromptResultsBytes = std::size_t{32} << 10;
+
+}  // namespace
 
 AgentId TaskService::worker_name(const AgentId& agent, const Claim& claim) {
   return is_anonymous(agent) && !claim.label.empty() ? AgentId(claim.label) : actor_name(agent);
@@ -120,6 +127,7 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
   taken.task = register_of(ledger_.find(Key(taken.pattern)).get());
   const auto task = active_.find(task_id_of(taken.pattern));
   if (task == active_.end() || !taken.task) return taken;
+  const bool fetches = (worker.features & kFeatureDetachedValues) != 0;
   std::size_t bytes = 0;
   Json outcomes = Json::Object{};
   std::map<std::string, std::string> known;
@@ -138,8 +146,9 @@ ClaimResult TaskService::attach_document(const Session& worker, ClaimResult take
     const std::optional<Stub> stub = member_stub(document->bytes, "result");
     if (stub) taken.detached_results.emplace(id, *stub);
     const std::size_t size = stub ? stub->size : stored.size();
+    const std::size_t limit = stub && fetches ? kPromptResultsBytes : limits::kTaskResultsBytes;
     // A small result is never left out, because the worker could not fetch it by a stub.
-    if (size > kInlineTaskMemberBytes && bytes + size > limits::kTaskResultsBytes) {
+    if (size > kInlineTaskMemberBytes && bytes + size > limit) {
       taken.results_omitted.push_back(id);
       continue;
     }

@@ -143,6 +143,23 @@ class Steady(SlowLink):
         self.assertTrue(robot.wait_for("claimed", id="take")["ok"])
         self.assertLess(self.link.passed, 4.5 * len(body))
 
+    def test_workers_keep_their_claims_while_the_results_of_dependencies_arrive(self):
+        boss = self.attached_agent("boss")
+        results = {name: record(name, 75_000)["base64"] for name in "abcde"}
+        for name, result in results.items():
+            boss.ask(op="task_add", title=name, task_id=name)
+            boss.ask(op="task_claim")
+            boss.ask(op="task_done", task_id=name, result=result)
+        for name in ("agent", "command"):
+            boss.ask(op="task_add", title=name, task_id=name, after=list(results), retries=0)
+        robot = self.robot()
+        robot.send({"op": "task_claim", "id": "take", "ttl": "8s"})
+        self.assertEqual(robot.wait_for("claimed", id="take")["results"], results)
+        self.assertTrue(robot.ask(op="task_done", task_id="agent")["ok"])
+        size = self.out("task", "run", "--coordinator", self.far, "--ttl", "8s", "--", "wc", "-c")
+        self.assertGreater(int(size), len("".join(results.values())))
+        self.out("task", "wait", "agent", "command")
+
     def test_a_claim_that_is_granted_behind_a_download_is_kept(self):
         self.store(record("map", SIZE))
         robot = self.robot()

@@ -57,6 +57,16 @@ describe("on a slow link", { concurrency: true }, () => {
     assertSentOnce(given.link.down);
   });
 
+  slowScenario("a task is held while its grant arrives", async ({ swarm, direct, slow }) => {
+    const half = LARGE.slice(LARGE.length / 2);
+    for (const id of ["a", "b"]) await direct.taskAdd(id, { task_id: id });
+    await (await swarm.agent("bob", { url: swarm.directUrl })).work(() => half);
+    await direct.taskAdd("join", { after: ["a", "b"], retries: 0 });
+    const ada = await swarm.agent("ada", slow);
+    const join = ({ results }) => assert.equal(results.a + results.b, LARGE);
+    assert.deepEqual(await ada.work(join, { ttl: "10s" }), { done: 1 });
+  });
+
   slowScenario("many writes that are made at once arrive", async ({ swarm, direct, slow }) => {
     const [ada, client] = [await swarm.agent("ada", slow), swarm.client(slow)];
     const small = Array.from({ length: 200 }, (_, n) => ada.put(`a/${n}`, "x".repeat(1000)));

@@ -21,6 +21,8 @@ constexpr std::size_t kSmallReplyBytes = 1'024;
 // For this long, a reply counts as being on its way.
 constexpr Millis kReplyDeliveryTime{4'000};
 constexpr Millis kReplySweepInterval{500};
+constexpr std::size_t kSlowDownloadBytes = std::size_t{16} << 10;
+constexpr Millis kGrantRenewalInterval{1'000};
 
 // Apart from the ids that Member gives to other calls.
 Member::CallId sequenced_call_id(std::uint64_t seq) {
@@ -46,7 +48,17 @@ Result<std::uint64_t> CallSequence::accept(CallBatch batch) {
                   fmt::format("line {} has not arrived; send it first", accepted_ + 1));
   for (std::size_t next = accepted_ + 1 - batch.first_seq; next < batch.lines.size(); ++next)
     std::visit([this](auto& line) { this->run(++accepted_, std::move(line)); }, batch.lines[next]);
+  renew_grants_in_transit();
   return accepted_;
+}
+
+// A client cannot renew a claim before its grant has arrived, so its other requests do.
+void CallSequence::renew_grants_in_transit() {
+  const Instant now = monotonic_now();
+  if (unconfirmed_bytes_ < kSlowDownloadBytes || now < next_renewal_) return;
+  next_renewal_ = now + kGrantRenewalInterval;
+  for (const auto& [event, kept] : unconfirmed_)
+    if (!kept.grant.is_null() && now - kept.at >= kGrantRenewalInterval) agent_.renew(kept.grant);
 }
 
 void CallSequence::run(std::uint64_t seq, const Error& error) {

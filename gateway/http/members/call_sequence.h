@@ -47,6 +47,7 @@ class CallSequence {
   void run(std::uint64_t seq, CallBatch::Asked asked);
   void on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer);
   void reply(const Response& response, Unconfirmed kept);
+  void renew_grants_in_transit();
   // Releases its grant, and forgets what it read.
   void discard(Unconfirmed& kept);
 
@@ -59,6 +60,7 @@ class CallSequence {
   std::map<std::uint64_t, std::uint64_t> reply_events_;  // their ids, by seq
   std::size_t unconfirmed_bytes_ = 0;
   Instant next_sweep_{};
+  Instant next_renewal_{};
 };
 
 }  // namespace waggle::gateway::http

@@ -166,6 +166,14 @@ Json MemberAgent::grant_in(const Json& result) {
   return grant;
 }
 
+void MemberAgent::renew(const Json& grant) {
+  const Arguments held(grant);
+  Json call = Json::object(
+      {{"op", "claim_renew"}, {"pattern", held.text("pattern")}, {"token", held.natural("token")}});
+  (void)calls_->add(make_request(std::move(call), agent_), [](const Reply&) {},
+                    {.start_by = monotonic_now(), .urgent = true});
+}
+
 Status MemberAgent::answer(StateAnswer answer) {
   const auto asked = rounds_.find(answer.request_id);
   if (asked == rounds_.end() || asked->second.deadline <= monotonic_now())

@@ -44,6 +44,8 @@ class MemberAgent {
   [[nodiscard]] static Json grant_in(const Json& result);
   // Releases the claim at the next poll() or call().
   void give_back(const Json& grant) { calls_->discard(grant); }
+  // Renews the claim once, and ignores the result.
+  void renew(const Json& grant);
 
   void poll();
   // Abandons the waits for claims and tasks, which then fail with kUnavailable.
