@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/parse_number.h"
+#include "protocol/compressed_frame.h"
+#include "protocol/messages/updates.h"
 #include "runtime/io/addresses/endpoint.h"
 #include "runtime/io/sockets/zmq_coordinator.h"
 #include "runtime/io/system_clock.h"
@@ -27,6 +29,13 @@ std::optional<Nonce> nonce_of(std::string_view topic) {
   if (digits.size() != kNonceDigits) return std::nullopt;
   const auto value = parse_number<std::uint64_t>(digits, 16);
   return value ? std::optional(Nonce(*value)) : std::nullopt;
+}
+
+// Headers and padding take half of a small update. Larger values are compressed one by one.
+bool is_worth_compressing(const Message& message, const Frame& frame) {
+  const auto* update = get_if<StateUpdate>(&message);
+  return update != nullptr && frame.size() >= kPackLeast && frame.size() <= kSmallBroadcastBytes &&
+         std::ranges::count(update->changes, Packing::kNone, &Change::packing) == 0;
 }
 
 }  // namespace
@@ -76,12 +85,15 @@ void ZmqCoordinatorTransport::broadcast(const Broadcast& send) {
   const auto& unsent = channel->second.unsent_bytes;
   if (*unsent > options_.peer_queue_bytes) guard_->end_stalled(channel->second.socket.fd());
   Frame copy = frame->size() > kSmallBroadcastBytes ? frame->counted_in(unsent) : *frame;
+  if (compresses_updates_ && is_worth_compressing(*send.message, copy))
+    copy = Frame(compress_frame(std::string(copy.bytes()), Packing::kLz4));
+  const std::size_t size = copy.size();
   if (channel->second.socket.send(copy) != 0) {
     ++counters_.dropped;
     return;
   }
   ++counters_.broadcasts;
-  counters_.broadcast_bytes += frame->size();
+  counters_.broadcast_bytes += size;
 }
 
 void ZmqCoordinatorTransport::open_channel(const OpenChannel& send) {
