@@ -78,7 +78,7 @@ BOOST_AUTO_TEST_CASE(a_group_takes_streams_and_large_values_with_conditions) {
   group.put_stream("a", large).if_absent().put("b", large_bytes());
   group.put_stream("c", json, ContentKind::kJson);
   const WriteResult put = committed(hive->write("bees", group));
-  BOOST_TEST((streamed(*ada, "a", put.revision) == streamed(*ada, "b")));
+  BOOST_TEST((streamed(*ada, "a", put.revision) == streamed(*ada, "b", put.revision)));
   BOOST_TEST(take(ada->get("c")).bytes == R"({"a":2,"b":1})");
   const WriteResult refused =
       take(ada->commit(WriteGroup().put("a", large_bytes()).if_absent(), kPatience));
