@@ -87,7 +87,7 @@ def write_p99(agent: waggle.Agent, work: Callable[[], object]) -> float:
     """Returns the p99 of the agent's writes, in milliseconds, while `work` runs."""
     thread = threading.Thread(target=work)
     thread.start()
-    times = []
+    times: list[float] = []
     while thread.is_alive():
         start = time.monotonic()
         agent.put("small", len(times))
