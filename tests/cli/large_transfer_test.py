@@ -65,12 +65,13 @@ class Transfers(LargeCase):
         self.refused(3, "no key", "state", "get", "absent", "--output", "copy")
         self.assertFalse((self.directory / "copy").exists())
 
+    @program.without_quarantine
     def test_memory_does_not_grow_with_the_value(self):
         self.serve()
         with open(self.directory / "big", "wb") as big:
             for _ in range(32):
                 big.write(DATA)
-        most = 64 * MIB
+        most = self.peak_of("claim", "run", "idle", "--", "sleep", "1") + 48 * MIB
         for words in (["put", "k", "--file", "big"], ["get", "k"], ["export"]):
             with open(self.directory / "out", "wb") as out:
                 self.assertLess(self.peak_of("state", *words, stdout=out), most, words)

@@ -18,6 +18,7 @@ import tempfile
 import threading
 import time
 import unittest
+import unittest.mock
 
 PROGRAM = os.environ.get("WAGGLE_PROGRAM", "waggle")
 PATIENCE = 40.0  # seconds; far above what is needed, for slow machines
@@ -26,6 +27,12 @@ REQUEST_TIMEOUT = "35s"  # for requests that are not meant to time out
 # An agent reconnects after three silent heartbeats, and its session ends after nine.
 SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time
 LONG_HEARTBEAT = "30s"     # for tests that suspend a process, or that any reconnect would disturb
+
+
+def without_quarantine(test):
+    """For a test that measures memory: AddressSanitizer keeps 256 MiB of freed blocks."""
+    options = os.environ.get("ASAN_OPTIONS", "") + ":quarantine_size_mb=1"
+    return unittest.mock.patch.dict(os.environ, ASAN_OPTIONS=options)(test)
 
 
 def environment(**more):

@@ -134,6 +134,7 @@ class Writing(ValueCase):
         self.call("/v1/put", {"key": "k", "stub": self.append(0, DATA)["stub"]}, member)
         self.assertTrue(self.read().body == DATA)
 
+    @program.without_quarantine
     def test_the_server_does_not_hold_the_value_in_memory(self):
         self.serve_http()
         status = pathlib.Path(f"/proc/{self.server.process.pid}/status")
