@@ -156,8 +156,10 @@ class Steady(SlowLink):
         robot.send({"op": "task_claim", "id": "take", "ttl": "8s"})
         self.assertEqual(robot.wait_for("claimed", id="take")["results"], results)
         self.assertTrue(robot.ask(op="task_done", task_id="agent")["ok"])
-        size = self.out("task", "run", "--coordinator", self.far, "--ttl", "8s", "--", "wc", "-c")
-        self.assertGreater(int(size), len("".join(results.values())))
+        given = self.directory / "input"
+        self.out("task", "run", "--coordinator", self.far, "--ttl", "8s", "--",
+                 "sh", "-c", 'cat >"$0"', given)
+        self.assertEqual(json.loads(given.read_text())["results"], results)
         self.out("task", "wait", "agent", "command")
 
     def test_a_claim_that_is_granted_behind_a_download_is_kept(self):
