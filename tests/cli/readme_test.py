@@ -13,6 +13,7 @@ from program import PATIENCE, PROGRAM, Case, Stream, environment, main
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *ROOT.glob("bench/*.md"), *ROOT.glob("docs/**/*.md")])
+INDEX = ROOT / "docs/README.md"
 GENERATED = {ROOT / f"docs/reference/{name}.md"
              for name in ("cli", "configuration", "operations", "replies")}
 HANDWRITTEN = [page for page in PAGES if page not in GENERATED]
@@ -168,9 +169,13 @@ class Pages(Case):
                   if not target.exists() or (anchor and anchor not in anchors(target))]
         self.assertEqual(broken, [])
 
-    def test_readme_links_to_every_page(self):
+    def test_readme_links_to_the_index_and_every_guide(self):
         linked = {target for target, _ in links(ROOT / "README.md")}
-        self.assertEqual(set(ROOT.glob("docs/**/*.md")) - linked, set())
+        self.assertEqual({INDEX, *ROOT.glob("docs/start/*.md")} - linked, set())
+
+    def test_index_links_to_every_page(self):
+        linked = {target for target, _ in links(INDEX)}
+        self.assertEqual(set(ROOT.glob("docs/**/*.md")) - {INDEX} - linked, set())
 
     def test_cpp_guide_lists_every_public_header(self):
         listed = set(re.findall(r"`(\w+\.h)`", prose(ROOT / "docs/clients/cpp.md")))
