@@ -460,7 +460,8 @@ class AgentProgram {
     const std::size_t given_up = on_change_ ? on_change_->stop() : 0;
     const bool told = tell_the_rest();
     if (given_up > 0)
-      say(fmt::format("{} for --on-change did not finish", counted(given_up, "change")));
+      say(fmt::format("{} for --on-change did not finish; allow more time with --drain",
+                      counted(given_up, "change")));
     if (outbox > 0)
       say(kept ? fmt::format("{} unanswered; {} in {} for the next start", counted(outbox, "write"),
                              outbox == 1 ? "it waits" : "they wait", args_.data)
@@ -481,7 +482,7 @@ class AgentProgram {
     if (reader_gone_ || !told || unreadable_) return kExitFailure;
     if (args_.strict && first_refusal_)
       return fail({first_refusal_->code, "an operation failed: " + first_refusal_->text}, json_);
-    return outbox > 0 && !kept ? exit_code(Code::kUnknown) : kExitDone;
+    return (outbox > 0 && !kept) || given_up > 0 ? exit_code(Code::kUnknown) : kExitDone;
   }
 
   const CommandLine::AgentRun& args_;

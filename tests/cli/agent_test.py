@@ -172,6 +172,13 @@ class Lines(program.Case):
         self.assertTrue(lines[0].startswith('k 1 {"event":"change","key":"k","version":1'))
         self.assertIn('"deleted":true', lines[2])
 
+    def test_changes_that_on_change_never_got_fail_the_agent(self):
+        agent = self.attached_agent("a", "--on-change", "sleep 60", "--drain", "100ms", "--changes")
+        self.out("state", "put", "k", "v")
+        agent.wait_for("change")
+        agent.close_input()
+        self.assertEqual(agent.wait(), 6)
+
     def test_without_input_it_runs_until_a_signal(self):
         agent = self.attached_agent("a", "--no-stdin", "--changes", "--initial")
         agent.close_input()
