@@ -50,8 +50,13 @@ const Claim* PathIndex::find_overlapping(std::string_view pattern,
 }
 
 const Claim* PathIndex::find_covering(std::string_view path) const {
-  return find_from_top(std::string(path) + '/',
-                       [&](const Entry& entry) { return entry.pattern.covers(path); });
+  const Claim* oldest = nullptr;
+  (void)find_from_top(std::string(path) + '/', [&](const Entry& entry) {
+    if (entry.pattern.covers(path) && (oldest == nullptr || entry.claim->token < oldest->token))
+      oldest = entry.claim;
+    return false;
+  });
+  return oldest;
 }
 
 }  // namespace waggle

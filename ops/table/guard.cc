@@ -108,8 +108,9 @@ Result<Reply> call_guard_check(ClientExecutor& executor, const Request& request)
   std::string text;
   for (const std::string& path : request.arguments.texts("paths")) {
     const Claim* const claim = of_others.find_covering(path);
-    // Two claims can cover one file in rare cases; see PathPattern::overlaps().
-    if (claim == nullptr || own.find_covering(path) != nullptr) continue;
+    if (claim == nullptr) continue;
+    if (const Claim* mine = own.find_covering(path); mine != nullptr && mine->token < claim->token)
+      continue;
     Json& item = blocked.emplace_back();
     add_holder(item.set("path", path).set("pattern", claim->pattern), *claim);
     if (blocked.size() <= kNamedPathsMax)

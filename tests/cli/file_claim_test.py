@@ -176,12 +176,12 @@ class FileClaims(program.Case):
         self.must(self.other, "claim", "release", "--path", "conf.d", "--token", token)
         self.assertTrue(ada.ask(id="free", op="claim", path="conf.d")["ok"])
 
-    def test_the_guard_passes_a_file_that_an_own_claim_covers(self) -> None:
+    def test_a_file_that_two_claims_cover_belongs_to_the_older(self) -> None:
         self.must(self.main, "claim", "take", "--path", "packages/chart.js", "--as", "ada")
         self.must(self.main, "claim", "take", "--path", "**/*.md", "--as", "bob")
         check = ("guard", "check", "packages/chart.js/README.md", "--as")
         self.assertEqual([self.run_in(self.main, *check, name).returncode
-                          for name in ("ada", "bob", "eve")], [0, 0, 4])
+                          for name in ("ada", "bob", "eve")], [0, 4, 4])
 
     def test_a_key_counts_before_the_worktree_and_the_name(self) -> None:
         def key(name: str) -> list[str]:
