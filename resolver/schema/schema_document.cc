@@ -122,6 +122,8 @@ constexpr Keyword kKeywords[] = {
     {"le", Operand::kNumber},
     {"lt", Operand::kNumber},
     {"multiple_of", Operand::kDivisor},
+    // Our own: the bounds of numbers also apply to a string.
+    {"decimalString", Operand::kBoolean},
 };
 
 std::unexpected<Error> invalid_at(std::string_view location, std::string_view cause) {

@@ -143,6 +143,18 @@ Rule size_rule(const SizeKeyword& keyword, std::size_t bound) {
           test, Needs::kExcerpt};
 }
 
+Test has_bound(const NumberKeyword& keyword, std::string_view bound, bool of_strings) {
+  return [=](const Json& value, Evaluation& evaluation) {
+    if (value.number() != nullptr) return keyword.holds(value.number()->text, bound);
+    if (!of_strings || value.text() == nullptr) return true;
+    if (!evaluation.spend(1 + value.text()->size() / 4)) return false;
+    if (*value.text() == "Infinity") return keyword.holds("1e9999", bound);
+    if (*value.text() == "-Infinity") return keyword.holds("-1e9999", bound);
+    const Result<Json> number = parse_json_document(*value.text());
+    return number && number->number() != nullptr && keyword.holds(number->number()->text, bound);
+  };
+}
+
 Test has_format(const StringFormat& format) {
   return [&format](const Json& value, Evaluation& evaluation) {
     const std::string* const text = value.text();
@@ -168,9 +180,9 @@ void add_value_rules(const SchemaDocument& document, const Json::Object& keyword
     if (const auto* keyword = std::ranges::find(kNumberKeywords, name, &NumberKeyword::name);
         keyword != std::end(kNumberKeywords)) {
       const std::string_view bound = operand.number()->text;
-      add(fmt::format("be {}", keyword->relation), [=](const Json& value, Evaluation&) {
-        return value.number() == nullptr || keyword->holds(value.number()->text, bound);
-      });
+      const auto marker = keywords.find("decimalString");
+      add(fmt::format("be {}", keyword->relation),
+          has_bound(*keyword, bound, marker != keywords.end() && marker->second == Json(true)));
       rules.back().steps += bound.size() / kBytesPerStep;
     } else if (name == "const") {
       add("be", equals_any({&operand, 1}));

@@ -40,6 +40,22 @@ class ModelsTest(Case):
             with self.subTest(field), self.assertRaisesRegex(waggle.Rejected, f": /{field}"):
                 client.put("visit", {**client.get_record("visit")["value"], field: value})
 
+    def test_the_bounds_of_a_decimal_are_checked_exactly(self) -> None:
+        pydantic = importlib.import_module("pydantic")
+        most = Decimal("99999999999999.99")
+        self.model = pydantic.create_model(
+            "Visit", fee=(Decimal, pydantic.Field(gt=0, le=Decimal("9.99"))),
+            top=(pydantic.condecimal(le=most), most),
+            rate=(pydantic.condecimal(max_digits=5), Decimal("123.45")),
+            tip=(pydantic.condecimal(max_digits=4, decimal_places=2), Decimal("99.50")))
+        self.visit = self.model(fee=Decimal("9.99"))
+        client = self.client()
+        for field, value in [("fee", "0"), ("fee", "-1"), ("fee", "1E+1"), ("tip", "100"),
+                             ("fee", "9.99000000000000000001"), ("tip", "0.125"),
+                             ("rate", "123.456"), ("rate", "1E-7"), ("top", f"{most}1")]:
+            with self.subTest(value), self.assertRaisesRegex(waggle.Rejected, f": /{field}"):
+                client.patch("visit", {field: value})
+
     def test_formats_are_checked_on_request(self) -> None:
         self.client().patch("visit", {"day": "soon"})
         with self.assertRaisesRegex(waggle.Rejected, "/day must be a date"):

@@ -1,8 +1,11 @@
 """Converts the entries of a coordinator's `schemas` to JSON Schema text."""
 
 import importlib
+import inspect
 import json
+import math
 import re
+from collections.abc import Mapping
 from decimal import Decimal
 from typing import Any
 
@@ -11,6 +14,8 @@ from .errors import Rejected
 from .values import to_json
 
 _DECIMAL = {"type": "string", "pattern": r"^-?\d+(\.\d+)?(E[+-]\d+)?$"}
+_EXACT_NUMBER = re.compile(r'\{"~number": ?"([^"]+)"\}')
+_BOUNDS = ("ge", "gt", "le", "lt", "multiple_of")
 _UNICODE_CLASSES = {r"\d": r"\p{Nd}", r"\D": r"\P{Nd}", r"\w": r"\p{L}\p{M}\p{N}\p{Pc}",
                     r"\W": r"\p{C}\p{S}\p{Z}\p{Pd}\p{Pe}\p{Pf}\p{Pi}\p{Po}\p{Ps}"}
 
@@ -27,7 +32,7 @@ def schema_text(source: Any) -> str:
     if not package:
         raise Rejected(f"{source.__name__} is neither a JSON Schema nor a pydantic model")
     try:
-        return to_json(_model_schema(source, package))
+        return _EXACT_NUMBER.sub(r"\1", to_json(_model_schema(source, package)))
     except (TypeError, ValueError, RuntimeError) as error:
         raise Rejected(f"{source.__name__} has no JSON Schema: {error}") from error
 
@@ -37,8 +42,8 @@ def _model_schema(model: Any, package: str) -> object:
         # Some versions allow any string for a Decimal, and others refuse its exponent.
         standard = importlib.import_module("pydantic.json_schema").GenerateJsonSchema
 
-        def decimal_schema(_: object, core: dict[str, Any]) -> dict[str, str]:
-            return {"type": "string"} if core.get("allow_inf_nan") else dict(_DECIMAL)
+        def decimal_schema(_: object, core: dict[str, Any]) -> dict[str, Any]:
+            return _bounded({"type": "string"} if core.get("allow_inf_nan") else _DECIMAL, core)
 
         def str_schema(generator: object, core: dict[str, Any]) -> dict[str, Any]:
             return _use_unicode_classes(standard.str_schema(generator, core))
@@ -54,6 +59,21 @@ def _model_schema(model: Any, package: str) -> object:
         for field in getattr(one, "__fields__", {}).values():
             _widen(field, schema.get("properties", {}).get(field.name, {}))
     return root
+
+
+def _bounded(decimal: dict[str, str], limits: Mapping[str, Any]) -> dict[str, Any]:
+    """Adds the bounds of a Decimal to the schema of its string."""
+    bounds: dict[str, Any] = {
+        name: {"~number": str(bound)} for name in _BOUNDS  # a float would round it
+        if (bound := limits.get(name)) is not None and math.isfinite(bound)}
+    places, digits = limits.get("decimal_places"), limits.get("max_digits")
+    if digits or places is not None:
+        bounds["multipleOf"] = {"~number": f"1e-{digits if places is None else places}"}
+    if digits:
+        bounds["not"] = {"pattern": rf"^[-0.]*[1-9](\.?\d){{{digits - 1},}}\.?[1-9]"}
+        bounds["exclusiveMaximum"] = 10 ** (digits - (places or 0))
+        bounds["exclusiveMinimum"] = -bounds["exclusiveMaximum"]
+    return {**decimal, **bounds, "decimalString": True}
 
 
 def _use_unicode_classes(schema: dict[str, Any]) -> dict[str, Any]:
@@ -75,7 +95,7 @@ def _widen(field: Any, schema: dict[str, Any]) -> None:
     _use_unicode_classes(schema)
     others = [{"type": "null"}] if field.allow_none else []
     if schema.get("type") == "number" and Decimal in getattr(field.type_, "__mro__", ()):
-        others.append(_DECIMAL)
+        others.append(_bounded(_DECIMAL, dict(inspect.getmembers(field.type_))))
     if others:
         declared = dict(schema)
         schema.clear()
