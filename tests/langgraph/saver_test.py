@@ -654,6 +654,15 @@ class CleanUpTest(SaverCase):
         self.saver.delete_for_runs(["run"])
         self.assertEqual(self.keys("langgraph/data/*"), ["langgraph/data/t/not_cleared"])
 
+    def test_a_run_that_a_delta_channel_needs_is_not_deleted(self):
+        put(self.saver, "1", "snapshot", metadata={"run_id": "one"})
+        put(self.saver, "2", None, "1",
+            {"run_id": "two", "counters_since_delta_snapshot": {"c": [1, 1]}})
+        self.assertRaisesRegex(waggle.Rejected, "later runs", self.saver.delete_for_runs, ["one"])
+        self.assertEqual(len([*self.saver.list(CONFIG)]), 2)
+        self.saver.delete_for_runs(["one", "two"])
+        self.assertEqual([*self.saver.list(CONFIG)], [])
+
     def test_pruning_keeps_the_ancestors_of_a_delta_channel(self):
         delta = {"counters_since_delta_snapshot": {"c": [1, 1]}}
         for id, value in enumerate(["old", None, "snapshot", None, None]):

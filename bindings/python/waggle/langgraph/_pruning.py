@@ -1,9 +1,10 @@
 """Deletes some of a thread's checkpoints, and then everything that only they used."""
 
+import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable
 
-from ..errors import Conflict
+from ..errors import Conflict, Rejected
 from ._chunks import DamagedCheckpoint, used_chunks
 from ._thread import Record, Thread, references
 
@@ -29,6 +30,25 @@ def keep_latest(records: dict[str, Record]) -> Iterable[str]:
             break
         id = records[id]["parent"]
     return kept
+
+
+def keep_other_runs(runs: Collection[str], records: dict[str, Record]) -> Iterable[str]:
+    """Raises Rejected if that would cut the history of a delta channel."""
+    deltas = {name for record in records.values() for name in record["deltas"]}
+    kept = {id for id, record in records.items() if record["run"] not in runs}
+    for id in kept:
+        parent, channels = records[id]["parent"], records[id]["channels"]
+        if parent in records and parent not in kept and any(
+                not channels[name]["value"] for name in deltas & channels.keys()):
+            raise Rejected(f"checkpoint '{id}' rebuilds a delta channel from the run "
+                           f"'{records[parent]['run']}'; delete the later runs too, or use prune()")
+    return kept
+
+
+def check(thread: Thread, keep: Selector) -> None:
+    """Raises what `keep` would raise in prune(), and deletes nothing."""
+    with contextlib.suppress(DamagedCheckpoint):  # prune() retries or reports that
+        _unused_keys(thread, keep, ())
 
 
 def prune(thread: Thread, keep: Selector, abandoned: Collection[str] = ()) -> None:

@@ -6,6 +6,7 @@ import os
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from functools import partial
 from itertools import groupby, islice
 from typing import Any, Self, TypeVar, Unpack
 
@@ -184,9 +185,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         runs = set(map(str, _as_list(run_ids)))
         names = {found.thread.name for found in (self._select(None, None) if runs else ())
                  if found.record["run"] in runs}
+        keep = partial(_pruning.keep_other_runs, runs)
+        for name in names:  # a refusal must precede all deletions
+            _pruning.check(self._named(name), keep)
         for name in names:
-            self._prune(self._named(name), lambda records: [
-                id for id, record in records.items() if record["run"] not in runs])
+            self._prune(self._named(name), keep)
 
     def copy_thread(self, source_thread_id: str, target_thread_id: str) -> None:
         """Copies the oldest checkpoint first. Repeat an interrupted copy to complete it."""
