@@ -126,7 +126,7 @@ void describe_round(Round& round, SyncReport& report) {
     if (round.answers[place].incomplete) incomplete.push_back(round.roster[place]);
   }
   report.failed.assign(round.failed.begin(), round.failed.end());
-  add_handler_text(report, report.failed, "failed");
+  add_handler_text(report, report.failed, "failed or was too slow");
   add_handler_text(report, incomplete, "reported an invalid offer");
   report.late.assign(round.late.begin(), round.late.end());
   report.keys.reserve(round.reports.size());

@@ -104,6 +104,8 @@ class ConflictResolver {
   // `same`: members that hold the committed value and offer nothing; `roster`: members in all, at
   // least `same` and the agents that offer together. If an agent has several offers, all take part
   // and the order of `offers` does not matter. Only its latest has its vote, or its counter total.
+  // Each offer with an empty `agent` counts as another agent. An instance such as "ada~2" has no
+  // vote if "ada" makes an offer.
   // Failures: kRejected for numbers that contradict each other.
   [[nodiscard]] Expected<Resolution> resolve(const std::optional<CandidateValue>& committed,
                                              const std::vector<CandidateValue>& offers,

@@ -73,7 +73,7 @@ class WriteGroup {
   WriteGroup& on(std::string_view key, ItemType type = ItemType::kEnableFlag);
   WriteGroup& off(std::string_view key, ItemType type = ItemType::kEnableFlag);
   // Texts, positions in unicode scalar values, and lists, positions in elements: from 0, in the
-  // view of the agent that writes; through StateSynchronizer, in the newest state.
+  // version that the writer last received; through StateSynchronizer, in the newest state.
   WriteGroup& insert(std::string_view key, std::uint64_t at, std::string_view text);
   WriteGroup& insert(std::string_view key, std::uint64_t at, std::vector<std::string> elements);
   WriteGroup& erase(std::string_view key, std::uint64_t at, std::uint64_t count,

@@ -35,7 +35,8 @@ class PackageTest(Case):
 
     def test_the_manual_prints_what_its_comments_say(self):
         # The later blocks of guarantees.md are fragments.
-        pages = {"README.md": None, "docs/clients/python.md": None, "docs/start/guarantees.md": 1}
+        pages = {"README.md": None, "docs/clients/python.md": None, "docs/start/guarantees.md": 1,
+                 "docs/start/use-python.md": None}
         for page, count in pages.items():
             text = (ROOT / page).read_text("utf-8")
             code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S)[:count])
