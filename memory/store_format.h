@@ -13,9 +13,8 @@ inline constexpr std::uint64_t kStoreFormat = 2;
 inline constexpr std::uint64_t kOldestStoreFormat = 1;
 // A coordinator's store also has an operation log. Its snapshots do not, and stay at kStoreFormat.
 inline constexpr std::uint64_t kFirstLogStoreFormat = 3;
-inline constexpr std::uint64_t kLogStoreFormat = 4;
-// The stores of coordinators and agents have the family of detached values. A snapshot has this
-// format only if it holds such a value.
+// The stores of coordinators and agents have the family of detached values, and a coordinator's has
+// a WriterJournal. A snapshot has this format only if it holds a detached value.
 inline constexpr std::uint64_t kDetachedStoreFormat = 5;
 
 }  // namespace waggle

@@ -12,6 +12,7 @@
 #include "memory/log/rocksdb_amendments.h"
 #include "memory/log/rocksdb_log.h"
 #include "memory/rows/compact_receipt.h"
+#include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
 #include "protocol/compact_outcomes.h"
@@ -222,12 +223,13 @@ Status scan_checkpointed(RocksdbDatabase& database, std::string_view family,
                             : !incoming.empty() && row.starts_with(incoming);
     return hidden ? Status() : visit(key, value);
   };
-  if (family == "outcomes") {
+  if (family == kWritersFamily) return scan_journaled(database, family, visible, at);
+  if (family == kOutcomesFamily) {
     const auto expand = [&](std::string_view key, std::string_view value) {
       const auto outcomes = decode_compact_outcomes(value);
       return outcomes ? visible(key, encode_stored(*outcomes)) : visible(key, value);
     };
-    return database.scan(family, {}, {}, expand, at);
+    return scan_journaled(database, family, expand, at);
   }
   if (family == "receipts") {
     const auto expand = [&](std::string_view key, std::string_view value) {

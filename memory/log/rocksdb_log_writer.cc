@@ -96,6 +96,8 @@ Status LogWriter::open() {
     values_.note_release(swarm.swarm, {});
   }
   if (Status read = amendments_.open(); !read) return read;
+  for (const std::string_view family : {kWritersFamily, kOutcomesFamily})
+    if (Status read = restore_journal(database_, family, writers_); !read) return read;
   opened_ = true;
   return {};
 }
@@ -131,6 +133,7 @@ void LogWriter::request_rewrite(std::uint64_t& counter, rocksdb::WriteBatch& bat
 
 Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
   if (Status opened = open(); !opened) return opened;
+  add_writer_rows(database_, writers_, rows, batch);
   Purges purges;
   std::optional<std::int64_t> newest_wall_millis;
   for (std::size_t i = 0; i < rows.size(); ++i) {

@@ -17,6 +17,7 @@
 #include "memory/log/rocksdb_checkpoint.h"
 #include "memory/log/rocksdb_receipt_sweeper.h"
 #include "memory/log/rocksdb_value_sweeper.h"
+#include "memory/rows/writer_journal.h"
 #include "protocol/row.h"
 
 namespace waggle::oplog {
@@ -32,7 +33,7 @@ class LogWriter {
 
   // Finds the end of each log. The other methods call it if necessary.
   [[nodiscard]] Status open();
-  // Logs the LogRows, RecordRows and ForgetRows, and does a proportional share of checkpoint work.
+  // Logs the changes of records and writers, and does a proportional share of checkpoint work.
   [[nodiscard]] Status append(const std::vector<Row>& rows, rocksdb::WriteBatch& batch);
   // Does about `budget` bytes of checkpoint work, if any is due, and deletes some expired receipts.
   // The batch must hold no receipts.
@@ -105,6 +106,7 @@ class LogWriter {
   AmendmentWriter amendments_;
   ReceiptSweeper receipts_;
   ValueSweeper values_;
+  WriterJournal writers_;
   std::size_t unswept_rows_ = 0;  // owed to the sweep by the commits since its last step
   bool opened_ = false;
   std::atomic<bool> disk_is_low_ = false;

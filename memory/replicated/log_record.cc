@@ -27,8 +27,7 @@ std::string encode_log_record(const LogRecord& record) {
   const ShardPosition& at = record.position;
   ByteWriter out;
   out.number(kRecordFormat);
-  // An older node follows the log until it meets a row of the family of detached values.
-  out.number(kLogStoreFormat);
+  out.number(kDetachedStoreFormat);
   for (const std::int64_t field : {at.seq, at.generation, at.bytes, at.last_purge})
     out.number(static_cast<std::uint64_t>(field));
   out.string(at.hash);

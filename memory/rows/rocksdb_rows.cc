@@ -19,7 +19,6 @@
 #include "memory/rows/state_digest.h"
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
-#include "protocol/compact_outcomes.h"
 
 namespace waggle {
 namespace {
@@ -27,18 +26,18 @@ namespace {
 namespace keys = store_keys;
 
 // One family's part of a batch. A write batch in memory fails only when it is misused.
-class BatchWriter {
+class BatchWriter final : public RowSink {
  public:
   BatchWriter(RocksdbDatabase& database, rocksdb::WriteBatch& batch)
       : database_(database), batch_(batch) {}
 
-  void put(std::string_view family, std::string_view key, std::string_view value) {
+  void put(std::string_view family, std::string_view key, std::string_view value) override {
     check(batch_.Put(database_.family(family), slice(key), slice(value)));
   }
-  void remove(std::string_view family, std::string_view key) {
+  void remove(std::string_view family, std::string_view key) override {
     check(batch_.Delete(database_.family(family), slice(key)));
   }
-  void remove(std::string_view family, const keys::Range& range) {
+  void remove(std::string_view family, const keys::Range& range) override {
     check(batch_.DeleteRange(database_.family(family), slice(range.begin), slice(range.end)));
   }
 
@@ -61,24 +60,9 @@ class BatchWriter {
   void add(const ForgetRow&) {}
   void add(const LogRow&) {}
   void add(const CompactRow&) {}
-  void add(const WriterRow& row) {
-    const keys::WriterAt at{row.swarm, row.agent, row.incarnation};
-    if (row.gone) {
-      remove("writers", keys::writer(at));
-      remove("outcomes", keys::outcomes_of(at));
-    } else {
-      put("writers", keys::writer(at), encode_stored(row));
-    }
-  }
-  void add(const OutcomeRow& row) {
-    const std::string key = keys::outcome({{row.swarm, row.agent, row.incarnation}, row.seq});
-    if (const auto compact = encode_compact_outcomes(row.outcomes, row.followers))
-      put("outcomes", key, *compact);
-    else if (!row.outcomes.empty())
-      put("outcomes", key, encode_stored(expand_runs(row.outcomes, row.followers)));
-    else
-      remove("outcomes", key);
-  }
+  // These go through the WriterJournal.
+  void add(const WriterRow&) {}
+  void add(const OutcomeRow&) {}
   void add(const ReceiptRow& row) {
     std::string key = keys::receipt(row.swarm, {row.receipt.key, row.at, row.index});
     put("receipts", key, encode_compact_receipt(row.receipt));
@@ -169,12 +153,15 @@ class RowReader {
   template <typename Row>
   Status rows(std::string_view family, Result<Row> (*read)(std::string_view, std::string_view),
               std::vector<Row>& out, const keys::Range& range = {}) const {
-    return database_.scan(family, range.begin, range.end, [&](auto key, auto value) -> Status {
+    const auto add = [&](auto key, auto value) -> Status {
       Result<Row> row = read(key, value);
       if (!row) return std::unexpected(database_.bad_row(family, row.error()));
       out.push_back(std::move(*row));
       return {};
-    });
+    };
+    return family == kWritersFamily || family == kOutcomesFamily
+               ? scan_journaled(database_, family, add)
+               : database_.scan(family, range.begin, range.end, add);
   }
 
  private:
@@ -214,6 +201,29 @@ void add_rows(RocksdbDatabase& database, const std::vector<Row>& rows, rocksdb::
   const std::vector<bool> skipped = overtaken(rows);
   for (std::size_t i = 0; i < rows.size(); ++i)
     if (!skipped[i]) std::visit([&](const auto& typed) { writer.add(typed); }, rows[i]);
+}
+
+void add_writer_rows(RocksdbDatabase& database, WriterJournal& journal,
+                     const std::vector<Row>& rows, rocksdb::WriteBatch& batch) {
+  BatchWriter writer(database, batch);
+  journal.append(rows, writer);
+}
+
+Status restore_journal(RocksdbDatabase& database, std::string_view family, WriterJournal& journal,
+                       const rocksdb::Snapshot* at) {
+  const auto restore = [&](std::string_view key, std::string_view value) -> Status {
+    const Status restored = journal.restore(family, key, value);
+    return restored ? restored : std::unexpected(database.bad_row(family, restored.error()));
+  };
+  return database.scan(family, {}, {}, restore, at);
+}
+
+Status scan_journaled(RocksdbDatabase& database, std::string_view family,
+                      const RocksdbDatabase::Visit& visit, const rocksdb::Snapshot* at) {
+  WriterJournal journal;
+  if (Status read = restore_journal(database, kWritersFamily, journal, at); !read) return read;
+  return journal.read([&](const auto& each) { return database.scan(family, {}, {}, each, at); },
+                      family, visit);
 }
 
 void add_batch_count(RocksdbDatabase& database, std::uint64_t batches, rocksdb::WriteBatch& batch) {

@@ -16,6 +16,7 @@
 //   meta        "aux/" name(swarm) table(1) key                         AuxRow::value
 //   state       name(swarm) key                                         Record
 //   writers     name(swarm) name(agent) incarnation(8)                  WriterRow
+//   writers     name(swarm) 0x00 'j' number(8)                          see writer_journal.h
 //   outcomes    name(swarm) name(agent) incarnation(8) seq(8)           Outcomes, from that seq on
 //   receipts    name(swarm) length(2) key head(8) number(4)             Receipt
 //   conflicts   name(swarm) id(8)                                       Conflict

@@ -10,6 +10,7 @@
 #include "memory/database/rocksdb_doctor.h"
 #include "memory/database/rocksdb_recovery.h"
 #include "memory/log/rocksdb_log.h"
+#include "memory/rows/rocksdb_rows.h"
 #include "memory/rows/store_keys.h"
 #include "protocol/counter_shares.h"
 #include "protocol/messages/queries.h"
@@ -293,7 +294,7 @@ BOOST_AUTO_TEST_CASE(plain_outcomes_are_stored_short_and_exported_in_format_2) {
     bytes = value;
     return Status();
   };
-  BOOST_REQUIRE((*database)->scan("outcomes", {}, {}, keep).has_value());
+  BOOST_REQUIRE(scan_journaled(**database, "outcomes", keep).has_value());
   BOOST_TEST(bytes.size() == 66U);
   BOOST_TEST((decode_stored<std::vector<Outcome>>(bytes).value() == outcomes));
   BOOST_REQUIRE(oplog::scan_checkpointed(**database, "outcomes", keep, nullptr).has_value());

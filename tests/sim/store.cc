@@ -20,18 +20,23 @@ void SimStore::flush() {
 }
 
 void SimStore::wipe() {
-  unsynced_.clear();
-  durable_ = RowTable{};
+  replace({});
 }
 
 void SimStore::replace(RowTable table) {
   unsynced_.clear();
   durable_ = std::move(table);
+  journaled_.families.clear();
+  journaled_.restart();
+  const CoordinatorState state = durable_.load_coordinator().value_or(CoordinatorState{});
+  journaled_.commit({state.writers.begin(), state.writers.end()});
+  journaled_.commit({state.outcomes.begin(), state.outcomes.end()});
 }
 
 void SimStore::make_durable(std::size_t batches) {
   for (std::size_t i = 0; i < batches; ++i) {
     durable_.apply(unsynced_[i]);
+    journaled_.commit(unsynced_[i].rows);
     if (observer_) observer_(unsynced_[i]);
   }
   unsynced_.erase(unsynced_.begin(), unsynced_.begin() + static_cast<std::ptrdiff_t>(batches));

@@ -21,6 +21,7 @@
 #include "base/prng.h"
 #include "memory/rows/row_table.h"
 #include "runtime/io/host.h"
+#include "tests/memory/journaled_rows.h"
 #include "tests/sim/timeline.h"
 
 namespace waggle::sim {
@@ -44,12 +45,15 @@ class SimStore {
 
   [[nodiscard]] const RowTable& durable() const { return durable_; }
   void replace(RowTable table);
+  // True if a real store would recover the same writers and outcomes from its journal.
+  [[nodiscard]] bool journal_agrees() { return journaled_.recovers(*durable_.load_coordinator()); }
 
  private:
   void make_durable(std::size_t batches);
 
   Observer observer_;
   RowTable durable_;
+  test::JournaledRows journaled_{2'000};  // small, so that it has many checkpoints
   std::vector<Batch> unsynced_;
 };
 

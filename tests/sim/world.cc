@@ -309,6 +309,8 @@ void World::compare_with_truth() {
 void World::audit_disk(Machine& machine) {
   if (const std::string wrong = wrong_on_disk(machine.store().durable()); !wrong.empty())
     truth_.found("stored", fmt::format("on the disk of {}: {}", machine.name(), wrong));
+  else if (!machine.store().journal_agrees())
+    truth_.found("stored", "the journal of writers recovers other rows than were committed");
 }
 
 void World::send_of_coordinator(const Send& send) {
