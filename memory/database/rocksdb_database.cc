@@ -15,13 +15,16 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/version.h>
 
 #include "base/check.h"
+#include "memory/database/rocksdb_zeroed_log.h"
 #include "memory/database/system_cause.h"
+#include "memory/encryption/file_cipher.h"
 #include "memory/encryption/rocksdb_encryption.h"
 #include "memory/rocksdb_store.h"
 #include "memory/rows/store_keys.h"
@@ -245,6 +248,13 @@ std::unique_ptr<rocksdb::Env> encrypted_env(const StoreKeyPtr& key) {
   return key ? rocksdb::NewCompositeEnv(encrypted_files(*key)) : nullptr;
 }
 
+// A provider has no head marker, which would notice if damage were taken for a torn record.
+std::unique_ptr<rocksdb::Env> env_of(const DatabaseKind& kind, const StoreKeyPtr& key) {
+  if (&kind == &provider_database()) return encrypted_env(key);
+  return rocksdb::NewCompositeEnv(key ? with_zeroed_logs(encrypted_files(*key), kCipherHeadBytes)
+                                      : with_zeroed_logs(rocksdb::FileSystem::Default(), 0));
+}
+
 // Sorted.
 rocksdb::Status list_families(const std::string& path, rocksdb::Env* env,
                               std::vector<std::string>& found) {
@@ -274,7 +284,7 @@ const DatabaseKind* kind_with(const std::vector<std::string>& families) {
 RocksdbDatabase::RocksdbDatabase(std::string path, const DatabaseKind& kind, const StoreKeyPtr& key)
     : path_(std::move(path)),
       kind_(kind),
-      env_(encrypted_env(key)),
+      env_(env_of(kind, key)),
       manifest_(path_, env_.get()),
       background_(std::make_shared<BackgroundListener>(manifest_, failures_)) {}
 

@@ -142,7 +142,7 @@ class RocksdbDatabase {
 
   const std::string path_;
   const DatabaseKind& kind_;
-  const std::unique_ptr<rocksdb::Env> env_;  // of an encrypted database, else null
+  const std::unique_ptr<rocksdb::Env> env_;  // null: RocksDB's default
   ManifestCheck manifest_;
   TaskFailures failures_;
   const std::shared_ptr<BackgroundListener> background_;

@@ -10,8 +10,10 @@
 #include "crdt/merge_state_bytes.h"
 #include "crdt/restamp.h"
 #include "crdt/value_bytes.h"
+#include "memory/database/rocksdb_zeroed_log.h"
 #include "memory/log/log_replay.h"
 #include "memory/rows/compact_receipt.h"
+#include "memory/rows/writer_journal.h"
 #include "protocol/compact_changes.h"
 #include "protocol/compact_outcomes.h"
 #include "protocol/counter_shares.h"
@@ -92,6 +94,23 @@ void try_log(std::string_view bytes) {
   for (const auto* item : replay.sorted_by_key()) (void)item->finish(kBase);
 }
 
+void try_journal(std::string_view bytes) {
+  WriterJournal journal;
+  const std::string key = std::string("\1s\0j", 4) + store_keys::order(0);
+  if (!journal.restore(kWritersFamily, key, bytes)) return;
+  const auto check = [](std::string_view row, std::string_view value) {
+    WAGGLE_CHECK(row.starts_with("\1s") && !value.empty());
+    return Status();
+  };
+  for (const std::string_view family : {kWritersFamily, kOutcomesFamily})
+    WAGGLE_CHECK(journal.read([](const auto&) { return Status(); }, family, check).has_value());
+}
+
+void try_log_tail(std::string_view bytes) {
+  for (const std::string& tail : {std::string(bytes), std::string(bytes) + std::string(600, '\0')})
+    WAGGLE_CHECK(readable_log_bytes(tail, tail) <= tail.size());
+}
+
 void try_compact(std::string_view bytes) {
   if (const auto outcomes = decode_compact_outcomes(bytes))
     WAGGLE_CHECK(encode_compact_outcomes(*outcomes) == bytes);
@@ -142,6 +161,8 @@ Seeds seeds() {
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   try_log(input);
+  try_journal(input);
+  try_log_tail(input);
   try_compact(input);
   try_round_forms(input);
   try_restamp(input);

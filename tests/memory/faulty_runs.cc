@@ -13,6 +13,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "memory/database/rocksdb_zeroed_log.h"
 #include "memory/rocksdb_store.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "memory/snapshot/snapshot_file.h"
@@ -118,6 +119,27 @@ Run first_life(std::string name, const StoreKeyPtr& key) {
     return goes_on(options_in(root, key), acknowledged, asked);
   };
   return {std::move(name), [](const std::string&) {}, live, check};
+}
+
+// Commits until the write-ahead log has zeros ahead. Then an unsynced batch is written over them,
+// and a large one removes them and checkpoints the journal of writers.
+Run zeroed_log(std::string name, const StoreKeyPtr& key) {
+  Run run = first_life(std::move(name), key);
+  run.live = [key](const std::string& root, Notes& notes) -> std::string {
+    const auto store = open_rocksdb(options_in(root, key));
+    if (!store) return store.error().text;
+    if (std::string stopped = commit(**store, notes, 1, 19); !stopped.empty()) return stopped;
+    for (const std::size_t bytes : {std::size_t{2'000}, kTornLogBytes}) {
+      Batch batch{{AuxRow{SwarmId("bees"), AuxTable::kUploads, "k", testing::noise(bytes, 1)},
+                   AuxRow{SwarmId("bees"), AuxTable::kUploads, "k", {}}}};
+      if (bytes == kTornLogBytes) batch.rows.emplace_back(CompactRow{SwarmId("bees")});
+      if ((*store)->commit(batch) != CommitResult::kDone) return (*store)->failure();
+      if (std::string stopped = commit(**store, notes, notes.asked + 1, 1); !stopped.empty())
+        return stopped;
+    }
+    return {};
+  };
+  return run;
 }
 
 // A later start: recovers what is in the log.
@@ -367,7 +389,9 @@ const std::vector<Run>& runs() {
                                        raise(),
                                        save(),
                                        restore(),
-                                       rollback()};
+                                       rollback(),
+                                       zeroed_log("zeroed log", nullptr),
+                                       zeroed_log("zeroed log, encrypted", some_key())};
   return all;
 }
 

@@ -117,6 +117,8 @@ inline Batch commit_batch(const std::string& swarm, std::uint64_t revision,
 // that every commit writes anew.
 inline Batch known_commit(std::uint64_t revision, std::size_t bytes) {
   Batch batch = commit_batch("bees", revision, testing::noise(bytes, revision));
+  // A real row has no long run of zeros, which would keep the log from being zeroed ahead.
+  std::get<SwarmRow>(batch.rows[1]).last_conflict = ConflictId(1);
   batch.rows.emplace_back(
       record_row("bees", "newest", text_record(std::to_string(revision), revision)));
   if (revision == 1) batch.rows.emplace_back(StoreRow{Epoch(7), {}});

@@ -1,0 +1,253 @@
+#include "memory/database/rocksdb_zeroed_log.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cerrno>
+#include <cstdint>
+#include <mutex>
+#include <string>
+#include <system_error>
+#include <utility>
+
+#include <fcntl.h>
+#include <rocksdb/file_checksum.h>
+#include <rocksdb/file_system.h>
+#include <unistd.h>
+
+namespace waggle {
+namespace {
+
+using rocksdb::FileOptions;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+using rocksdb::Slice;
+
+// RocksDB's log consists of blocks, and these of fragments: CRC(4) length(2) type(1) payload.
+constexpr std::size_t kLogBlockBytes = std::size_t{32} << 10;
+constexpr std::size_t kFragmentHeaderBytes = 7;
+
+// It divides every sector size, and the header of an encrypted file.
+constexpr std::size_t kHoleBytes = 64;
+constexpr std::size_t kZeroedAheadBytes = std::size_t{256} << 10;
+// Zeros are written page by page, because a large page in the cache is written back whole.
+constexpr std::size_t kZeroPageBytes = 4'096;
+// Zeros double the bytes written, so they start only after several small syncs in a row.
+constexpr std::size_t kSmallSyncBytes = std::size_t{16} << 10;
+constexpr std::uint64_t kSmallSyncsBeforeZeros = 16;
+
+std::uint32_t little_endian_number(std::string_view bytes) {
+  std::uint32_t number = 0;
+  for (std::size_t i = bytes.size(); i-- > 0;)
+    number = number << 8 | static_cast<std::uint8_t>(bytes[i]);
+  return number;
+}
+
+bool has_valid_checksum(std::string_view fragment) {
+  constexpr std::uint32_t kMask = 0xa282ead8;
+  const auto crc = rocksdb::GetFileChecksumGenCrc32cFactory()->CreateFileChecksumGenerator({});
+  const std::string_view covered = fragment.substr(kFragmentHeaderBytes - 1);
+  crc->Update(covered.data(), covered.size());
+  crc->Finalize();
+  const std::uint32_t sum = std::byteswap(little_endian_number(crc->GetChecksum()));
+  return std::rotr(sum, 15) + kMask == little_endian_number(fragment.substr(0, 4));
+}
+
+// True if a sector within the range may still have its zeros.
+bool has_hole(std::string_view stored, std::size_t begin, std::size_t end) {
+  for (std::size_t next = 0; begin < std::min(end, stored.size()); begin = next) {
+    next = begin + kHoleBytes - begin % kHoleBytes;
+    if (stored.find_first_not_of('\0', begin) >= next) return true;
+  }
+  return false;
+}
+
+class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
+ public:
+  ZeroedLogWriter(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path,
+                  std::size_t header_bytes)
+      : FSWritableFileOwnerWrapper(std::move(file)),
+        path_(std::move(path)),
+        descriptor_(::open(path_.c_str(), O_WRONLY | O_CLOEXEC)),
+        end_(header_bytes),
+        appends_until_(header_bytes) {}
+  ~ZeroedLogWriter() override {
+    if (descriptor_ >= 0) ::close(descriptor_);
+  }
+
+  IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
+    const std::lock_guard lock(mutex_);
+    // A record's own zeros would make damage to it look like a torn write.
+    if (std::ranges::search_n(data.ToStringView(), kHoleBytes, '\0'))
+      appends_until_ = end_ + data.size() + kTornLogBytes;
+    if (end_ < appends_until_ || end_ + data.size() > synced_ + kTornLogBytes)
+      if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
+    IOStatus appended = target()->Append(data, options, debug);
+    if (appended.ok()) end_ += data.size();
+    return appended;
+  }
+  IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
+                  IODebugContext* debug) override {
+    return Append(data, options, debug);
+  }
+  // Another thread may append meanwhile.
+  IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
+    std::unique_lock lock(mutex_);
+    const std::uint64_t end = end_;
+    small_syncs_ = end - synced_ <= kSmallSyncBytes ? small_syncs_ + 1 : 0;
+    const bool wants_zeros =
+        zeroed_ > 0 || (small_syncs_ >= kSmallSyncsBeforeZeros && end > appends_until_);
+    // If the disk is full, continue without zeros.
+    if (wants_zeros && zeroed_ < end + kTornLogBytes + kHoleBytes && !add_zeros())
+      if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
+    lock.unlock();
+    IOStatus synced = target()->Sync(options, debug);
+    lock.lock();
+    if (synced.ok()) synced_ = std::max(synced_, end);
+    return synced;
+  }
+  IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
+    const std::lock_guard lock(mutex_);
+    const IOStatus removed = remove_zeros();
+    const IOStatus closed = target()->Close(options, debug);
+    return removed.ok() ? closed : removed;
+  }
+
+ private:
+  bool add_zeros() {
+    static constexpr std::array<char, kZeroPageBytes> kZeros{};
+    if (descriptor_ < 0) return false;
+    for (zeroed_ = std::max(zeroed_, end_); zeroed_ < end_ + kZeroedAheadBytes;) {
+      const ssize_t written =
+          pwrite(descriptor_, kZeros.data(), kZeroPageBytes - zeroed_ % kZeroPageBytes,
+                 static_cast<off_t>(zeroed_));
+      if (written <= 0) return false;
+      zeroed_ += static_cast<std::uint64_t>(written);
+    }
+    return true;
+  }
+
+  // A hole is recognized only while zeros follow it, so this syncs before and after truncating.
+  IOStatus remove_zeros() {
+    small_syncs_ = 0;
+    if (std::exchange(zeroed_, 0) == 0) return IOStatus::OK();
+    if ((synced_ < end_ && fdatasync(descriptor_) != 0) ||
+        ftruncate(descriptor_, static_cast<off_t>(end_)) != 0 || fdatasync(descriptor_) != 0)
+      return IOStatus::IOError(path_, std::generic_category().message(errno));
+    return IOStatus::OK();
+  }
+
+  const std::string path_;
+  std::mutex mutex_;
+  const int descriptor_;
+  // Offsets in the stored file.
+  std::uint64_t end_;
+  std::uint64_t appends_until_;  // no zeros are added until the log is longer
+  std::uint64_t synced_ = 0;
+  std::uint64_t zeroed_ = 0;  // 0: the file has no zeros
+  std::uint64_t small_syncs_ = 0;
+};
+
+class ZeroedLogReader final : public rocksdb::FSSequentialFileOwnerWrapper {
+ public:
+  ZeroedLogReader(std::unique_ptr<rocksdb::FSSequentialFile> file, std::uint64_t size)
+      : FSSequentialFileOwnerWrapper(std::move(file)), left_(size) {}
+
+  IOStatus Read(std::size_t size, const IOOptions& options, Slice* result, char* scratch,
+                IODebugContext* debug) override {
+    IOStatus read = target()->Read(std::min(size, left_), options, result, scratch, debug);
+    if (read.ok()) left_ -= result->size();
+    return read;
+  }
+
+ private:
+  std::size_t left_;
+};
+
+// Reads as many bytes as `bytes` has.
+IOStatus read_file_range(rocksdb::FileSystem& files, const std::string& name, std::uint64_t offset,
+                         std::string& bytes) {
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+  Slice result;
+  IOStatus status = files.NewRandomAccessFile(name, {}, &file, nullptr);
+  return status.ok() ? file->Read(offset, bytes.size(), {}, &result, bytes.data(), nullptr)
+                     : status;
+}
+
+class ZeroedLogs final : public rocksdb::FileSystemWrapper {
+ public:
+  ZeroedLogs(const std::shared_ptr<FileSystem>& files, std::size_t header_bytes)
+      : FileSystemWrapper(files), header_bytes_(header_bytes) {}
+
+  const char* Name() const override { return "WaggleZeroedLogs"; }
+
+  IOStatus NewWritableFile(const std::string& name, const FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* file,
+                           IODebugContext* debug) override {
+    IOStatus opened = target_->NewWritableFile(name, options, file, debug);
+    if (opened.ok() && name.ends_with(".log"))
+      *file = std::make_unique<ZeroedLogWriter>(std::move(*file), name, header_bytes_);
+    return opened;
+  }
+  IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
+                             std::unique_ptr<rocksdb::FSSequentialFile>* file,
+                             IODebugContext* debug) override {
+    IOStatus status = target_->NewSequentialFile(name, options, file, debug);
+    if (!status.ok() || !name.ends_with(".log")) return status;
+    std::uint64_t size = 0;
+    status = GetFileSize(name, options.io_options, &size, debug);
+    *file = std::make_unique<ZeroedLogReader>(std::move(*file), size);
+    return status;
+  }
+  // RocksDB compares this with the synced size of a closed log, which therefore cannot seem torn.
+  IOStatus GetFileSize(const std::string& name, const IOOptions& options, std::uint64_t* size,
+                       IODebugContext* debug) override {
+    constexpr std::uint64_t kTailBytes = kTornLogBytes + kZeroedAheadBytes + kZeroPageBytes;
+    IOStatus status = target_->GetFileSize(name, options, size, debug);
+    if (!status.ok() || !name.ends_with(".log") || *size == 0) return status;
+    const std::uint64_t start =
+        (*size - std::min(*size, kTailBytes)) / kLogBlockBytes * kLogBlockBytes;
+    std::string stored(*size - start, '\0');
+    std::string content = stored;
+    status = read_file_range(*FileSystem::Default(), name, header_bytes_ + start, stored);
+    if (status.ok()) status = read_file_range(*target_, name, start, content);
+    if (status.ok()) *size = start + readable_log_bytes(stored, content);
+    return status;
+  }
+
+ private:
+  const std::size_t header_bytes_;
+};
+
+}  // namespace
+
+std::size_t readable_log_bytes(std::string_view stored, std::string_view content) {
+  const std::size_t written = stored.find_last_not_of('\0') + 1;
+  if (written == stored.size()) return written;
+  for (std::size_t at = 0; at + kFragmentHeaderBytes <= content.size();) {
+    const std::size_t room = kLogBlockBytes - at % kLogBlockBytes;
+    if (room < kFragmentHeaderBytes) {
+      at += room;
+      continue;
+    }
+    const std::size_t size = kFragmentHeaderBytes + little_endian_number(content.substr(at + 4, 2));
+    if (size <= room && has_valid_checksum(content.substr(at, size))) {
+      at += size;
+      continue;
+    }
+    // A length that exceeds the block means that the header is bad.
+    const std::size_t end = at + (size <= room ? size : kFragmentHeaderBytes);
+    const bool torn = written + kHoleBytes <= stored.size() && written <= at + kTornLogBytes &&
+                      (written < end || has_hole(stored, at, end));
+    return torn || written <= at ? at : stored.size();
+  }
+  return stored.size();
+}
+
+std::shared_ptr<rocksdb::FileSystem> with_zeroed_logs(
+    const std::shared_ptr<rocksdb::FileSystem>& files, std::size_t header_bytes) {
+  return std::make_shared<ZeroedLogs>(files, header_bytes);
+}
+
+}  // namespace waggle

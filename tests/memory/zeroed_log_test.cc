@@ -1,0 +1,125 @@
+// A torn record in front of the log's zeros is its end, and other damage is reported.
+
+#include <memory>
+#include <string>
+
+#include <boost/test/data/test_case.hpp>
+#include <boost/test/unit_test.hpp>
+
+#include "memory/database/rocksdb_zeroed_log.h"
+#include "tests/memory/rows.h"
+#include "tests/memory/scratch.h"
+
+namespace waggle::test {
+
+BOOST_AUTO_TEST_SUITE(zeroed_log)
+
+namespace {
+
+constexpr std::uint64_t kHead = 100;
+constexpr std::size_t kValueBytes = 1'200;
+constexpr std::size_t kSector = 512;
+const auto kEncrypted = boost::unit_test::data::make({false, true});
+
+// A store that is still open, so that a copy of it is what a crash leaves.
+struct RunningStore : Scratch {
+  explicit RunningStore(bool encrypted) {
+    options.write_buffer_bytes = std::size_t{16} << 20;
+    if (encrypted) options.key = std::make_shared<const StoreKey>(StoreKey::Bytes{7});
+    running = open_store(options);
+    commit(1);
+    early_marker = read_file(marker());
+    for (std::uint64_t revision = 2; revision < kHead; ++revision) commit(revision);
+    before = read_file(largest(".log"));
+    commit(kHead);
+    after = read_file(largest(".log"));
+    last = std::ranges::mismatch(before, after).in1 - before.begin();
+    end = after.find_last_not_of('\0') + 1;
+  }
+  void commit(std::uint64_t revision, std::size_t bytes = kValueBytes) const {
+    BOOST_REQUIRE(running->commit(known_commit(revision, bytes)) == CommitResult::kDone);
+  }
+  // The recovered head, or 0 if the store is corrupt. By default the marker is of no help.
+  [[nodiscard]] std::uint64_t recover(const std::string& log, bool current_marker = false) const {
+    RocksdbOptions copy = options;
+    copy.path = root() + "/copy";
+    fs::remove_all(copy.path);
+    fs::copy(store(), copy.path, fs::copy_options::recursive);
+    write_file(copy.path + "/db/" + fs::path(largest(".log")).filename().string(), log);
+    if (!current_marker) write_file(copy.path + "/HEAD", early_marker);
+    const auto opened = open_rocksdb(copy);
+    BOOST_REQUIRE(opened || opened.error().code == Code::kCorrupt);
+    if (!opened) return 0;
+    const CoordinatorState state = (*opened)->load_coordinator().value();
+    BOOST_TEST(wrong_in(state, kValueBytes) == "");
+    return state.swarms.at(0).head.value();
+  }
+
+  RocksdbOptions options = options_for(store());
+  std::unique_ptr<RocksdbStore> running;
+  std::string early_marker;
+  std::string before;  // the log without the last commit
+  std::string after;
+  std::size_t last = 0;  // where that commit starts
+  std::size_t end = 0;
+};
+
+}  // namespace
+
+BOOST_DATA_TEST_CASE(a_small_commit_changes_no_file_size, kEncrypted, encrypted) {
+  RunningStore store(encrypted);
+  BOOST_TEST(store.after.size() == store.before.size());
+  BOOST_TEST(store.recover(store.after, true) == kHead);
+  store.running.reset();
+  BOOST_TEST(fs::file_size(store.largest(".log")) < store.end + 8);
+}
+
+BOOST_DATA_TEST_CASE(a_large_commit_is_appended, kEncrypted, encrypted) {
+  const RunningStore store(encrypted);
+  store.commit(kHead + 1, kTornLogBytes);
+  const std::string log = read_file(store.largest(".log"));
+  BOOST_TEST(log.size() < log.find_last_not_of('\0') + 8);
+}
+
+BOOST_DATA_TEST_CASE(any_sectors_of_the_last_commit_may_be_missing, kEncrypted, encrypted) {
+  const RunningStore store(encrypted);
+  const std::size_t first = store.last / kSector;
+  const std::size_t sectors = (store.end - 1) / kSector - first + 1;
+  for (std::size_t missing = 1; missing < std::size_t{1} << sectors; ++missing) {
+    std::string log = store.after;
+    for (std::size_t i = 0; i < sectors; ++i)
+      if (const std::size_t at = (first + i) * kSector; (missing >> i & 1) != 0)
+        log.replace(at, kSector, store.before, at, kSector);
+    BOOST_TEST(store.recover(log) == kHead - 1, "sectors " << missing);
+    // The marker shows that the commit had been acknowledged.
+    if (missing == 1) BOOST_TEST(store.recover(log, true) == 0U);
+  }
+}
+
+BOOST_DATA_TEST_CASE(a_flipped_bit_or_an_earlier_hole_is_damage, kEncrypted, encrypted) {
+  const RunningStore store(encrypted);
+  for (const std::size_t at : {store.last / 4, store.last - 100, store.end - 100}) {
+    std::string log = store.after;
+    log[at] ^= 1;
+    BOOST_TEST(store.recover(log) == 0U, "a flipped bit at " << at);
+  }
+  std::string log = store.after;
+  log.replace(store.last - kTornLogBytes - kSector, kSector, kSector, '\0');
+  BOOST_TEST(store.recover(log) == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(the_zeros_of_a_value_do_not_hide_damage) {
+  for (const std::size_t zeros : {200U, 2'000U}) {
+    const RunningStore store(false);
+    const Batch batch = commit_batch("bees", kHead + 1, "marked" + std::string(zeros, '\0'));
+    BOOST_REQUIRE(store.running->commit(batch) == CommitResult::kDone);
+    for (std::uint64_t later = 2; later < 30; ++later) store.commit(kHead + later, 10);
+    std::string log = read_file(store.largest(".log"));
+    log.at(log.find("marked")) ^= 1;
+    BOOST_TEST(store.recover(log) == 0U);
+  }
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace waggle::test
