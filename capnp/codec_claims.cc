@@ -41,6 +41,18 @@ std::map<std::string, std::string> read_task_results(capnp::List<wire::Pair>::Re
   return {std::make_move_iterator(pairs.begin()), std::make_move_iterator(pairs.end())};
 }
 
+void write_prefetched(wire::PrefetchedTask::Builder to, const PrefetchedTask& from) {
+  to.setToken(from.token.value());
+  to.setPattern(text_of(from.pattern));
+  to.setDocument(text_of(from.document));
+}
+
+PrefetchedTask read_prefetched(wire::PrefetchedTask::Reader from) {
+  return {read_text(from.getPattern(), "pattern"),
+          FenceToken(read_number(from.getToken(), "token")),
+          read_text(from.getDocument(), "task", limits::kValueBytes)};
+}
+
 void write_detached_result(wire::DetachedResult::Builder to,
                            const std::pair<const std::string, Stub>& from) {
   to.setTask(text_of(from.first));
@@ -68,6 +80,7 @@ void write(wire::ClaimRequest::Builder to, const ClaimRequest& from) {
   if (!from.to.empty()) to.setTo(text_of(from.to));
   if (from.checkpoint) write(to.initCheckpoint(), *from.checkpoint);
   to.setOrder(from.order);
+  to.setCount(from.count);
   to.setAttended(from.attended);
   to.setOutlivesSession(from.outlives_session);
   to.setKeepsCheckpoint(from.keeps_checkpoint);
@@ -93,7 +106,8 @@ ClaimRequest read(wire::ClaimRequest::Reader from) {
           .outlives_session = from.getOutlivesSession(),
           .keeps_checkpoint = from.getKeepsCheckpoint(),
           .paths = read_claimed_paths(from.getPaths()),
-          .after = read(from.getAfter())};
+          .after = read(from.getAfter()),
+          .count = from.getCount()};
 }
 
 void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
@@ -114,6 +128,8 @@ void write(wire::ClaimResult::Builder to, const ClaimResult& from) {
   write_list(
       from.detached_results, [&](unsigned size) { return to.initDetachedResults(size); },
       write_detached_result);
+  write_list(
+      from.prefetched, [&](unsigned size) { return to.initPrefetched(size); }, write_prefetched);
 }
 
 ClaimResult read(wire::ClaimResult::Reader from) {
@@ -132,7 +148,9 @@ ClaimResult read(wire::ClaimResult::Reader from) {
           .results = read_task_results(from.getResults()),
           .results_omitted =
               read_list(from.getResultsOmitted(), limits::kTaskAfter, "results", read_task_id),
-          .detached_results = read_detached_results(from.getDetachedResults())};
+          .detached_results = read_detached_results(from.getDetachedResults()),
+          .prefetched = read_list(from.getPrefetched(), limits::kTasksPerWait, "prefetched tasks",
+                                  read_prefetched)};
 }
 
 }  // namespace waggle::codec

@@ -131,6 +131,8 @@ void write(wire::StateUpdate::Builder to, const StateUpdate& from) {
       from.changes,
       [&](unsigned size) { return stubs ? to.initChangesWithStubs(size) : to.initChanges(size); },
       write);
+  if (const std::vector<std::uint64_t>& tags = from.settled_offers; !tags.empty())
+    to.setSettledOffers(kj::arrayPtr(tags.data(), tags.size()));
 }
 
 StateUpdate read(wire::StateUpdate::Reader from) {
@@ -145,7 +147,9 @@ StateUpdate read(wire::StateUpdate::Reader from) {
           .cleared = from.getCleared(),
           .elided = read_number(from.getElided(), "elided"),
           .applied = read_list(from.getApplied(), kListElements, "applied", read_applied),
-          .changes = read_changes(stubs ? from.getChangesWithStubs() : from.getChanges())};
+          .changes = read_changes(stubs ? from.getChangesWithStubs() : from.getChanges()),
+          .settled_offers = read_list(from.getSettledOffers(), kListElements, "settled offers",
+                                      [](std::uint64_t tag) { return tag; })};
 }
 
 void write(wire::DeltaRequest::Builder to, const DeltaRequest& from) {

@@ -421,6 +421,7 @@ struct StateUpdate {
   # agent sees a gap and fetches the whole values.
   stubsFrom @12 :UInt64;
   changesWithStubs @13 :List(Change);
+  settledOffers @14 :List(UInt64);  # offer_tag() of protocol/messages/rounds.h
 }
 
 struct DeltaRequest {
@@ -529,6 +530,7 @@ struct ClaimRequest {
   keepsCheckpoint @14 :Bool;
   paths @15 :List(Text);
   after @16 :OwnThrough;  # null: none
+  count @17 :UInt32;
 }
 
 struct ClaimResult {
@@ -547,6 +549,13 @@ struct ClaimResult {
   results @12 :List(Pair);       # of the tasks that it depends on: id and JSON
   resultsOmitted @13 :List(Text);
   detachedResults @14 :List(DetachedResult);
+  prefetched @15 :List(PrefetchedTask);
+}
+
+struct PrefetchedTask {
+  token @0 :UInt64;
+  pattern @1 :Text;
+  document @2 :Text;
 }
 
 struct DetachedResult {

@@ -35,6 +35,8 @@ inline constexpr std::uint64_t kFeatureExtendedPresence = std::uint64_t{1} << 36
 inline constexpr std::uint64_t kFeatureDetachedValues = std::uint64_t{1} << 37;
 // Only in a Hello, and not part of kFeatures: the replica takes stubs in place of detached values.
 inline constexpr std::uint64_t kFeatureHoldsStubs = std::uint64_t{1} << 38;
+// Only in a Hello, and not part of kFeatures: the agent reads every StateUpdate::settled_offers.
+inline constexpr std::uint64_t kFeatureBroadcastResults = std::uint64_t{1} << 39;
 // Predicted real-time updates; see features/realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
 inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis

@@ -12,7 +12,8 @@
 namespace waggle {
 
 // The answer is a ClaimDone. The agent sets `session` and `order`. A `token` of 0 means the one
-// under which it holds the claim.
+// under which it holds the claim. With a `count`, a take may get a task that was prefetched, and
+// the agent prefetches while its tasks are short.
 struct ClaimCommand : ClaimRequest {
   static constexpr CommandKind kKind{3};
   bool renews = true;    // to take: the agent renews it for as long as it lives

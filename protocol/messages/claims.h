@@ -49,6 +49,14 @@ struct ClaimRequest {
   // A write of the sender that must be decided first, or the answer is kGap. Seq 0: none. It lets a
   // worker send its report and its request for the next task together.
   OwnThrough after{};
+  // To take a task by a glob: how many are wanted at most. All but the first are prefetched.
+  std::uint32_t count = 0;
+};
+// A further task that was granted in the same commit. Its attempt counts from the first renewal.
+struct PrefetchedTask {
+  std::string pattern;
+  FenceToken token;
+  std::string document;
 };
 // With `request` 0, it tells a holder that its claim was revoked.
 struct ClaimResult {
@@ -72,6 +80,7 @@ struct ClaimResult {
   // The stubs of omitted results that the worker can fetch. Inside the coordinator, also of those
   // that the host fills in.
   std::map<std::string, Stub> detached_results{};
+  std::vector<PrefetchedTask> prefetched{};
 };
 
 }  // namespace waggle

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/bytes.h"
+#include "base/hash.h"
 #include "protocol/answer_delta.h"
 #include "protocol/message.h"
 #include "protocol/offer.h"
@@ -67,6 +69,14 @@ struct OfferOutcome {
   Reason reason = Reason::kNone;
   std::string text = {};
 };
+// Stands for an outcome without a reason in a broadcast. DO NOT CHANGE: it is on the wire.
+[[nodiscard]] inline std::uint64_t offer_tag(const AgentId& agent, const OfferOutcome& outcome) {
+  ByteWriter offer;
+  offer.string(agent.value());
+  offer.string(outcome.key.value());
+  offer.fixed64(outcome.hlc.bits);
+  return hash128(offer.view()).low << 1 | (outcome.took ? 1U : 0U);
+}
 struct OfferResult {
   static constexpr MessageKind kKind{17, "offer_result"};
   SessionId session;

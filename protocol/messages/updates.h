@@ -32,6 +32,8 @@ struct StateUpdate {
   std::uint64_t elided = 0;  // changes of the range that not all may see
   std::vector<Applied> applied;
   std::vector<Change> changes;
+  // The sorted offer_tag() of offers that the round has weighed. They replace OfferResults.
+  std::vector<std::uint64_t> settled_offers = {};
 };
 struct DeltaRequest {
   static constexpr MessageKind kKind{13, "delta_request"};

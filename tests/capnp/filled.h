@@ -54,7 +54,7 @@ inline constexpr int kFields<SubmitResult> = 3;
 template <>
 inline constexpr int kFields<Applied> = 3;
 template <>
-inline constexpr int kFields<StateUpdate> = 11;
+inline constexpr int kFields<StateUpdate> = 12;
 template <>
 inline constexpr int kFields<DeltaRequest> = 9;
 template <>
@@ -138,9 +138,11 @@ inline constexpr int kFields<EphemeralRequest> = 2;
 template <>
 inline constexpr int kFields<EphemeralState> = 6;
 template <>
-inline constexpr int kFields<ClaimRequest> = 17;
+inline constexpr int kFields<ClaimRequest> = 18;
 template <>
-inline constexpr int kFields<ClaimResult> = 15;
+inline constexpr int kFields<ClaimResult> = 16;
+template <>
+inline constexpr int kFields<PrefetchedTask> = 3;
 template <>
 inline constexpr int kFields<AwaitQuery> = 7;
 template <>
