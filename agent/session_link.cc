@@ -105,6 +105,7 @@ void SessionLink::send_hello() {
   if (options.stored) hello.features |= kFeatureStoredOutbox;
   // Programs behind a server keep copies from its change events, so those need the whole values.
   if (!options.remote_application || !options.partial) hello.features |= kFeatureHoldsStubs;
+  if (!options.partial && !options.interval) hello.features |= kFeatureBroadcastResults;
   if (options.assigned_name) hello.features |= kFeatureAssignedName;
   hello.incarnations = outbox_.incarnations();
   std::erase(hello.incarnations, step_.process());

@@ -393,6 +393,28 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   follower_.catch_up_to(request.head);
 }
 
+OfferResult RoundResponder::result_in(const StateUpdate& update) {
+  OfferResult result{link_.session(), update.round, {}};
+  if (update.settled_offers.empty() || !link_.welcomed() || update.start != link_.welcome().start)
+    return result;
+  const auto look_for = [&](const Key& key, Hlc hlc) {
+    for (const bool took : {false, true})
+      if (OfferOutcome outcome{key, hlc, took, update.to}; std::ranges::binary_search(
+              update.settled_offers, offer_tag(step_.options().agent, outcome)))
+        result.outcomes.push_back(std::move(outcome));
+  };
+  const AskedRound* const asked = find_round(update.round);
+  for (const Change& change : update.changes) {
+    if (asked != nullptr && asked->reply && find_answer(*asked->reply, change.key) != nullptr) {
+      look_for(change.key, {});
+      look_for(change.key, asked->request.hlc);
+    } else if (const auto offer = offers_.find(change.key); offer != offers_.end()) {
+      look_for(change.key, offer->second.hlc);
+    }
+  }
+  return result;
+}
+
 void RoundResponder::handle(const OfferResult& result) {
   // Refusals are reported while the round still waits.
   if (!result.merged.empty() ||

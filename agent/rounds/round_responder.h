@@ -31,6 +31,8 @@ class RoundResponder final : public Component {
   void reply(const StateReplyCommand& command);
   void handle(const StateRequest& request);
   void handle(const OfferResult& result);
+  // What a broadcast says about this agent's offers.
+  [[nodiscard]] OfferResult result_in(const StateUpdate& update);
 
   void start() override { bases_.restore(); }
   [[nodiscard]] Instant next_wake() const override;

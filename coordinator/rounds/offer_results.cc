@@ -93,7 +93,7 @@ void OfferResults::add_outcome(const Word& word) {
       committer_.offer_outcome(settlement_, round_.roster[word.member], *word.entry->answer));
 }
 
-void OfferResults::send(StepContext& step) {
+void OfferResults::send(StepContext& step, Publisher* publisher) {
   for (std::size_t member = 0; member < results_.size(); ++member) {
     OfferResult& result = results_[member];
     const auto others = std::ssize(result.outcomes);
@@ -106,6 +106,11 @@ void OfferResults::send(StepContext& step) {
     if (session == nullptr) continue;
     result.round = round_.id;
     if (!result.merged.empty()) result.digest = round_.answers[member].list->digest;
+    // The caller's result must precede its report. In a round that has waited, a result also tells
+    // an agent that the round is over after it has replaced its offer.
+    if (publisher != nullptr && session->id != round_.caller_session && round_.min_offers == 0 &&
+        publisher->include_result(*session, result))
+      continue;
     send_offer_result(step, *session, std::move(result));
   }
 }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "coordinator/rounds/round_committer.h"
+#include "coordinator/services/publisher.h"
 
 namespace waggle::coord {
 
@@ -29,7 +30,8 @@ class OfferResults {
   void add_parked(const Settlement::Named& named, const Settlement::Weighed& weighed,
                   const ConflictInbox& inbox);
   void omit() { range_open_ = false; }
-  void send(StepContext& step);
+  // With a publisher, results may travel in the update of the last commit.
+  void send(StepContext& step, Publisher* publisher = nullptr);
 
  private:
   // Consecutive keys of the round that include all of their offers and have the same version.

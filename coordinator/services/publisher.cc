@@ -17,6 +17,10 @@ namespace {
 
 constexpr Millis kResubscribeDelay{250};
 constexpr std::size_t kLongFormBytes = 256;  // that a change takes beyond the compact form
+// Every agent receives all tags, so more of them would cost more than the messages that they save.
+constexpr std::size_t kSettledOffersMax = 256;
+constexpr std::size_t kSettledOffersOfMemberMax = 4;
+constexpr std::size_t kIncludedResultsKept = 4'096;
 
 // The net changes of consecutive commits, which must outlive this object.
 class NetChanges {
@@ -168,6 +172,35 @@ void Publisher::send_to_all(const MessagePtr& message) {
   for (const auto& [session, peer] : relay_rounds_) step_.send(peer, message);
 }
 
+bool Publisher::include_result(const Session& member, OfferResult& result) {
+  const auto is_in_update = [this](const OfferOutcome& outcome) {
+    return outcome.reason == Reason::kNone && outcome.text.empty() &&
+           outcome.version == ledger_.head() && filter_.is_public(outcome.key);
+  };
+  if ((member.features & kFeatureBroadcastResults) == 0 || !result.merged.empty() ||
+      result.outcomes.size() > kSettledOffersOfMemberMax ||
+      !std::ranges::all_of(result.outcomes, is_in_update))
+    return false;
+  std::vector<std::uint64_t>& tags = settled_offers_[ledger_.head()];
+  if (tags.size() >= kSettledOffersMax) return false;
+  for (const OfferOutcome& outcome : result.outcomes)
+    tags.push_back(offer_tag(member.agent, outcome));
+  if (included_results_.size() == kIncludedResultsKept) included_results_.pop_front();
+  result.session = member.id;
+  included_results_.push_back(std::move(result));
+  return true;
+}
+
+void Publisher::resend_results(const Session& member, Revision since) {
+  const auto version = [](const OfferResult& result) { return result.outcomes.front().version; };
+  for (auto result = std::ranges::upper_bound(included_results_, since, {}, version);
+       result != included_results_.end(); ++result) {
+    if (result->session != member.id) continue;
+    step_.send(member.peer, make_message(*result));
+    result->session = {};
+  }
+}
+
 void Publisher::publish(Ledger::Group group) {
   const std::set<Revision> split_points = std::exchange(split_points_, {});
   std::vector<Commit>& commits = group.commits;
@@ -216,6 +249,9 @@ void Publisher::publish_range(std::span<const Commit> commits, std::vector<Chang
   update.applied = std::move(applied);
   update.changes = std::move(changes);
   update.elided = filter_.remove_unreadable(*filter_.public_rights(), update.changes);
+  if (auto tags = settled_offers_.extract(update.to))
+    update.settled_offers = std::move(tags.mapped());
+  std::ranges::sort(update.settled_offers);
   step_.choose_packing(update.changes);
   broadcast(std::move(update));
 }

@@ -3,6 +3,7 @@
 // Owns a swarm's broadcast channel: opens it, numbers its messages, and publishes commits and
 // heartbeats.
 
+#include <deque>
 #include <map>
 #include <set>
 #include <span>
@@ -13,6 +14,7 @@
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/messages/rounds.h"
 #include "protocol/messages/subscriptions.h"
 
 namespace waggle::coord {
@@ -49,6 +51,12 @@ class Publisher final : public SwarmService {
   // be based on versions that the reader no longer has.
   void split_update_at(Revision head) { split_points_.insert(head); }
 
+  // Moves a member's result into the update of the last commit, which its round has just made.
+  // Returns false if the result needs a message of its own.
+  [[nodiscard]] bool include_result(const Session& member, OfferResult& result);
+  // Sends the member its results from the updates after `since`, which it has missed.
+  void resend_results(const Session& member, Revision since);
+
   void send_heartbeat_if_due(Revision ephemeral_head);
   // Brings the next heartbeat forward, so that a reconnected subscriber learns what it missed.
   void on_resubscribed();
@@ -75,6 +83,8 @@ class Publisher final : public SwarmService {
   BroadcastNo last_broadcast_;
   Instant next_heartbeat_{0};
   std::set<Revision> split_points_;
+  std::map<Revision, std::vector<std::uint64_t>> settled_offers_;  // of this group's commits
+  std::deque<OfferResult> included_results_;                       // the latest, oldest first
   std::map<SessionId, PeerId> relay_all_;
   std::map<SessionId, PeerId> relay_rounds_;
 };
