@@ -41,6 +41,7 @@ void Router::on_received(const Received& received) {
 }
 
 void Router::on_job_done(const JobPtr& job) {
+  rounds_.on_job_done(job);
   std::vector<MessagePtr> answers;
   for (const auto& entry : swarms_) entry.second->writes.on_job_done(job, answers);
   for (const MessagePtr& message : answers) {

@@ -25,13 +25,12 @@ struct OriginRules {
   bool skips_vote = false;
   bool skips_class = false;
   bool whole_values = false;  // needs the current value and its own in memory, so none is detached
-  bool may_wait = false;  // a refusal changes nothing, so the attempt can be repeated after a job
 };
 
 // In the order of Origin. The rules about values do not apply to deletions.
 constexpr std::array<OriginRules, 9> kOriginRules = {{
-    {.name = "writes", .writes_keyspaces = true, .may_wait = true},
-    {.name = "resolutions", .writes_keyspaces = true, .may_wait = true},
+    {.name = "writes", .writes_keyspaces = true},
+    {.name = "resolutions", .writes_keyspaces = true},
     {.name = "offers", .whole_values = true},
     {.name = "task results", .registers_only = true},
     // ProposalRules has matched the proposal's threshold and electorate to the policy.
@@ -243,7 +242,7 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
       return WriteRefusal{Code::kRejected, Reason::kInvalid, *std::move(text)};
   // A stub can only be a side of a conflict here, which was validated when it was written.
   if (policy.validates() && !stub_of(change.value))
-    if (auto refusal = check_value(attempt.origin, policy, change)) return refusal;
+    if (auto refusal = check_value(attempt, policy, change)) return refusal;
   const Claim* const claim = claims_.over(key);
   if (claim == nullptr || claim->token == attempt.fence) return std::nullopt;
   return WriteRefusal{
@@ -307,12 +306,12 @@ Violation CommitGate::check_size(const Candidate& change) const {
 }
 
 // A deletion has no value, and an entry has none until it is resolved.
-std::optional<WriteRefusal> CommitGate::check_value(Origin origin, const Policy& policy,
+std::optional<WriteRefusal> CommitGate::check_value(const Attempt& attempt, const Policy& policy,
                                                     const Candidate& change) const {
   const Key& key = *change.key;
   const RecordPtr current = change.mergeable != nullptr ? ledger_.find(key) : nullptr;
   const auto whole = [&](const JsonSchema& schema, const Value& value) {
-    if (!rules_of(origin).may_wait) return check_against(schema, value);
+    if (!attempt.may_wait) return jobs_.check_now(schema, value);
     return jobs_.check(schema, value,
                        {key, current ? current->version : Revision(), ledger_.state().floor()});
   };

@@ -41,6 +41,7 @@ struct Attempt {
   const AgentId* payer = nullptr;  // whose key quota applies, if any
   bool dry_run = false;            // leaves the structure of trees to the sender; see DryRuns
   std::int64_t pending_keys = 0;   // that the payer's earlier dry runs would have added
+  bool may_wait = true;  // a refusal changes nothing, so the attempt can be repeated after a job
 };
 
 // A change that is about to be made. It points into its source.
@@ -119,7 +120,8 @@ class CommitGate {
                                                           const Candidate& change) const;
   [[nodiscard]] Violation check_detached(Origin origin, const Candidate& change) const;
   [[nodiscard]] Violation check_size(const Candidate& change) const;
-  [[nodiscard]] std::optional<WriteRefusal> check_value(Origin origin, const Policy& policy,
+  [[nodiscard]] std::optional<WriteRefusal> check_value(const Attempt& attempt,
+                                                        const Policy& policy,
                                                         const Candidate& change) const;
   [[nodiscard]] bool is_live(const Key& key) const;
 

@@ -153,6 +153,13 @@ std::expected<Permit, WriteRefusal> WriteRules::admit_attached(
                   refusal.key.value())));
 }
 
+const JsonSchema* WriteRules::schema_of(const Answer& answer) const {
+  const Policy& policy = step_.policy(answer.key.value());
+  const bool checked = answer.kind == AnswerKind::kOffer && policy.schema &&
+                       !may_be_joined(answer.offer, policy, ledger_.find(answer.key).get());
+  return checked ? &*policy.schema : nullptr;
+}
+
 std::optional<WriteRefusal> WriteRules::check_offer(const Session& session, const Answer& answer,
                                                     std::uint64_t& new_keys) const {
   const std::string& key = answer.key.value();

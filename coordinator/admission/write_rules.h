@@ -50,6 +50,8 @@ class WriteRules {
   [[nodiscard]] std::expected<Permit, WriteRefusal> admit_attached(
       const Attempt& attempt, const std::vector<ProposedWrite>& writes) const;
 
+  // The schema against which check_offer() checks this answer, or null.
+  [[nodiscard]] const JsonSchema* schema_of(const Answer& answer) const;
   // `new_keys` counts the keys that the session's earlier offers in this answer would create.
   [[nodiscard]] std::optional<WriteRefusal> check_offer(const Session& session,
                                                         const Answer& answer,

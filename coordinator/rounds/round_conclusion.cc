@@ -102,6 +102,12 @@ void RoundService::report_too_few_offers(Round& round) {
   report(round, RoundOutcome::kNoQuorum, Code::kCommitted, std::move(text));
 }
 
+void RoundService::on_job_done(const JobPtr& job) {
+  for (Round* round : rounds_.unfinished())
+    if (round->jobs.wanted == job)
+      round->jobs.finished.push_back(std::exchange(round->jobs.wanted, nullptr));
+}
+
 void RoundService::conclude_finished() {
   for (Round& round : rounds_.starved(step_.now())) {
     if (round.poll_at)
@@ -123,7 +129,8 @@ void RoundService::conclude(RoundId id) {
     Round abandoned = rounds_.take(id);
     return report_too_few_offers(abandoned);
   }
-  if (const Round& round = *rounds_.find(id); round.through.empty() && lost_offering_member(round))
+  if (const Round& round = *rounds_.find(id);
+      round.through.empty() && round.jobs.finished.empty() && lost_offering_member(round))
     return ask_after_wait(id);
   if (gives_way(*rounds_.find(id)) || !settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
@@ -193,11 +200,16 @@ Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit
   const auto settle = [&](Slice slice, const JoinedOffers* joined) {
     return rounds_.settle(round, context, slice, joined);
   };
-  if (round.through.empty()) find_joined_offers(round);
+  if (round.through.empty() && round.jobs.finished.empty()) find_joined_offers(round);
   Settlement settlement;
+  context.jobs = &swarm.jobs;
+  swarm.jobs.set_write(&round.jobs);
   for (bool again = true; again;) {
     settlement = settle(next_slice(round), round.joined.get());
-    permit = swarm.committer.admit(settlement);
+    if (!round.jobs.wanted) permit = swarm.committer.admit(settlement);
+    // A further pass has other inputs than the jobs had.
+    swarm.jobs.set_write(nullptr);
+    if (round.jobs.wanted) return settlement;
     again = reopen_skipped_offers(round, settlement);
     // Only a refusal makes it worth checking the offers one by one.
     if (settlement.refused && !context.check) {
@@ -220,6 +232,12 @@ bool RoundService::settle_slice(Round& round) {
   Swarm& swarm = *swarms_.find(round.swarm);
   Permit permit;
   Settlement settlement = decide_slice(swarm, round, permit);
+  if (round.jobs.wanted) {
+    step_.count("jobs");
+    step_.start(round.jobs.wanted);
+    return false;
+  }
+  round.jobs = {};
   const RightsPtr caller = caller_rights(swarm, round);
   if (round.dry_run) {
     add_key_reports(round, settlement, {}, swarm.filter.visible_to(*caller));
@@ -272,7 +290,7 @@ bool RoundService::settle_slice(Round& round) {
       round.joined->note(named.key, named.words, named.skipped, merged.get(),
                          step_.policy(named.key.value()));
   }
-  results.send(step_);
+  results.send(step_, versions.empty() ? nullptr : &swarm.publisher);
   if (round.answered < round.roster.size())
     for (Round::Left& left : settlement.amendable) {
       if (const RecordPtr now = swarm.ledger.find(left.key)) left.version = now->version;

@@ -31,6 +31,7 @@ class RoundService {
 
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
+  void on_job_done(const JobPtr& job);
   // The session no longer waits for that round. With request 0, it has said goodbye.
   void withdraw(const Session& session, RequestId request);
   // Asks a member that has just attached about the open rounds that miss it.
@@ -83,7 +84,8 @@ class RoundService {
   // Sets Round::joined, and stores it for the next round over the same keys.
   void find_joined_offers(Round& round);
   void keep_joined_offers(Round& round);
-  // Decides the round's next keys, and passes their values through the commit gate.
+  // Decides the round's next keys, and passes their values through the commit gate. Discard the
+  // result if the round then waits for a job.
   [[nodiscard]] Settlement decide_slice(Swarm& swarm, Round& round, Permit& permit);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);

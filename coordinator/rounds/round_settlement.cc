@@ -67,7 +67,7 @@ bool Settlement::includes_offers(const Named& key) const {
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   std::vector<RoundId> over;
   for (auto& [id, round] : open_) {
-    if (round.swarm != state.id()) continue;
+    if (round.swarm != state.id() || round.jobs.wanted) continue;
     if (round.lacks_offers() && now < round.deadline) continue;
     if (now >= round.deadline || round.answered + round.failed.size() == round.roster.size())
       round.over = true;
@@ -167,7 +167,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
       if (const auto found = earlier.find(input.agent); found != earlier.end())
         input.earlier_offer = found->second;
   }
-  RoundDecision decision = decide(q);
+  RoundDecision decision = context.jobs != nullptr ? context.jobs->decide(key, q) : decide(q);
   RecordPtr handed_over;
   if (context.members != nullptr)
     handed_over = hand_over_shares(*context.members, survey.round(), key, q, decision.merge_state);

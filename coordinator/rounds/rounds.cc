@@ -228,6 +228,7 @@ Instant Rounds::next_wake(Instant now) const {
     if (round.poll_at > now) next = std::min(next, *round.poll_at);
   }
   for (const auto& [id, round] : open_) {
+    if (round.jobs.wanted) continue;
     next = std::min(next, round.over ? now : round.deadline);
     if (round.lacks_offers())
       next = std::min(next, round.poll_at.value_or(now));

@@ -50,6 +50,7 @@
 #include "coordinator/rounds/key_answers.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
+#include "coordinator/state/write_jobs.h"
 #include "protocol/access.h"
 #include "protocol/round_options.h"
 #include "resolver/policy.h"
@@ -136,10 +137,11 @@ struct Round : RoundOptions {
   bool over = false;
   // Null if no answer has a repeatable offer.
   std::shared_ptr<JoinedOffers> joined;
-  Key through;             // its keys are settled up to this one
-  bool gave_way = false;   // it left the previous group to other writers
-  std::vector<Key> moved;  // of these; to be asked again
-  struct Left {            // what a late answer may amend
+  coord::WriteJobs::Progress jobs;  // of its next slice
+  Key through;                      // its keys are settled up to this one
+  bool gave_way = false;            // it left the previous group to other writers
+  std::vector<Key> moved;           // of these; to be asked again
+  struct Left {                     // what a late answer may amend
     Key key;
     Revision asked;    // what the key's version was for the decision
     RecordPtr stood;   // what the decision took in as the present record
@@ -240,6 +242,7 @@ struct SettleContext {
   coord::Members* members = nullptr;  // null: no counter share passes from one instance to another
   // See RoundQuestion::check.
   std::function<std::optional<ValueRefusal>(const Key&, const Value&)> check = {};
+  coord::WriteJobs* jobs = nullptr;  // null: every merge runs inline
 };
 
 // How much of a round is settled in one commit. It ends with the key that reaches either number.

@@ -438,8 +438,11 @@ Permit ProposalService::close(Proposals::iterator open, BallotState state,
     proposal.not_applied = *std::move(changed);
   } else if (approved && !writes.empty()) {
     const Session* const proposer = step_.sessions().holder(ledger_.id(), proposal.by);
-    permit = rules_.admit_attached(
-        {Origin::kProposal, {}, proposer != nullptr ? payer_of(*proposer) : &proposal.by}, writes);
+    permit =
+        rules_.admit_attached({.origin = Origin::kProposal,
+                               .payer = proposer != nullptr ? payer_of(*proposer) : &proposal.by,
+                               .may_wait = false},
+                              writes);
     if (Violation text = checks_.check_policy(proposal))
       permit = std::unexpected(WriteRefusal{Code::kDenied, Reason::kNeedsProposal, *text});
     proposal.applied = permit.has_value();

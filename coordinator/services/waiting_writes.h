@@ -43,7 +43,7 @@ class WaitingWrites {
   struct Waiter {
     SessionId session;
     Write write;
-    std::deque<HeldMessage> messages;  // the first is the submit that contains the write
+    std::deque<HeldMessage> messages;  // the first has the write, or an offer to validate
   };
 
   explicit WaitingWrites(StepContext& step) : step_(step) {}

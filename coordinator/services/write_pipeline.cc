@@ -87,9 +87,26 @@ void WritePipeline::on_submit(Session& session, const MessagePtr& message,
 }
 
 bool WritePipeline::holds_answer(const Session& session, const MessagePtr& message) {
-  if (!waiting_.holds(session.id)) return false;
-  waiting_.append(session.id, {message, {}});
+  if (waiting_.holds(session.id)) {
+    waiting_.append(session.id, {message, {}});
+    return true;
+  }
+  WaitingWrites::Write check;
+  if (waiting_.full() || validate_offers(*message, check.jobs)) return false;
+  waiting_.add({session.id, std::move(check), {{message, {}}}});
+  waiting_.start_job();
   return true;
+}
+
+bool WritePipeline::validate_offers(const Message& answer, WriteJobs::Progress& progress) {
+  if (!step_.options().has_worker) return true;
+  jobs_.set_write(&progress);
+  for (const Answer& one : get_as<StateResponse>(answer).answers)
+    if (one.offer.value.bytes.size() > step_.options().inline_work_bytes)
+      if (const JsonSchema* schema = rules_.schema_of(one))
+        (void)jobs_.check(*schema, one.offer.value, {});
+  jobs_.set_write(nullptr);
+  return progress.wanted == nullptr;
 }
 
 // A write waits only for lower tickets, so one pass finds all that can proceed.
@@ -112,6 +129,8 @@ void WritePipeline::resume(WaitingWrites::Waiter waiter, std::vector<MessagePtr>
     if (session == nullptr) return;
     const auto& [message, admitted] = waiter.messages.front();
     if (!holds_alternative<Submit>(*message)) {
+      if (!validate_offers(*message, waiter.write.jobs)) return waiting_.add(std::move(waiter));
+      waiter.write = {};
       answers.push_back(message);
       continue;
     }

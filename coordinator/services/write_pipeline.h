@@ -49,7 +49,7 @@ class WritePipeline {
   // Takes a Submit. May close the session.
   void on_submit(Session& session, const MessagePtr& message, const Admitted& admitted);
   // Takes a StateResponse if earlier writes of its session wait, which its offers must not
-  // overtake.
+  // overtake, or if a job has to validate one of them first.
   [[nodiscard]] bool holds_answer(const Session& session, const MessagePtr& message);
   // Continues the writes that waited for the job, and adds the answers behind them to `answers`.
   // Ignores a job of another swarm.
@@ -71,6 +71,8 @@ class WritePipeline {
   // Processes a submit from the position in `write_`. Returns false if a mutation has to wait, and
   // `write_` then describes it.
   [[nodiscard]] bool run(Session& session, const Submit& submit, const Admitted& admitted);
+  // Returns false if an offer waits for the job in `progress`. WriteJobs keeps the results.
+  [[nodiscard]] bool validate_offers(const Message& answer, WriteJobs::Progress& progress);
   void resume(WaitingWrites::Waiter waiter, std::vector<MessagePtr>& answers);
   // Makes the mutation wait. Its writer gets the returned outcome only if there is no room.
   [[nodiscard]] Outcome hold(const Mutation& mutation);

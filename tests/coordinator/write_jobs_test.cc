@@ -96,6 +96,18 @@ class JobBench : public RoundBench {
     return base;
   }
 
+  // Runs a round up to its first job. "b" and "c" offer these texts, based on that version.
+  void offer(const char* key, const char* of_b, const char* of_c, std::uint64_t base = 0) {
+    const RoundId round = ask("a", 1, {key});
+    say("a", round);
+    for (const auto& [agent, beginning] : {std::pair("b", of_b), std::pair("c", of_c)}) {
+      Answer one = offers(key, large(beginning).c_str(), 900);
+      one.offer.based_on = Revision(base);
+      say(agent, round, {one});
+    }
+    collect();
+  }
+
   void finish_job() {
     BOOST_REQUIRE(jobs.size() == 1U);
     const JobPtr job = std::move(jobs.front());
@@ -116,7 +128,6 @@ class JobBench : public RoundBench {
   std::deque<JobPtr> jobs;
   Outcome outcome;  // the last one
 
- private:
   void collect() {
     close();
     jobs.insert(jobs.end(), last.jobs.begin(), last.jobs.end());
@@ -132,6 +143,7 @@ class JobBench : public RoundBench {
     }
   }
 
+ private:
   std::map<std::string, std::uint64_t> seqs_;
   std::string answers_;
 };
@@ -293,8 +305,12 @@ BOOST_FIXTURE_TEST_CASE(a_merge_runs_again_if_a_round_has_changed_its_key, JobBe
   write("b", text("m/k", large("a B c")), base);
   Answer offer = offers("m/k", large("A b C").c_str(), 9);
   offer.offer.based_on = Revision(head());
-  answer("c", round, {offer});
+  const std::deque<JobPtr> of_write = std::exchange(jobs, {});
+  say("c", round, {offer});
+  collect();
+  finish_job();
   BOOST_TEST(value("m/k") == large("A b C"));
+  jobs = of_write;
   BOOST_TEST(finish_all() == 2U);
   BOOST_TEST(value("m/k") == large("A B C"));
 }
@@ -392,6 +408,71 @@ BOOST_FIXTURE_TEST_CASE(a_write_is_told_to_retry_while_too_much_is_waiting, JobB
   send("b", {refused});
   BOOST_TEST(finish_all() == 1U);
   BOOST_TEST(value("v/2") == large("b"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_round_merges_and_validates_in_jobs_while_others_write, JobBench) {
+  const std::uint64_t base = write_two_versions("mv/k", "a b c", "A b c");
+  offer("mv/k", "a B c", "a b C", base);
+  // The two offers, their merge, and the merged value.
+  for (int job = 0; job < 4; ++job) {
+    write("a", text("other", std::to_string(job)));
+    BOOST_TEST(answers().ends_with("committed"));
+    BOOST_TEST((last.wake_at > now.monotonic));
+    finish_job();
+  }
+  BOOST_REQUIRE(report("a") != nullptr);
+  BOOST_TEST(value("mv/k") == large("A B C"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_round_does_not_overwrite_a_write_during_its_job, JobBench) {
+  offer("m/k", "a B c", "a b C", write_two_versions("m/k", "a b c", "A b c"));
+  write("a", text("m/k", "newer"));
+  finish_all();
+  BOOST_TEST(value("m/k") == "newer");
+  BOOST_TEST(counter("rounds_asked_again") == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(each_offer_is_validated_once_and_an_invalid_one_is_refused, JobBench) {
+  offer("v/k", "good", "bad");
+  BOOST_TEST(finish_all() == 2U);
+  BOOST_TEST(counter("offers_refused") == 1U);
+  BOOST_TEST(value("v/k") == large("good"));
+}
+
+std::string writes_of(const char* beginning) {
+  return fmt::format(R"("writes":[{{"key":"v/k","value":"{}"}}])", large(beginning));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_writes_of_a_task_are_validated_in_a_job, JobBench) {
+  write("a", text("~task/t", R"({"title":"t"})"));
+  ClaimRequest take;
+  take.session = session("b");
+  take.request = RequestId(1);
+  take.pattern = "~task/t";
+  take.ttl_millis = 9'000;
+  receive("b", take);
+  close();
+  const FenceToken token = to<ClaimResult>("b")->token;
+  for (const char* result : {"bad", "good"}) {
+    Mutation done =
+        mutation("b", {text("~task/t", R"({"state":"done",)" + writes_of(result) + "}")}, head());
+    done.fence = token;
+    send("b", {done});
+    BOOST_TEST(finish_all() == 1U);
+  }
+  BOOST_TEST(answers() == "a1 committed, b1 rejected, b2 committed");
+  BOOST_TEST(value("v/k").contains("good"));
+}
+
+BOOST_FIXTURE_TEST_CASE(the_writes_of_a_proposal_are_validated_in_a_job, JobBench) {
+  for (const char* proposed : {"bad", "good"}) {
+    write("a", text("~proposal/p", R"({"title":"t",)" + writes_of(proposed) + "}"));
+    BOOST_TEST(finish_all() == 1U);
+  }
+  BOOST_TEST(answers() == "a1 rejected, a2 committed");
+  for (const std::string voter : {"a", "b", "c"}) write(voter, text("~vote/p/" + voter, "for"));
+  BOOST_TEST(jobs.empty());
+  BOOST_TEST(value("v/k").contains("good"));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
