@@ -270,24 +270,35 @@ Instant Category::next_expiry() const {
   return predictions.empty() ? Instant::never() : Instant{} + predictions.next_expiry();
 }
 
-Instant Category::next_frame() const {
+std::uint64_t Category::next_frame_tick(bool with_repeats) const {
   const std::uint64_t earliest = store_.history().latest_tick() + 1;
   std::uint64_t due = store_.has_unsealed_changes() ? earliest : UINT64_MAX;
   for (auto it = streams_.begin(); it != streams_.end() && due > earliest; ++it)
-    due = std::min(due, it->second.next_frame_tick(store_.version()).value_or(due));
-  return due == UINT64_MAX ? Instant::never() : Instant{} + start_of_tick(std::max(due, earliest));
+    if (with_repeats || it->second.has_news(store_.version()))
+      due = std::min(due, it->second.next_frame_tick(store_.version()).value_or(due));
+  return std::max(due, earliest);
+}
+
+// A tick has one frame. A mere repeat waits until its tick is over, so that the first change in a
+// quiet tick leaves at once.
+Instant Category::next_frame() const {
+  const std::uint64_t due = next_frame_tick(/*with_repeats=*/true);
+  if (due == UINT64_MAX) return Instant::never();
+  return Instant{} + start_of_tick(std::min(next_frame_tick(/*with_repeats=*/false), due + 1));
 }
 
 // Frames are made only when the state is sealed, so that `applied` and the jobs match the state.
 void Category::queue_frames() {
+  const std::uint64_t sealed =
+      next_frame_tick(/*with_repeats=*/false) <= tick() ? tick() : tick() - 1;
   drop_ended_sessions();  // their read permission may have been revoked
-  store_.seal(tick());
+  store_.seal(sealed);
   Deltas deltas(store_.history());
   Deltas predictions(store_.prediction_history());
   for (auto& [id, stream] : streams_) {
-    if (stream.next_frame_tick(store_.version()).value_or(UINT64_MAX) > tick()) continue;
+    if (stream.next_frame_tick(store_.version()).value_or(UINT64_MAX) > sealed) continue;
     const std::uint64_t base = stream.acknowledged_frame();
-    Frame frame{.tick = tick(),
+    Frame frame{.tick = sealed,
                 .base = store_.history().find(base) != nullptr ? base : 0,
                 .interpolation_delay = timing_.interpolation_delay,
                 .delta = deltas.since(base)};

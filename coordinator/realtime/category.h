@@ -48,6 +48,8 @@ class Category {
   void finish(const QueuedJob& queued, const StepResult& result);
   void answer(SessionId session, std::uint64_t sequence, const std::string& key, Answer answer);
 
+  // UINT64_MAX if no frame is needed.
+  [[nodiscard]] std::uint64_t next_frame_tick(bool with_repeats) const;
   [[nodiscard]] Instant next_frame() const;
   [[nodiscard]] Instant next_expiry() const;
   void queue_frames();

@@ -78,14 +78,14 @@ void PeerStream::queue_reply(std::uint64_t sequence, Instant now) {
 }
 
 std::optional<std::uint64_t> PeerStream::next_frame_tick(std::uint64_t version) const {
-  if (!watching() || (!frame_wanted_ && version == frame_version_)) return std::nullopt;
+  if (!watching() || (!has_news(version) && !repeat_wanted_)) return std::nullopt;
   if (frame_bytes_sent_ - frame_bytes_confirmed_ >= kWindowBytes) return std::nullopt;
   return frame_tick_ == 0 ? 1 : frame_tick_ + (kTicksPerSecond + rate_ - 1) / rate_;
 }
 
 void PeerStream::queue_frame(Frame frame, std::uint64_t version) {
   frame.applied = applied_;
-  frame_wanted_ = false;
+  frame_wanted_ = repeat_wanted_ = false;
   frame_tick_ = frame.tick;
   frame_version_ = version;
   unsent_frame_ = std::move(frame);
@@ -95,7 +95,7 @@ std::uint64_t PeerStream::start_probe(Instant now, Prng& random) {
   if (probes_.size() == kOpenProbes) probes_.pop_front();
   probes_.push_back({random.next() | 1, now, frame_bytes_sent_});
   probe_at_ = now + kProbeInterval;
-  request_frame();  // replaces one that may have been lost
+  repeat_wanted_ = true;
   return probes_.back().nonce;
 }
 

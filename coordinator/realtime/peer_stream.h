@@ -37,6 +37,10 @@ class PeerStream {
   [[nodiscard]] std::uint64_t acknowledged_frame() const { return acknowledged_frame_; }
 
   void request_frame() { frame_wanted_ = true; }
+  // False if its next frame would only replace one that may have been lost.
+  [[nodiscard]] bool has_news(std::uint64_t version) const {
+    return frame_wanted_ || version != frame_version_;
+  }
   // The earliest tick for the next frame. Unset if the agent needs none or cannot take one.
   [[nodiscard]] std::optional<std::uint64_t> next_frame_tick(std::uint64_t version) const;
   void queue_frame(Frame frame, std::uint64_t version);
@@ -76,6 +80,7 @@ class PeerStream {
 
   std::optional<Frame> unsent_frame_;
   bool frame_wanted_ = false;
+  bool repeat_wanted_ = false;
   std::uint64_t frame_tick_ = 0;
   std::uint64_t frame_version_ = 0;
   std::uint64_t acknowledged_frame_ = 0;

@@ -130,6 +130,10 @@ BOOST_AUTO_TEST_CASE(views_converge_after_crashes_and_partitions) {
       run.world.run_for(random.between(0, 150));
     }
     const std::string before = run.converge();
+    if (seed % 2 != 0) {  // the lossy link may have cost the authority its claim
+      run.claim(2);
+      run.world.run_for(3'000);
+    }
     run.input(0, "+1");
     BOOST_REQUIRE_EQUAL(std::stoi(run.converge()), std::stoi("0" + before) + 1);
   }
