@@ -30,7 +30,7 @@ std::size_t end_of_member(std::string_view json, std::size_t at) {
 }  // namespace
 
 std::string_view member_text(std::string_view json, std::string_view name) {
-  const std::string label = fmt::format(R"("{}":)", name);
+  const std::string label = std::string("\"").append(name).append("\":");
   for (std::size_t start = 1; start < json.size();) {
     const std::size_t end = end_of_member(json, start);
     const std::string_view member = json.substr(start, end - start);
@@ -41,7 +41,7 @@ std::string_view member_text(std::string_view json, std::string_view name) {
 }
 
 const Json* DocumentFields::find(std::string_view name) const {
-  const auto found = object_.find(std::string(name));
+  const auto found = object_.find(name);
   return found == object_.end() ? nullptr : &found->second;
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/json/json_document.h"
+#include "base/json/object_writer.h"
 #include "base/parse_number.h"
 #include "base/text.h"
 
@@ -233,6 +234,17 @@ std::string Json::canonical() const {
 
 std::string to_json(const Json& value) {
   return json_in_form(value, JsonForm::kCanonicalUnchecked);
+}
+
+void ObjectWriter::add(std::string_view name, const Json& value) {
+  add_json(name, {});
+  write_json(text_, value, JsonForm::kCanonicalUnchecked);
+}
+
+void ObjectWriter::add_json(std::string_view name, std::string_view json) {
+  if (text_.size() > 1) text_ += ',';
+  text_ += '"';
+  text_.append(name).append("\":").append(json);
 }
 
 std::size_t json_bytes(const Json& json) {

@@ -45,7 +45,10 @@ StepContext::StepContext(CoordinatorOptions options, CoordinatorState& recovered
 Epoch StepContext::epoch(const SwarmId& swarm) const {
   if (const auto found = recovered_.find(swarm); found != recovered_.end())
     return found->second.epoch;
-  return options_.own_epochs ? own_epoch(store_.epoch, swarm) : store_.epoch;
+  if (!options_.own_epochs) return store_.epoch;
+  if (!last_own_epoch_.second || last_own_epoch_.first != swarm)
+    last_own_epoch_ = {swarm, own_epoch(store_.epoch, swarm)};
+  return last_own_epoch_.second;
 }
 
 bool StepContext::detaches(std::string_view key, const Metadata& metadata) const {

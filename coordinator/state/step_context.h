@@ -150,6 +150,7 @@ class StepContext {
   std::uint64_t compactions_ = 0;
   std::optional<Instant> started_at_;
   std::map<SwarmId, Recovered> recovered_;
+  mutable std::pair<SwarmId, Epoch> last_own_epoch_;  // each write needs it, and it costs a hash
 
   Now now_;
   Actions* actions_ = nullptr;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/json/object_writer.h"
 #include "base/limits.h"
 #include "base/time.h"
 #include "features/claims/limits.h"
@@ -88,6 +89,16 @@ Status read_failures(const DocumentFields& fields, std::vector<TaskFailure>& fai
   return {};
 }
 
+Json failures_json(const std::vector<TaskFailure>& failures) {
+  Json::Array list;
+  for (const TaskFailure& failure : failures) {
+    Object one{{"by", failure.by.value()}, {"at", failure.wall_millis}, {"why", failure.why}};
+    if (!failure.output.empty()) one["output"] = failure.output;
+    list.emplace_back(std::move(one));
+  }
+  return list;
+}
+
 }  // namespace
 
 std::string_view to_text(TaskState state) {
@@ -115,7 +126,7 @@ std::map<std::string, DependencyOutcome> dependency_outcomes(std::string_view gr
 }
 
 Key task_key(std::string_view id) {
-  return Key(fmt::format("{}{}", kTaskKeys, id));
+  return Key(std::string(kTaskKeys).append(id));
 }
 
 std::string_view task_id_of(std::string_view key) {
@@ -198,51 +209,39 @@ Result<TaskReport> read_task_report(const Object& document) {
 }
 
 std::string to_json(const Task& task, std::string_view earlier) {
-  Object out;
-  out["title"] = json_text(task.title);
-  if (!task.needs.empty()) out["needs"] = json_texts(task.needs);
-  if (task.priority != 0) out["priority"] = json_number(task.priority);
-  if (!task.after.empty()) out["after"] = json_texts(task.after);
-  if (task.always) out["always"] = true;
-  out["retries"] = json_number(task.retries);
-  out["backoff_ms"] = json_number(task.backoff_millis);
-  if (task.deadline_millis > 0) out["deadline_ms"] = json_number(task.deadline_millis);
-  if (task.not_before_wall_millis > 0) out["not_before"] = json_number(task.not_before_wall_millis);
-  if (!task.group.empty()) {
-    out["group"] = json_text(task.group);
-    out["concurrency"] = json_number(task.concurrency);
+  ObjectWriter out;
+  out.add("added", task.added.value());
+  out.add("added_at", task.added_wall_millis);
+  if (!task.after.empty()) out.add("after", json_texts(task.after));
+  if (task.always) out.add("always", true);
+  if (task.attempts > 0) out.add("attempts", task.attempts);
+  out.add("backoff_ms", task.backoff_millis);
+  if (task.body) {
+    out.add("body", *task.body);
+  } else if (const std::string_view body = member_text(earlier, "body"); !body.empty()) {
+    out.add_json("body", body);
+  } else if (const std::string_view stub = member_text(earlier, "body_detached"); !stub.empty()) {
+    out.add_json("body_detached", stub);
   }
-  if (!task.traceparent.empty()) out["traceparent"] = json_text(task.traceparent);
-  out["by"] = json_text(task.by.value());
-  out["added_at"] = json_number(task.added_wall_millis);
-  out["added"] = json_number(static_cast<std::int64_t>(task.added.value()));
-  out["state"] = json_text(std::string(to_text(task.state)));
-  if (task.attempts > 0) out["attempts"] = json_number(task.attempts);
-  if (!task.failures.empty()) {
-    Json::Array failures;
-    for (const TaskFailure& failure : task.failures) {
-      Object one{{"by", json_text(failure.by.value())},
-                 {"at", json_number(failure.wall_millis)},
-                 {"why", json_text(failure.why)}};
-      if (!failure.output.empty()) one["output"] = json_text(failure.output);
-      failures.push_back({std::move(one)});
-    }
-    out["failures"] = {std::move(failures)};
-  }
-  if (task.retry_wall_millis > 0) out["retry_at"] = json_number(task.retry_wall_millis);
-  if (task.retry_after_millis > 0) out["retry_after_ms"] = json_number(task.retry_after_millis);
-  if (task.ended_wall_millis > 0) out["ended_at"] = json_number(task.ended_wall_millis);
-  if (!task.ended_by.empty()) out["ended_by"] = json_text(task.ended_by.value());
-  if (task.reported_under)
-    out["reported_under"] = json_number(static_cast<std::int64_t>(task.reported_under.value()));
-  if (task.result) out["result"] = *task.result;
-  std::string json = to_json(Json{std::move(out)});
-  std::string_view name = "body";
-  std::string body = task.body ? to_json(*task.body) : std::string(member_text(earlier, name));
-  if (body.empty()) body = member_text(earlier, name = "body_detached");
-  // The fields are sorted, and those before "by" hold only numbers and ids.
-  if (!body.empty()) json.insert(json.find(R"(,"by":)"), fmt::format(R"(,"{}":{})", name, body));
-  return json;
+  out.add("by", task.by.value());
+  if (!task.group.empty()) out.add("concurrency", task.concurrency);
+  if (task.deadline_millis > 0) out.add("deadline_ms", task.deadline_millis);
+  if (task.ended_wall_millis > 0) out.add("ended_at", task.ended_wall_millis);
+  if (!task.ended_by.empty()) out.add("ended_by", task.ended_by.value());
+  if (!task.failures.empty()) out.add("failures", failures_json(task.failures));
+  if (!task.group.empty()) out.add("group", task.group);
+  if (!task.needs.empty()) out.add("needs", json_texts(task.needs));
+  if (task.not_before_wall_millis > 0) out.add("not_before", task.not_before_wall_millis);
+  if (task.priority != 0) out.add("priority", task.priority);
+  if (task.reported_under) out.add("reported_under", task.reported_under.value());
+  if (task.result) out.add("result", *task.result);
+  out.add("retries", task.retries);
+  if (task.retry_after_millis > 0) out.add("retry_after_ms", task.retry_after_millis);
+  if (task.retry_wall_millis > 0) out.add("retry_at", task.retry_wall_millis);
+  out.add("state", to_text(task.state));
+  out.add("title", task.title);
+  if (!task.traceparent.empty()) out.add("traceparent", task.traceparent);
+  return std::move(out).finish();
 }
 
 // The fields are sorted, and only strings follow this one, so a body cannot be mistaken for it.
