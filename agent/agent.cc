@@ -192,6 +192,8 @@ void Agent::Parts::run(const Command& command) {
   } else if (const auto* status = get_if<StatusCommand>(&command)) {
     report_status(status->request);
   } else if (const auto* leave = get_if<LeaveCommand>(&command)) {
+    claims.return_prefetched();
+    claims.finish();
     link.leave(leave->lost);
   } else {
     for (Service* service : services)
@@ -263,7 +265,10 @@ void Agent::Parts::receive_broadcast(const MessagePtr& message) {
   const bool wakes_interval = step.options().interval && holds_alternative<Heartbeat>(*message);
   if (step.options().partial && !wakes_interval) return;
   if (const auto* update = get_if<StateUpdate>(message.get())) {
-    if (update->swarm == swarm) follower->handle_update(message);
+    if (update->swarm != swarm) return;
+    follower->handle_update(message);
+    if (OfferResult result = rounds.result_in(*update); !result.outcomes.empty())
+      receive_in_session(std::move(result));
   } else if (const auto* news = get_if<EphemeralUpdate>(message.get())) {
     if (news->swarm == swarm) ephemeral.handle_update(message);
   } else if (const auto* heartbeat = get_if<Heartbeat>(message.get())) {

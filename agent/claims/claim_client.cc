@@ -190,6 +190,13 @@ void ClaimClient::advance() {
     if (call.started && call.takes()) wanted.try_emplace(call.command.pattern, call.command.caller);
   for (auto call = calls_.begin(); call != calls_.end();) {
     const ClaimCommand& command = call->command;
+    if (!call->started && call->takes() && is_task_key(command.pattern)) {
+      if (take_prefetched(*call)) {
+        call = calls_.erase(call);
+        continue;
+      }
+      releasing = releasing || own_.gives_back_task();
+    }
     const bool awaits_release = releasing && call->takes() && is_task_key(command.pattern);
     const bool its_turn =
         !call->started && !awaits_release && !unanswered.overlaps(command.pattern) &&
@@ -212,6 +219,29 @@ void ClaimClient::advance() {
     releasing = releasing || command.verb == ClaimVerb::kRelease;
     ++call;
   }
+}
+
+void ClaimClient::return_prefetched(std::string_view pattern) {
+  own_.return_prefetched(step_.now(), [this] { return new_id(); }, pattern);
+}
+
+bool ClaimClient::take_prefetched(Call& call) {
+  const auto must_precede = [&](const Pending& write) {
+    return write.call <= *call.after_write && !is_task_report(write);
+  };
+  if (awaits_write(call) && outbox_.last_unanswered(must_precede) != nullptr) return false;
+  std::optional<ClaimDone> done;
+  if (call.command.count > 0 && link_.attached())
+    done = own_.take_prefetched(call.command, step_.now());
+  if (!done) {
+    // The coordinator must not answer that no task is ready because this agent keeps it.
+    return_prefetched(call.command.pattern);
+    return false;
+  }
+  hide_stale_writes(done->result.pattern, done->result.token);
+  accept_grant(call, *done);
+  step_.deliver(*std::move(done));
+  return true;
 }
 
 bool ClaimClient::start_call(Call& call) {

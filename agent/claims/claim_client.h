@@ -38,6 +38,8 @@ class ClaimClient final : public Component {
   // Ends a take that has no answer yet. Ignores any other request.
   void withdraw(RequestId request);
   void handle(const ClaimResult& result);
+  // Releases the matching tasks that no caller has taken.
+  void return_prefetched(std::string_view pattern = "~task/*");
   // Starts the requests whose turn has come. Call it before the other components finish.
   void advance();
   // Sends the requests that can be chained to a report. Call it after the writes have been sent.
@@ -83,6 +85,8 @@ class ClaimClient final : public Component {
   [[nodiscard]] bool awaits_write(Call& call) const;
   // The last write that the call awaits, if it can be chained to that. Otherwise null.
   [[nodiscard]] const Pending* report_before(const Call& call) const;
+  // Returns true if it has answered the call.
+  [[nodiscard]] bool take_prefetched(Call& call);
   // These return false if the call is over.
   bool start_call(Call& call);
   bool wait_for_caller(Call& call);

@@ -101,6 +101,7 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   asking.request.wait_millis =
       takes ? std::clamp<std::int64_t>(command.wait_millis, 0, limits::kClaimMillisMax) : 0;
   if (!takes) asking.request.can.clear();
+  asking.request.count = std::min(command.count, prefetched_.window());
   asking.command = command.request;
   asking.renews = command.renews;
   asking.keeps_place = command.keeps_place;
@@ -132,6 +133,37 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   return {};
 }
 
+std::optional<ClaimDone> OwnClaims::take_prefetched(const ClaimCommand& command, Instant now) {
+  std::optional<PrefetchedTasks::Task> task = prefetched_.take(command, now);
+  if (!task) return std::nullopt;
+  ClaimResult result;
+  result.pattern = std::move(task->grant.pattern);
+  result.token = task->grant.token;
+  result.ttl_millis = task->ttl_millis;
+  result.revision = task->since;
+  result.task = Register{ContentType::kJson, std::move(task->grant.document)};
+  lost_.erase(result.pattern);
+  unsettled_.erase(result.pattern);
+  held_[result.pattern] = {.token = result.token,
+                           .ttl_millis = result.ttl_millis,
+                           .since = result.revision,
+                           .renews = command.renews,
+                           .renew_at = now + Millis{limits::kAnnounceStartMillis},
+                           .lasts_until = task->requested_at + Millis{result.ttl_millis},
+                           .keeps_place = command.keeps_place,
+                           .started = now,
+                           .prefetched = true};
+  return ClaimDone{command.request, ClaimVerb::kTake, std::move(result)};
+}
+
+void OwnClaims::return_prefetched(Instant now, const std::function<RequestId()>& number,
+                                  std::string_view wanted) {
+  if (!wanted.empty()) prefetched_.invalidate(wanted);
+  for (const PrefetchedTasks::Task& task : prefetched_.take_due(now))
+    give_back(task.grant.pattern, task.grant.token, {}, now + Millis{task.ttl_millis}, number(),
+              now);
+}
+
 RequestId OwnClaims::withdraw(RequestId command, RequestId number, Instant now,
                               std::vector<Delivery>& told) {
   const auto found =
@@ -147,6 +179,7 @@ RequestId OwnClaims::withdraw(RequestId command, RequestId number, Instant now,
 
 std::vector<Delivery> OwnClaims::on_revoked(const ClaimResult& notice) {
   std::vector<Delivery> told;
+  prefetched_.invalidate(notice.pattern);
   const auto own = held_.find(notice.pattern);
   if (own == held_.end() || own->second.token != notice.token || own->second.leaving) return told;
   lose(notice.pattern, own->second, notice.text, told);
@@ -233,6 +266,7 @@ void OwnClaims::tell_lost(const std::string& pattern, FenceToken token, std::str
 
 void OwnClaims::renew(const std::string& pattern, Own& own, RequestId number, Instant now) {
   own.renew_at = Instant::never();
+  own.prefetched = false;
   ask_renewal(pattern, own.token, own.lasts_until, number, now);
 }
 
@@ -339,6 +373,11 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
     asking.resend_at = now;
     return told;
   }
+  // Another worker may still return a task that it has prefetched.
+  if (result.code == Code::kNotFound && result.ttl_millis > std::abs(left.count)) {
+    asking.resend_at = now + Millis{limits::kAnnounceStartMillis};
+    return told;
+  }
   // It can't be done at present: asked again, until its time is over.
   if (result.code == Code::kUnavailable) {
     asking.trouble = result.text;
@@ -397,7 +436,10 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
                           .renew_at = renew_at,
                           .lasts_until = (waited ? arrived : sent) + Millis{first},
                           .keeps_place = asking.keeps_place,
-                          .deadline = attempt_deadline(result, arrived)};
+                          .deadline = attempt_deadline(result, arrived),
+                          .started = arrived};
+        prefetched_.erase(pattern);
+        prefetched_.add_grants(asking.request, result, sent);
         break;
       }
       case ClaimVerb::kRenew:
@@ -473,6 +515,7 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   const Record& record = *change.record;
   const std::optional<Claim> claim = claim_of(change.key, record);
   const bool mine = claim && claim->holder == self_;
+  prefetched_.invalidate(pattern);
   const auto own = held_.find(pattern);
   if (own != held_.end()) {
     if (record.version <= own->second.since) return told;  // of before it was held
@@ -502,6 +545,10 @@ std::vector<Delivery> OwnClaims::on_record(const Change& change, RequestId numbe
   // Taken for lost by the own clock, and a report is under way that may come in time.
   const auto unsettled = unsettled_.find(pattern);
   if (unsettled != unsettled_.end() && unsettled->second.token == claim->token) return told;
+  if (claim->prefetched && !lost_.contains(pattern) && !gives(pattern, claim->token)) {
+    prefetched_.add(pattern, claim->token, claim->ttl_millis, record.version, now);
+    return told;
+  }
   if (claim->handed_by.empty()) {
     // Granted after this agent gave up waiting.
     give_back(pattern, claim->token, checkpoint_of(&record), now + Millis{claim->ttl_millis},
@@ -532,6 +579,7 @@ Instant OwnClaims::timeout_of(const Asking& asking) const {
 std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId()>& number) {
   std::vector<Delivery> told;
   std::vector<Change> granted;
+  return_prefetched(now, number);
   for (auto at = asking_.begin(); at != asking_.end();) {
     if (now < timeout_of(at->second)) {
       ++at;
@@ -579,12 +627,13 @@ std::vector<Delivery> OwnClaims::end(const Error& why) {
     if (asking.command) told.emplace_back(CommandFailed{asking.command, why});
   held_.clear();
   places_.clear();
+  prefetched_ = {};
   unsettled_.clear();
   return told;
 }
 
 Instant OwnClaims::next_wake(bool attached) const {
-  Instant wake = Instant::never();
+  Instant wake = prefetched_.next_wake();
   for (const auto& [number, asking] : asking_) {
     wake = std::min(wake, timeout_of(asking));
     if (attached && !asking.paused) wake = std::min(wake, asking.resend_at);
@@ -603,13 +652,17 @@ bool OwnClaims::idle() const {
                               [](const auto& one) { return one.second.command.value() != 0; });
 }
 
-std::int64_t OwnClaims::reports(const Mutation& mutation) {
+std::int64_t OwnClaims::reports(const Mutation& mutation, Instant now) {
   const std::string& key = mutation.entries.front().key.value();
   if (!is_task_key(key) || cancels(mutation)) return 0;
   give_up_place(key, mutation.fence);
   const auto own = held_.find(key);
   if (own == held_.end() || own->second.token != mutation.fence) return 0;
   ++own->second.reports;
+  prefetched_.note_work(now - own->second.started);
+  // The report makes it needless to announce the start.
+  if (own->second.prefetched)
+    own->second.renew_at = own->second.started + Millis{own->second.ttl_millis / 3};
   return own->second.ttl_millis;
 }
 

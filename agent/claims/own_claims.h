@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/claims/prefetched_tasks.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -39,6 +40,11 @@ class OwnClaims {
   // `number`: drawn at random. Errors: kRejected for a shape or a claim that is not held,
   // kOverloaded when too much waits.
   [[nodiscard]] Status ask(const ClaimCommand& command, RequestId number, Instant now);
+  // Answers a take at once, if a task was prefetched with the same options.
+  [[nodiscard]] std::optional<ClaimDone> take_prefetched(const ClaimCommand& command, Instant now);
+  // Releases the prefetched tasks that are due, or match the glob `wanted`.
+  void return_prefetched(Instant now, const std::function<RequestId()>& number,
+                         std::string_view wanted = {});
   // The checks of ask() that need no state.
   [[nodiscard]] Status check(const ClaimCommand& command) const;
   // The claim is left to expire.
@@ -94,7 +100,7 @@ class OwnClaims {
   [[nodiscard]] Result<FenceToken> fence_of(const std::vector<Entry>& entries) const;
   // A write that ends a claim with its commit, the report on a task, is on its way, or settled.
   // reports() returns the duration of that claim, 0 if it is none of this agent's.
-  std::int64_t reports(const Mutation& mutation);
+  std::int64_t reports(const Mutation& mutation, Instant now);
   [[nodiscard]] std::vector<Delivery> reported(const Mutation& mutation, const Outcome& outcome);
   struct Own {
     FenceToken token;
@@ -108,6 +114,8 @@ class OwnClaims {
     bool keeps_place = false;  // see ClaimCommand
     // Of a task's attempt. The work must also stop while the coordinator cannot say so.
     Instant deadline = Instant::never();
+    Instant started{};
+    bool prefetched = false;  // and not renewed since
   };
   [[nodiscard]] const std::map<std::string, Own>& held() const { return held_; }
   // Nothing that the application asked waits for its answer.
@@ -170,6 +178,7 @@ class OwnClaims {
   std::map<std::string, Own> held_;
   std::map<std::string, FenceToken> lost_;
   std::map<std::string, Place> places_;
+  PrefetchedTasks prefetched_;
   Instant transfers_until_;
   // Lost, or ended by a report, while such were under way: the outcome of the last one says which.
   struct Unsettled {

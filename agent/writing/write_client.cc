@@ -78,7 +78,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
       std::ranges::any_of(mutation.entries, is_edit, &Entry::op))
     intent.left_view = outbox_.left_view();
 
-  const std::int64_t claim_millis = awaits_claim ? 0 : claims_.own().reports(mutation);
+  const std::int64_t claim_millis = awaits_claim ? 0 : claims_.own().reports(mutation, step_.now());
   Pending& pending =
       outbox_.add(std::move(mutation), command.request, has_state, step_.rows(), std::move(intent));
   submitter_.rebuilder().note_added(pending);
@@ -264,7 +264,7 @@ bool WriteClient::release_writes() {
     pending.awaits_claim = false;
     // If its keys are now under two claims, the coordinator refuses it.
     mutation.fence = fence_for(mutation.entries, mutation.fence).value_or(FenceToken());
-    claims_.own().reports(mutation);
+    claims_.own().reports(mutation, step_.now());
     outbox_.store_again(pending, step_.rows());
     released = true;
   });

@@ -665,6 +665,7 @@ ClaimCommand take_command(const ClaimOptions& options) {
   command.wait_millis = options.wait.count();
   command.renews = options.renew;
   command.keeps_place = options.keep_place;
+  command.count = options.batch;
   command.can = options.can;
   command.caller = options.caller.empty() ? this_thread_name() : options.caller;
   return command;

@@ -191,7 +191,7 @@ Expected<std::string> TaskBoard::add(const TaskDraft& task) {
 }
 
 Expected<HeldTask> TaskBoard::claim(const WantedTask& wanted) {
-  Expected<HeldTask> task = take(wanted, /*keep_place=*/false);
+  Expected<HeldTask> task = take(wanted, /*to_run=*/false);
   const Expected<void> fetched = task ? fetch_results(*task) : Expected<void>();
   if (fetched) return task;
   (void)give_back(task->id);
@@ -222,7 +222,7 @@ Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask
   if (!work) return failure(StatusCode::kRejected, "run_next() needs a function");
   if (interrupt.stop_requested())
     return failure(StatusCode::kTimeout, "the worker was interrupted");
-  Expected<HeldTask> task = take(wanted, /*keep_place=*/true, interrupt);
+  Expected<HeldTask> task = take(wanted, /*to_run=*/true, interrupt);
   if (!task) return std::unexpected(std::move(task.error()));
   Expected<TaskOutcome> outcome = Attempt(agent_, *std::move(task), wanted).run(work, interrupt);
   if (outcome == TaskOutcome::kGivenBack || outcome == TaskOutcome::kLost)
@@ -230,11 +230,12 @@ Expected<TaskOutcome> TaskBoard::run_next(const TaskWork& work, const WantedTask
   return outcome;
 }
 
-Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool keep_place,
+Expected<HeldTask> TaskBoard::take(const WantedTask& wanted, bool to_run,
                                    const std::stop_token& stop) {
   ClaimOptions options;
   options.stop = stop;
-  options.keep_place = keep_place;
+  options.keep_place = to_run;
+  options.batch = to_run ? wanted.batch : 0;
   options.ttl = wanted.ttl;
   options.wait = wanted.wait;
   options.can = wanted.can;

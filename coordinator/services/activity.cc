@@ -104,6 +104,7 @@ void Activity::on_claim_changed(std::string_view pattern, const Record& record) 
     if (const auto run = runs_.find(pattern); run != runs_.end()) run->second.held = false;
     return;
   }
+  if (record.metadata.contains("prefetched")) return;  // it has not started
   Run& run = runs_[std::string(pattern)];
   if (!std::exchange(run.held, true)) {
     run.kind = kind_of(pattern);

@@ -155,6 +155,7 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
     return not_held(session, request);
   }
   Claim renewed = *claim;
+  renewed.prefetched = false;
   if (request.ttl_millis != 0) renewed.ttl_millis = request.ttl_millis;
   // Order numbers are comparable only within the process that holds the claim.
   const bool ordered = request.order != 0 && session.process == claim->holder.process;
@@ -385,6 +386,18 @@ ClaimResult ClaimService::grant(Claim claim, const std::optional<Register>& chec
   ClaimResult result = grant_result(claim);
   const Instant ends = step_.now() + Millis{claim.ttl_millis};
   table_.hold(std::move(claim), ends);
+  return result;
+}
+
+ClaimResult ClaimService::grant_tasks(std::vector<Claim> claims) {
+  std::vector<Change> changes;
+  changes.reserve(claims.size());
+  for (const Claim& claim : claims) changes.push_back(held_record(claim, {}));
+  ledger_.commit(std::move(changes));
+  step_.count("claims_held", claims.size());
+  ClaimResult result = grant_result(claims.front());
+  const Instant ends = step_.now() + Millis{result.ttl_millis};
+  for (Claim& claim : claims) table_.hold(std::move(claim), ends);
   return result;
 }
 

@@ -57,8 +57,8 @@ class ClaimService final : public SwarmService {
   Status on_request(const Session& session, const ClaimRequest& request);
   void on_key_revoked(const Identity& who);
 
-  // Commits the claim and starts its lease. Without a checkpoint, the stored one is kept.
-  [[nodiscard]] ClaimResult grant(Claim claim, const std::optional<Register>& checkpoint);
+  // Commits the claims of one request and starts their leases. Returns the grant of the first.
+  [[nodiscard]] ClaimResult grant_tasks(std::vector<Claim> claims);
   // Restarts the lease of a claim that is already held.
   [[nodiscard]] ClaimResult extend(const Claim& claim);
   // Shortens the first lease of a waiter, which may have died, until it renews the claim.
@@ -113,6 +113,8 @@ class ClaimService final : public SwarmService {
   [[nodiscard]] Change held_record(const Claim& claim, const std::optional<Register>& checkpoint);
   void commit_with_parts(std::vector<Change> changes, const std::vector<Claim>& parts,
                          const std::function<Change(const Claim&)>& change_of);
+  // Commits the claim and starts its lease. Without a checkpoint, the stored one is kept.
+  [[nodiscard]] ClaimResult grant(Claim claim, const std::optional<Register>& checkpoint);
   [[nodiscard]] ClaimResult grant_result(const Claim& claim) const;
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});

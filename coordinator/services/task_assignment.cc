@@ -11,6 +11,7 @@
 #include "base/json/document_fields.h"
 #include "base/text.h"
 #include "coordinator/services/task_service.h"
+#include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"
@@ -23,6 +24,7 @@ namespace {
 
 // A worker cannot renew its claim until the grant has arrived, so it fetches further results later.
 constexpr std::size_t kPromptResultsBytes = std::size_t{32} << 10;
+constexpr std::size_t kPrefetchedTaskBytes = std::size_t{4} << 10;
 
 }  // namespace
 
@@ -59,11 +61,15 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
   if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
-    return assign(session, wanted, *id);
+    // A crash in the next task could lose this one's report, which must not make it dead.
+    const Task& task = active_.find(*id)->second;
+    return assign(
+        session, wanted, *id,
+        task.attempts < task.retries ? std::min(request.count, limits::kTasksPerRequest) : 1);
   }
   if (request.wait_millis <= 0) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
-    return claim_refusal(
+    ClaimResult none = claim_refusal(
         Code::kNotFound, Reason::kNone,
         fmt::format(
             "no ready task in '{}' matches this worker (capabilities: {}); an open task may be "
@@ -71,6 +77,14 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
             "capability that is missing from the argument 'can'",
             request.pattern,
             wanted.can.empty() ? "none" : fmt::format("{}", fmt::join(wanted.can, ", "))));
+    // A prefetched task may be returned soon, so the worker should ask again for this long.
+    const auto may_return = [&](const Claim* claim) {
+      return claim->prefetched && claim->holder != wanted.wanted.holder;
+    };
+    if (request.count > 0 &&
+        std::ranges::any_of(claims_.table().all_overlapping(wanted.wanted), may_return))
+      none.ttl_millis = 2 * limits::kPrefetchMillis;
+    return none;
   }
   Result<std::size_t> place = queue_.line().wait(std::move(wanted));
   if (!place)
@@ -81,8 +95,27 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   return result;
 }
 
+// A prefetched task may have to wait, and a crash just after its start costs no attempt. So this
+// takes only small tasks that occupy nothing while they wait and would be retried anyway.
+std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
+                                                    const WaitingClaim& wanted) {
+  const std::optional<std::string> id = queue_.next(wanted.wanted.pattern, wanted.can, step_.now());
+  if (!id || lost_prefetched_.contains(*id)) return std::nullopt;
+  const Task& task = active_.find(*id)->second;
+  const Key key = task_key(*id);
+  if (task.deadline_millis > 0 || !task.group.empty() || task.attempts > 0 || task.retries == 0 ||
+      !task.after.empty() || !worker.rights->allows(Act::kWrite, key.value()) ||
+      checkpoint_of(ledger_.find(claim_key(key.value())).get()))
+    return std::nullopt;
+  Register document = register_of(ledger_.find(key).get()).value();
+  if (document.bytes.size() > kPrefetchedTaskBytes || !stubs_in(key.value(), &document).empty())
+    return std::nullopt;
+  queue_.hold(*id);
+  return PrefetchedTask{key.value(), ledger_.next_token(), std::move(document.bytes)};
+}
+
 ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wanted,
-                                const std::string& id) {
+                                const std::string& id, std::size_t count) {
   Claim claim = wanted.wanted;
   claim.pattern = task_key(id).value();
   if (!worker.rights->allows(Act::kWrite, claim.pattern))
@@ -99,8 +132,24 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
     set_deadline(id, step_.now() + Millis{deadline});
   }
   assignments_[{claim.holder, claim.asked}] = id;
-  step_.count("tasks_taken");
-  return attach_document(worker, claims_.grant(std::move(claim), {}));
+  std::vector<Claim> claims;
+  claims.push_back(std::move(claim));
+  std::vector<PrefetchedTask> prefetched;
+  // Prefetching leaves half of the table to the claims that are needed now.
+  while (claims.size() < count && claims_.table().names() < limits::kClaims / 2) {
+    std::optional<PrefetchedTask> next = prefetch(worker, wanted);
+    if (!next) break;
+    Claim& further = claims.emplace_back(wanted.wanted);
+    further.pattern = next->pattern;
+    further.token = next->token;
+    further.asked = {};
+    further.prefetched = true;
+    prefetched.push_back(*std::move(next));
+  }
+  step_.count("tasks_taken", claims.size());
+  ClaimResult result = attach_document(worker, claims_.grant_tasks(std::move(claims)));
+  result.prefetched = std::move(prefetched);
+  return result;
 }
 
 Json TaskService::outcome_for(const Session& worker, const std::string& id,
@@ -177,7 +226,8 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
   if (stop_millis > 0) reserve_slot(found->second, step_.now() + Millis{stop_millis});
   // A waiter that never renewed may have died before the assignment, so it costs no attempt.
   const bool unconfirmed = unconfirmed_.erase(id) > 0;
-  if (failure.empty() || unconfirmed) {
+  if (claim.prefetched && !failure.empty()) lost_prefetched_.insert(id);
+  if (failure.empty() || unconfirmed || claim.prefetched) {
     set_deadline(id, Instant::never());
     queue_.give_back(id, ready_at(step_.now(), stop_millis));
   } else {

@@ -64,6 +64,7 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   task.ended_wall_millis = step_.wall_millis();
   changes.push_back(task_change(task));
   unconfirmed_.erase(task.id);
+  lost_prefetched_.erase(task.id);
   set_deadline(task.id, Instant::never());
   ended_.add(
       {task.id, task.ended_wall_millis, memory_bytes(changes.back(), step_.options().level)});
@@ -306,6 +307,7 @@ void TaskService::on_clear() {
   stopping_.clear();
   assignments_.clear();
   unconfirmed_.clear();
+  lost_prefetched_.clear();
   deadlines_.clear();
   by_deadline_.clear();
   reserved_slots_.clear();

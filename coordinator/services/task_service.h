@@ -106,7 +106,10 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;
   // Refuses a worker that could not report on the task.
   [[nodiscard]] ClaimResult assign(const Session& worker, const WaitingClaim& wanted,
-                                   const std::string& id);
+                                   const std::string& id, std::size_t count = 1);
+  // Holds the next task in the queue for the worker, unless that task must not be prefetched.
+  [[nodiscard]] std::optional<PrefetchedTask> prefetch(const Session& worker,
+                                                       const WaitingClaim& wanted);
   [[nodiscard]] ClaimResult attach_document(const Session& worker, ClaimResult taken) const;
   // Of a dependency of an "always" task; see DependencyOutcome and dead_dependency().
   [[nodiscard]] Json outcome_for(const Session& worker, const std::string& id,
@@ -149,6 +152,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
   std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet
+  std::set<std::string> lost_prefetched_;     // not prefetched again after their worker was lost
   std::map<std::string, Instant> deadlines_;  // of running attempts
   std::set<std::pair<Instant, std::string>> by_deadline_;
   // Held placeholders in queue_, by the time of their removal; see reserve_slot().

@@ -47,6 +47,7 @@ struct Claim {
   bool stopping = false;
   std::vector<std::string> paths{};  // see ClaimRequest::paths
   std::string part_of{};             // in the record of a listed path: the name of its list
+  bool prefetched = false;           // of a task whose work is not known to have started
 
   // The patterns that it holds.
   [[nodiscard]] std::span<const std::string> extent() const {

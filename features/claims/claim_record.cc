@@ -54,13 +54,14 @@ std::optional<Claim> read_claim(const Key& key, const Record& record, bool stopp
                number_in<std::int64_t>(record.metadata, "started", 10).value_or(0),
                stopping,
                std::move(paths),
-               metadata_text(record.metadata, "part_of")};
+               metadata_text(record.metadata, "part_of"),
+               record.metadata.contains("prefetched")};
 }
 
 }  // namespace
 
 Key claim_key(std::string_view pattern) {
-  return Key(fmt::format("{}{}", kClaimKeys, pattern));
+  return Key(std::string(kClaimKeys).append(pattern));
 }
 
 std::string_view pattern_of(std::string_view claim_key) {
@@ -79,6 +80,7 @@ Metadata to_metadata(const Claim& claim) {
   if (!claim.key.empty()) metadata["key"] = claim.key;
   if (claim.started_wall_millis != 0)
     metadata["started"] = fmt::to_string(claim.started_wall_millis);
+  if (claim.prefetched) metadata["prefetched"] = "true";
   if (claim.stopping) metadata["ended"] = kTaskCancelled;
   if (claim.paths.size() == 1) metadata["file"] = "true";
   if (!claim.part_of.empty()) {

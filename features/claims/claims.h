@@ -59,6 +59,8 @@ class Claims {
   [[nodiscard]] std::vector<const Claim*> all_overlapping(const Claim& wanted) const;
   [[nodiscard]] std::vector<const Claim*> all() const;
   [[nodiscard]] std::size_t size() const { return held_.size(); }
+  // What counts against limits::kClaims.
+  [[nodiscard]] std::size_t names() const { return names_; }
   [[nodiscard]] std::vector<const Claim*> held_by(const Claimant& holder) const;
   // By any of its processes.
   [[nodiscard]] std::vector<const Claim*> held_by(const AgentId& agent) const;

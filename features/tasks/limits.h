@@ -30,6 +30,11 @@ inline constexpr std::int64_t kTaskStopMillis = 6'000;
 inline constexpr std::size_t kCancelledDependents = 20'000;
 inline constexpr std::size_t kCancelledDependentsBytes = std::size_t{64} << 20;
 inline constexpr std::size_t kTaskGroups = 10'000;
+inline constexpr std::uint32_t kTasksPerRequest = 100;  // a request for more gets this many
+// An agent returns a prefetched task that has not started within this time.
+inline constexpr std::int64_t kPrefetchMillis = 100;
+// It announces the start of one after this time, unless it has reported the task by then.
+inline constexpr std::int64_t kAnnounceStartMillis = 10;
 // Results of dependencies in one grant. Beyond: the worker fetches the others.
 inline constexpr std::size_t kTaskResultsBytes = std::size_t{2} << 20;
 

@@ -116,10 +116,10 @@ std::vector<Parameter> own_parameters(const Tool& tool) {
 std::vector<Parameter> action_parameters(const Operation& action) {
   std::vector<Parameter> parameters = action.parameters;
   // A model cannot upload, so it has no stubs. Only a worker loop, which always releases its task,
-  // has a use for the last two.
+  // has a use for the last three.
   std::erase_if(parameters, [](const Parameter& one) {
     return one.is_cli_only || one.name == "stub" || one.name == "keep_place" ||
-           one.name == "survive_rejoin";
+           one.name == "batch" || one.name == "survive_rejoin";
   });
   for (const Parameter& added : gateway_parameters(action)) {
     std::erase_if(parameters, [&](const Parameter& one) { return one.name == added.name; });

@@ -204,6 +204,7 @@ struct ClaimOptions {
   // A cancelled task keeps its place in its group until this agent releases or reports it.
   bool keep_place = false;
   std::stop_token stop = {};  // ends the wait early, with kTimeout
+  unsigned batch = 0;         // of a task: see WantedTask::batch
 };
 // It ended without this agent's doing; what is written under it is refused.
 struct LostClaim {
@@ -258,7 +259,7 @@ struct AgentEvents {
   std::function<void(const DivergedCopy&)> on_diverged = {};
   // Answers each sync round with the application's current state. Unlike the other callbacks it
   // has its own thread and may block, which makes only this agent late. It must not destroy the
-  // agent. If it throws a std::exception or returns an invalid offer, the agent does not answer.
+  // agent. If it throws a std::exception, the agent does not answer. An invalid offer is left out.
   //
   // The calls of a handler run one at a time, but one that has run for 500 ms no longer delays the
   // next. Up to 16 run at once. The destructor waits for them.

@@ -49,6 +49,7 @@ struct WantedTask {
   std::chrono::milliseconds ttl{30'000};  // of the claim, which the agent renews by itself
   std::chrono::milliseconds wait{0};      // in line, when none is ready
   std::chrono::milliseconds grace{0};     // for run_next()'s work to finish after an interrupt
+  unsigned batch = 10;  // the tasks that run_next() may fetch at once, while they are short
 };
 // How a dependency ended.
 struct DependencyEnd {
@@ -131,6 +132,8 @@ struct TaskSelection {
   std::string by = {};     // the agent that added it
 };
 
+// A call that writes waits up to 10 s, and done() and fail() also for the ttl of the claim. After
+// kTimeout, the write is still queued.
 class TaskBoard {
  public:
   // Borrows the agent, which has to live as long.
@@ -184,7 +187,7 @@ class TaskBoard {
  private:
   class Attempt;
 
-  [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool keep_place,
+  [[nodiscard]] Expected<HeldTask> take(const WantedTask& wanted, bool to_run,
                                         const std::stop_token& stop = {});
   [[nodiscard]] Expected<void> fetch_results(HeldTask& task);
   Expected<void> report(std::string_view id, const std::string& json, TaskOutcome outcome);

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/path_list.h"
+#include "features/tasks/limits.h"
 #include "ops/durations.h"
 #include "ops/op_fields.h"
 #include "ops/queries/inspection.h"
@@ -59,6 +60,10 @@ Status complete_claim(Request& request, ClaimCommand claim) {
   claim.caller = arguments.text("caller");
   claim.outlives_session = arguments.flag("survive_rejoin");
   claim.keeps_place = arguments.flag("keep_place");
+  // Only an agent can keep the further tasks.
+  if (!request.agent.empty())
+    claim.count = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(arguments.natural("batch"), limits::kTasksPerRequest));
   if (const Json* checkpoint = arguments.find("checkpoint"))
     claim.checkpoint = checkpoint->text() != nullptr
                            ? Register{ContentType::kText, *checkpoint->text()}

@@ -251,6 +251,8 @@ std::vector<Operation> task_rows() {
             {"task_id", kString, "", "Only this task"},
             {"keep_place", kFlag, "",
              "If it is cancelled, keep its place in the group until you release it"},
+            {"batch", kPositive, "",
+             "While tasks are short, fetch up to this many at once for the next such calls"},
             {"survive_rejoin", kFlag, "",
              "The claim outlives this membership, and ends only by its ttl"}}),
        .example = R"({"can":["python"],"wait":"1h"})",

@@ -28,6 +28,8 @@ EXCLUSIONS = [
      "A client's put has no base version to merge against."),
     ({"front_end": CLIENTS, "workload": {"call_order", "next_task", "one_holder"}},
      "Each call is a separate client, so calls share no agent and have no order."),
+    ({"front_end": CLIENTS | {"cpp", "mcp", "mcp_http"}, "workload": {"short_tasks"}},
+     "Their task_claim fetches one task. C++ prefetches only within run_next()."),
     ({"front_end": {"commands"}, "workload": {"transfers"}},
      "No command writes a group."),
     ({"front_end": {"cpp"}, "workload": {"call_order", "next_task"}},

@@ -23,6 +23,7 @@ bool is_same_value(const std::optional<Register>& a, const std::optional<Registe
 
 std::string task_member(std::string_view task, std::string_view member) {
   const std::string unit = fmt::format("{} of {}; ", member, task);
+  if (task.starts_with("short")) return '"' + unit + '"';
   const std::size_t bytes = kInlineTaskMemberBytes - 200 + hash128(unit).low % 800;
   std::string text = "\"";
   while (text.size() < bytes) text += unit;

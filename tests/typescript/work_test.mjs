@@ -25,8 +25,22 @@ await scenario("workers run at once, and wait for what they make ready", async (
   assert.deepEqual(await ada.work(work, { workers: 3 }), { done: 4, failed: 1 });
   assert.equal((await ada.taskShow("sum")).result, 4);
   assert.equal(swarm.errors.splice(0).length, 1);
-  for (const wrong of [{ workers: 0 }, { count: 1.5 }, { ttl: 0 }])
+  for (const wrong of [{ workers: 0 }, { count: 1.5 }, { ttl: 0 }, { batch: 0 }])
     await assert.rejects(ada.work(assert.fail, wrong), waggle.Rejected);
+});
+
+await scenario("short tasks run in order, and a long one keeps none from others", async (swarm) => {
+  const [ada, bob] = [await swarm.agent("ada"), await swarm.agent("bob")];
+  const ids = Array.from({ length: 60 }, (_, number) => `t${100 + number}`);
+  for (const task_id of ids) await ada.taskAdd("short", { task_id });
+  const [ran, attempts] = [[], []];
+  const work = async ({ id }) => {
+    if (ran.push(id) === 30)
+      await bob.work(({ attempt }) => attempts.push(attempt), { count: 30, wait: PATIENCE });
+  };
+  assert.deepEqual(await ada.work(work), { done: 30 });
+  assert.deepEqual(ran, ids.slice(0, 30));
+  assert.deepEqual(attempts, Array(30).fill(1));
 });
 
 await scenario("a pool takes one task ahead of an unanswered report, and no more", async () => {
@@ -36,7 +50,7 @@ await scenario("a pool takes one task ahead of an unanswered report, and no more
     completing();
     return new Promise((resolve) => answers.push(resolve));
   };
-  const limits = { workers: 1, count: 3, wait: 5000 };
+  const limits = { workers: 1, count: 3, batch: 1, wait: 5000 };
   const stop = new AbortController().signal;
   const outcomes = runPool(async (wait) => waits.push(wait), attempt, limits, stop);
   await until(() => answers.length === 2);

@@ -455,7 +455,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.TaskGrantReply)
     def task_claim(
         self, can: Sequence[str] | None = None, *, of: str | None = None,
-        task_id: str | None = None, keep_place: bool | None = None,
+        task_id: str | None = None, keep_place: bool | None = None, batch: int | None = None,
         survive_rejoin: bool | None = None, ttl: Duration | None = None,
         wait: Duration | None = None, renew: bool | None = None, caller: str | None = None,
     ) -> R:

@@ -57,6 +57,8 @@ export interface WorkOptions extends Pick<TaskOptions, "can" | "of" | "ttl"> {
   wait?: Duration;
   /** End after this many tasks. */
   count?: number;
+  /** While tasks are short, up to this many are fetched at once. The default is 10. */
+  batch?: number;
   /** Stops the work, and returns its tasks without counting an attempt. */
   signal?: AbortSignal;
   /** After SIGTERM or `signal`, running tasks may take this long to finish. The default is 0. */
@@ -87,6 +89,7 @@ export class Agent extends Client {
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
+  private serverTakesBatches = true;
   private mayHaveMissedTask = false;
   private closing: Promise<void> | undefined;
 
@@ -192,12 +195,13 @@ export class Agent extends Client {
    */
   async work<Body = Json>(
     work: (task: Task<Body>) => Input | void | Promise<Input | void>,
-    { workers = 1, count = Infinity, wait = 0, grace = 0, signal, ...wanted }: WorkOptions = {},
+    { signal, ...options }: WorkOptions = {},
   ): Promise<Outcomes> {
+    const { workers = 1, count = Infinity, batch = 10, wait = 0, grace = 0, ...wanted } = options;
     if (typeof work !== "function") throw new Rejected("work() needs a function");
     const { closed, report } = this.connection;
     closed.throwIfAborted();
-    const limits = { workers, count, wait: wait === Infinity ? wait : millis(wait) };
+    const limits = { workers, count, batch, wait: wait === Infinity ? wait : millis(wait) };
     const supervisor = new Supervisor(
       { workers, grace: grace === Infinity ? grace : millis(grace) },
       this.claiming.signal,
@@ -205,7 +209,8 @@ export class Agent extends Client {
     );
     const unsubscribe = onAbort(signal, () => supervisor.drain(signal?.reason));
     const stop = supervisor.claiming;
-    const claim = (time: number) => this.claimTask({ ...wanted, wait: time, signal: stop.signal });
+    const claim = (time: number, most: number) =>
+      this.claimTask({ ...wanted, wait: time, signal: stop.signal }, most);
     const attempt = async (lease: TaskLease, completing: () => void) => {
       const ending = await this.attempt(lease, work, { supervisor, completing });
       if ("error" in ending && ["failed", "unknown"].includes(ending.outcome)) report(ending.error);
@@ -329,13 +334,20 @@ export class Agent extends Client {
     }
   }
 
-  private async claimTask(options: TaskOptions): Promise<TaskLease> {
+  private async claimTask(options: TaskOptions, batch?: number): Promise<TaskLease> {
     const scope = new Scope(options.signal, this.claiming.signal);
     const requestedAt = performance.now();
     const wanted = { ...options, renew: false, survive_rejoin: true, signal: scope.signal };
+    const batched = batch !== undefined && this.serverTakesBatches;
     try {
-      return this.lease(await this.taskClaim(wanted), requestedAt, true);
+      const grant = await this.taskClaim(batched ? { ...wanted, batch } : wanted);
+      return this.lease(grant, requestedAt, true);
     } catch (error) {
+      // A server of version 0.3.0 refuses the field.
+      if (batched && error instanceof Rejected && error.message.includes('no field "batch"')) {
+        this.serverTakesBatches = false;
+        return await this.claimTask(options);
+      }
       this.mayHaveMissedTask ||= !(error instanceof NotFound);
       throw error;
     } finally {

@@ -9,6 +9,7 @@ export type Outcomes = Partial<Record<Outcome, number>>;
 export interface PoolLimits {
   workers: number;
   count: number;
+  batch: number;
   /** The pool ends when no task has been ready for this many milliseconds. */
   wait: number;
 }
@@ -18,12 +19,12 @@ const FREE_ENDING_PAUSE = 1_000;
 const LONGEST_WAIT = 3_600_000;
 
 export async function runPool<Grant>(
-  claim: (wait: number) => Promise<Grant>,
+  claim: (wait: number, batch: number) => Promise<Grant>,
   attempt: (grant: Grant, completing: () => void) => Promise<Outcome>,
-  { workers, count, wait: idleLimit }: PoolLimits,
+  { workers, count, batch, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
 ): Promise<Outcomes> {
-  for (const [name, number] of Object.entries({ workers, count }))
+  for (const [name, number] of Object.entries({ workers, count, batch }))
     if (!(number >= 1 && Math.floor(number) === number))
       throw new Rejected(`${name} must be a whole number above 0, not ${number}`);
   const outcomes: Outcomes = {};
@@ -58,8 +59,8 @@ export async function runPool<Grant>(
       }
       const full = running.size >= workers;
       // A request that follows an unanswered report shares its round trip.
-      const asksAhead = completedSinceClaim && working.size < workers && running.size < 2 * workers;
-      if (full && !asksAhead) {
+      const hasRoom = working.size < workers && running.size < workers + Math.max(workers, batch);
+      if (full && !(completedSinceClaim && hasRoom)) {
         await new Promise<void>((resolve) => (wake = resolve));
         continue;
       }
@@ -68,7 +69,8 @@ export async function runPool<Grant>(
       const idleLeft = Math.max(idleSince + idleLimit - performance.now(), 0);
       const wait = idle ? idleLeft : Math.max(idleLimit, BUSY_WAIT);
       try {
-        start(await claim(full ? 0 : Math.min(wait, LONGEST_WAIT)));
+        const most = Math.min(batch, count - started);
+        start(await claim(full ? 0 : Math.min(wait, LONGEST_WAIT), most));
         started++;
         failures = 0;
       } catch (error) {

@@ -9,6 +9,7 @@ from .one_holder import OneHolder
 from .own_writes import OfflineRestart, OwnWrites
 from .private_zone import PrivateZone
 from .round_then_read import RoundThenRead
+from .short_tasks import ShortTasks
 from .task_pipeline import TaskPipeline
 from .transfers import Transfers
 from .write_skew import WriteSkew
@@ -25,6 +26,7 @@ WORKLOADS = {
     "round_then_read": RoundThenRead,
     "call_order": CallOrder,
     "next_task": NextTask,
+    "short_tasks": ShortTasks,
     "one_holder": OneHolder,
     "mailbox": Mailbox,
     "private_zone": PrivateZone,

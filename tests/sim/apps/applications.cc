@@ -12,6 +12,7 @@ void add_applications(World& world) {
   if (plan.presence) world.add_checker(make_presence_tracker(world));
   if (plan.realtime) world.add_checker(make_realtime_game(world));
   if (plan.realtime) world.add_checker(make_realtime_guesses(world));
+  if (plan.tasks && plan.seed % 4 == 3) world.add_checker(make_batch_worker(world));
   if (!plan.guarantees) return;
   world.add_checker(make_causal_reader(world));
   world.add_checker(std::make_unique<LockChecker>(world.truth(), kLockPattern));

@@ -27,6 +27,8 @@ void add_applications(World& world);
 [[nodiscard]] std::unique_ptr<Checker> make_realtime_game(World& world);
 // `realtime`: a predicted state always has its mark, and goes when it is replaced or expires.
 [[nodiscard]] std::unique_ptr<Checker> make_realtime_guesses(World& world);
+// `tasks`: a prefetched task starts at most once under its token.
+[[nodiscard]] std::unique_ptr<Checker> make_batch_worker(World& world);
 
 // `causal`: a read that follows a grant, task, round report or refusal reflects earlier commits.
 [[nodiscard]] std::unique_ptr<Checker> make_causal_reader(World& world);

@@ -806,6 +806,8 @@ export type Arguments = {
     task_id?: string;
     /** If it is cancelled, keep its place in the group until you release it */
     keep_place?: boolean;
+    /** While tasks are short, fetch up to this many at once for the next such calls */
+    batch?: number | bigint;
     /** The claim outlives this membership, and ends only by its ttl */
     survive_rejoin?: boolean;
     /** The claim expires after this time unless renewed */
