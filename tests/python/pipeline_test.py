@@ -36,6 +36,45 @@ class PipelineTest(Case):
             json.dumps({**first, "seq": first.seq + number, "revision": first.revision + number})
             for number in range(1, 300)])
 
+    def test_an_eager_one_sends_while_it_is_filled_and_keeps_the_order(self):
+        with self.ada.pipeline(eager=True) as batch:
+            for number in range(300):
+                batch.put("k", number)
+            self.until(lambda: self.ada.get("k"), "the first writes have arrived")
+            batch.get_record("k")
+        revisions = [reply.revision for reply in batch.results[:-1]]
+        self.assertEqual(revisions, list(range(revisions[0], revisions[0] + 300)))
+        self.assertEqual(batch.results[-1].value, 299)
+        with self.assertRaises(waggle.Rejected), self.ada.pipeline(atomic=True, eager=True):
+            pass
+
+    def test_an_eager_one_raises_a_refusal_at_its_end(self):
+        async def fill():
+            async with (waggle.AsyncAgent("bob", self.endpoint, timeout=PATIENCE) as bob,
+                        bob.pipeline(eager=True) as batch):
+                batch.put("taken", 2, if_absent=True)
+                for _ in range(300):
+                    batch.incr("n")
+
+        self.ada.put("taken", 1)
+        self.assertRaises(waggle.Conflict, asyncio.run, fill())
+        self.until(lambda: self.ada.get_all() == {"taken": 1, "n": 300}, "the others apply")
+
+    def test_an_eager_one_raises_a_bad_value_at_its_end_and_sends_nothing_later(self):
+        with self.assertRaises(waggle.Rejected), self.ada.pipeline(eager=True) as batch:
+            for number in range(300):
+                batch.put(f"k{number}", float("nan") if number == 5 else number)
+        self.assertEqual((number, self.ada.get_all()), (299, {}))
+
+    def test_an_eager_one_that_raises_releases_its_claims(self):
+        with self.assertRaises(KeyError), self.ada.pipeline(eager=True) as batch:
+            batch.claim("lock", ttl=600)
+            for number in range(200):
+                batch.put("k", number)
+            self.until(lambda: self.ada.claim_list()["claims"], "it is granted")
+            raise KeyError
+        self.until(lambda: not self.ada.claim_list()["claims"], "it is released")
+
     def test_other_calls_keep_their_places_between_the_writes(self):
         with self.assertRaises(waggle.Conflict), self.ada.pipeline() as batch:
             for number, between in enumerate((

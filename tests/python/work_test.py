@@ -1,6 +1,7 @@
 """work() as a pool, and the blocks of next_task(). tests/lifecycle has what all workers share."""
 
 import asyncio
+import contextvars
 import multiprocessing
 import signal
 import sys
@@ -55,6 +56,47 @@ class Work(program.Case):
     def state(self, task_id: str) -> tuple[str, int]:
         task = self.json("task", "show", task_id)
         return task["stage"], task.get("attempts", 0)
+
+    def add_short(self, count: int) -> list[str]:
+        ids = [f"t{number:03}" for number in range(count)]
+        with self.ada.pipeline() as batch:
+            for task_id in ids:
+                batch.task_add("short", task_id=task_id)
+        return ids
+
+    def test_short_tasks_run_once_and_in_order_and_count_leaves_the_rest(self) -> None:
+        ids, ran = self.add_short(120), []
+        self.assertEqual(self.ada.work(lambda task: ran.append(task.id), count=97), {"done": 97})
+        self.assertEqual(self.ada.claim_list()["claims"], [])
+        self.assertEqual(self.ada.work(lambda task: ran.append(task.id), batch=1), {"done": 23})
+        self.assertEqual(ran, ids)
+        self.assertRaises(waggle.Rejected, self.ada.work, print, batch=0)
+
+    def test_a_long_task_keeps_no_short_ones_from_other_workers(self) -> None:
+        self.add_short(60)
+        bob = self.enterContext(waggle.Agent("bob", self.endpoint, timeout=PATIENCE))
+        attempts = []
+
+        def work(task: waggle.Task) -> None:
+            if task.id == "t029":
+                bob.work(lambda task: attempts.append(task.attempt), count=30, wait=PATIENCE)
+
+        self.assertEqual(self.ada.work(work), {"done": 30})
+        self.assertEqual(attempts, [1] * 30)
+
+    def test_a_task_inherits_no_context_or_claim_from_the_one_before(self) -> None:
+        self.add_short(20)
+        previous = contextvars.ContextVar("previous", default=None)
+
+        def work(task: waggle.Task) -> None:
+            self.assertIsNone(previous.get())
+            previous.set(task.id)
+            if task.id == "t000":
+                self.ada.claim("k", ttl=600)
+            else:
+                self.assertRaises(waggle.Conflict, self.ada.claim, "k")
+
+        self.assertEqual(self.ada.work(work), {"done": 20})
 
     def test_workers_run_at_once_and_wait_for_what_they_make_ready(self) -> None:
         self.add("a", "b", "c")

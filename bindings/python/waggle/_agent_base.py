@@ -5,13 +5,13 @@ import os
 import random
 import threading
 import time
-import uuid
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, TypeAlias, TypeVar
 
+from ._callers import new_caller
 from ._feeds import AreaFeed, StateRequestFeed
 from ._pool import Pool, StopEvent
 from ._session import Session, in_handler, log
@@ -195,16 +195,16 @@ class AgentBase(FileOperations[R]):
 
     def _pool(self, function: object, can: Sequence[str] | None, of: str, ttl: Duration,
               wake: Callable[[], object], *, workers: int, wait: Duration | None,
-              count: int | None, grace: Duration, stop: StopEvent | None) -> Pool:
+              count: int | None, batch: int, grace: Duration, stop: StopEvent | None) -> Pool:
         if not callable(function):
             raise Rejected(f"work() needs a function, not {type(function).__name__}")
 
-        def claim_call(wait: float) -> Call:
+        def claim_call(wait: float, most: int) -> Call:
             return _CallBuilder().task_claim(can, of=of, ttl=ttl, wait=wait, keep_place=True,
-                                             caller=f"~worker-{uuid.uuid4().hex}")
+                                             batch=most, caller=new_caller())
 
-        return Pool(self._session, claim_call, workers=workers, wait=wait, count=count, grace=grace,
-                    patience=self._report_patience(ttl), stop=stop, wake=wake)
+        return Pool(self._session, claim_call, workers=workers, wait=wait, count=count, batch=batch,
+                    grace=grace, patience=self._report_patience(ttl), stop=stop, wake=wake)
 
     def _report_patience(self, ttl: Duration) -> float:
         """A report is awaited for as long as its claim can last."""

@@ -19,12 +19,21 @@ def with_caller(call: Call) -> Call:
     return {**call, "caller": _current_caller()}
 
 
+def forget_thread() -> None:
+    """Makes the current thread a new caller."""
+    vars(_thread).pop("name", None)
+
+
+def new_caller() -> str:
+    return f"~caller-{next(_numbers)}"  # unlike an id(), this is never reused
+
+
 def _current_caller() -> str:
     try:
         task = asyncio.current_task()
     except RuntimeError:  # no event loop runs in this thread
         task = None
-    name = f"~caller-{next(_numbers)}"  # unlike an id(), this is never reused
+    name = new_caller()
     if task is not None:
         return _tasks.setdefault(task, name)
     return str(vars(_thread).setdefault("name", name))

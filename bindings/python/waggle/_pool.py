@@ -45,11 +45,12 @@ class _Attempt:
 
 
 class Pool:
-    def __init__(self, session: Session, claim_call: Callable[[float], Call], *, workers: int,
-                 wait: Duration | None, count: int | None, grace: Duration, patience: float,
-                 stop: StopEvent | None, wake: Callable[[], object]) -> None:
-        """`claim_call` takes a wait. `wake` asks for a step, from any thread."""
-        for name, number in (("workers", workers), ("count", 1 if count is None else count)):
+    def __init__(self, session: Session, claim_call: Callable[[float, int], Call], *, workers: int,
+                 wait: Duration | None, count: int | None, batch: int, grace: Duration,
+                 patience: float, stop: StopEvent | None, wake: Callable[[], object]) -> None:
+        """`claim_call` takes a wait and a batch. `wake` asks for a step, from any thread."""
+        for name, number in (("workers", workers), ("count", 1 if count is None else count),
+                             ("batch", batch)):
             if not isinstance(number, int) or number < 1:
                 raise Rejected(f"{name} must be a whole number above 0, not {number!r}")
         self._wait = math.inf if wait is None else seconds(wait)
@@ -61,6 +62,7 @@ class Pool:
         self._session = session
         self._claim_call = claim_call
         self._workers = workers
+        self._batch = batch
         self._claims_left = math.inf if count is None else count
         self._patience = patience
         self._stop_event = stop
@@ -241,7 +243,8 @@ class Pool:
         """A request that follows an unanswered report shares its round trip."""
         working = sum(not attempt.ending for attempt in self._running.values())
         return (self._completed_since_claim and self._session.connected
-                and working < self._workers and len(self._running) < 2 * self._workers)
+                and working < self._workers
+                and len(self._running) < self._workers + max(self._workers, self._batch))
 
     def _next_wait(self) -> float:
         if self._running:
@@ -254,7 +257,8 @@ class Pool:
         answer: Future[Results] = Future()
         answer.add_done_callback(lambda _: self._wake())
         try:
-            call = self._claim_call(min(wait, _LONGEST_WAIT_SECONDS))
+            call = self._claim_call(min(wait, _LONGEST_WAIT_SECONDS),
+                                    int(min(self._batch, self._claims_left)))
             self._claim = self._session.submit([call], answer.set_result), answer
         except WaggleError as error:
             self._refused(error)

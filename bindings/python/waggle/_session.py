@@ -25,6 +25,7 @@ from .values import Call, Reply, copied, to_json
 
 # One for each call, except that a range of writes has only its first; see each_reply().
 Results: TypeAlias = list[dict[str, Any]]
+Submit: TypeAlias = Callable[[list[Call], Callable[[Results], object]], int]
 DRAIN_SECONDS = 5.0
 _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
                 "claim_handover": "given back"}

@@ -19,8 +19,9 @@ from ._feeds import Ballots, EventFeed
 from ._handlers import HandlerThreads
 from ._interrupts import on_interrupt
 from ._nowait import NoWait, ReplyFuture
-from ._pool import STEP_SECONDS, Pool, StopEvent
-from ._session import Results
+from ._pool import StopEvent
+from ._pool_threads import PoolThreads
+from ._session import Results, Submit
 from ._simulation import SimulationThread
 from ._transfers import FileOperations, download, loaded
 from ._update import Replacement, parse_exactly, read_call
@@ -102,11 +103,21 @@ class Agent(AgentBase[Reply]):
         return Stream(self._area_feed(space, options), timeout)
 
     @contextlib.contextmanager
-    def pipeline(self, *, atomic: bool = False) -> Iterator[Batch]:
-        """Sends calls together and raises the first failure. Atomic writes form one commit."""
-        batch = Batch(atomic)
-        yield batch
-        batch._finish(self._run(batch._to_send()), self._session)
+    def pipeline(self, *, atomic: bool = False, eager: bool = False) -> Iterator[Batch]:
+        """Sends calls together and raises the first failure. Atomic writes form one commit.
+
+        An eager pipeline is sent while it is filled, so an exception in the block stops only the
+        calls that have not left yet.
+        """
+        batch = Batch(atomic, self._session if eager else None)
+        try:
+            yield batch
+            for calls, submit in batch._to_await(self._session):
+                batch._results += self._run(calls, submit)
+        except BaseException:
+            batch._abandon(self._session)
+            raise
+        batch._finish(self._session)
 
     @contextlib.contextmanager
     def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
@@ -147,28 +158,24 @@ class Agent(AgentBase[Reply]):
 
     def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
              of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-             count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0
-             ) -> collections.Counter[str]:
+             count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0,
+             batch: int = 10) -> collections.Counter[str]:
         """Runs `function` on tasks, in up to `workers` threads. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
         is set, or on SIGINT or SIGTERM. It waits for the running functions first. SIGTERM and
-        `stop` leave them the time of `grace` to finish before they are told to stop.
+        `stop` leave them the time of `grace` to finish before they are told to stop. While tasks
+        are short, up to `batch` are fetched at once, and a thread runs one after another.
         """
         if inspect.iscoroutinefunction(function):
             raise Rejected("a coroutine function needs an AsyncAgent")
-        wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()  # safe in a signal handler
-        pool = self._pool(function, can, of, ttl, partial(wakeups.put, None), workers=workers,
-                          wait=wait, count=count, grace=grace, stop=stop)
-        with on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool):
-            while True:
-                if task := pool.step():
-                    self._spawn(self._work_on, task, function, pool)
-                if pool.finished:
-                    return pool.outcomes()
-                with contextlib.suppress(queue.Empty):
-                    wakeups.get(timeout=STEP_SECONDS)
+        threads = PoolThreads(self._spawn, partial(self._work_on, function))
+        pool = self._pool(function, can, of, ttl, threads.wake, workers=workers, wait=wait,
+                          count=count, batch=batch, grace=grace, stop=stop)
+        with on_interrupt(pool.on_signal, defers_exit=True):
+            threads.run(pool)
+            return pool.outcomes()
 
     def decision(self, proposal_id: str, *, timeout: Duration | None = None) -> Reply:
         """Waits until a proposal closes, and returns it with its `state`."""
@@ -222,7 +229,7 @@ class Agent(AgentBase[Reply]):
             with self._fetching_result(task, omitted):
                 task.results[omitted] = self.task_wait(omitted, wait=0)["tasks"][0].get("result")
 
-    def _work_on(self, task: Task, function: Callable[[Task], Any], pool: Pool) -> None:
+    def _work_on(self, function: Callable[[Task], Any], task: Task) -> BaseException | None:
         try:
             self._fetch_results(task)
             if (result := function(task)) is not None:
@@ -230,9 +237,10 @@ class Agent(AgentBase[Reply]):
         except BaseException as error:
             if self._session.forked:  # the exit of a child process
                 raise
-            pool.end(task, error)
-        else:
-            pool.end(task, None)
+            return error
+        if self._session.forked:
+            raise SystemExit
+        return None
 
     def _answer_rounds(self, handler: Callable[[StateRequest], Any]) -> None:
         def answer(event: Reply) -> None:
@@ -265,14 +273,14 @@ class Agent(AgentBase[Reply]):
         results = self._run([make_call(op, arguments, durations)])
         return self._handed_over(op, arguments, checked(results[0]))
 
-    def _run(self, calls: list[Call]) -> Results:
+    def _run(self, calls: list[Call], submit: Submit | None = None) -> Results:
         thread = threading.current_thread()
         if thread is self._pump_thread:
             raise Rejected("a future's callback cannot wait for the agent; use agent.nowait")
         if type(thread) is SimulationThread:
             raise Rejected("a simulation's function cannot wait for an agent")
         answers: queue.SimpleQueue[Results] = queue.SimpleQueue()
-        ticket = self._session.submit(calls, answers.put)
+        ticket = (submit or self._session.submit)(calls, answers.put)
         try:
             self._session.expedite(ticket)
             patience = self._patience(calls)

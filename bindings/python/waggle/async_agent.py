@@ -21,7 +21,7 @@ from ._handlers import HandlerTasks
 from ._interrupts import on_interrupt
 from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
-from ._session import Results
+from ._session import Results, Submit
 from ._transfers import FileOperations, download, loaded
 from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
@@ -142,11 +142,21 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         return AsyncStream(self._area_feed(space, options), timeout)
 
     @contextlib.asynccontextmanager
-    async def pipeline(self, *, atomic: bool = False) -> AsyncIterator[Batch]:
-        """Sends calls together and raises the first failure. Atomic writes form one commit."""
-        batch = Batch(atomic)
-        yield batch
-        batch._finish(await self._run(batch._to_send()), self._session)
+    async def pipeline(self, *, atomic: bool = False, eager: bool = False) -> AsyncIterator[Batch]:
+        """Sends calls together and raises the first failure. Atomic writes form one commit.
+
+        An eager pipeline is sent while it is filled, so an exception in the block stops only the
+        calls that have not left yet.
+        """
+        batch = Batch(atomic, self._session if eager else None)
+        try:
+            yield batch
+            for calls, submit in batch._to_await(self._session):
+                batch._results += await self._run(calls, submit)
+        except BaseException:
+            batch._abandon(self._session)
+            raise
+        batch._finish(self._session)
 
     @contextlib.asynccontextmanager
     async def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
@@ -190,14 +200,15 @@ class AsyncAgent(AgentBase[Async[Reply]]):
 
     async def work(self, function: Callable[[Task], Any], can: Sequence[str] | None = None, *,
                    of: str = "*", workers: int = 1, ttl: Duration = 30, wait: Duration | None = 0,
-                   count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0
-                   ) -> collections.Counter[str]:
+                   count: int | None = None, stop: StopEvent | None = None, grace: Duration = 0,
+                   batch: int = 10) -> collections.Counter[str]:
         """Runs `function` on up to `workers` tasks at once. Returns a count of each outcome.
 
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
         is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
-        first. SIGTERM and `stop` leave them the time of `grace` to finish.
+        first. SIGTERM and `stop` leave them the time of `grace` to finish. While tasks are short,
+        up to `batch` are fetched at once.
         """
         loop, woken = self._attach(), asyncio.Event()
         running: set[asyncio.Task[None]] = set()
@@ -207,7 +218,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                 loop.call_soon_threadsafe(woken.set)
 
         pool = self._pool(function, can, of, ttl, wake, workers=workers, wait=wait, count=count,
-                          grace=grace, stop=stop)
+                          batch=batch, grace=grace, stop=stop)
         with on_interrupt(pool.on_signal, defers_exit=True), contextlib.closing(pool):
             try:
                 await self._drive(pool, function, woken, running)
@@ -345,7 +356,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         results = await self._run([make_call(op, arguments, durations)])
         return self._handed_over(op, arguments, checked(results[0]))
 
-    async def _run(self, calls: list[Call]) -> Results:
+    async def _run(self, calls: list[Call], submit: Submit | None = None) -> Results:
         loop = self._attach()
         answer: asyncio.Future[Results] = loop.create_future()
 
@@ -355,7 +366,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             else:
                 answer.set_result(results)
 
-        ticket = self._session.submit(calls, resolve)
+        ticket = (submit or self._session.submit)(calls, resolve)
         try:
             self._session.expedite(ticket)
             async with asyncio.timeout(None) as limit:

@@ -1,19 +1,44 @@
 """Calls that are collected and then sent together."""
 
+import collections
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from functools import cached_property
 from typing import Any
 
-from ._session import Results, Session, each_reply
+from ._session import Results, Session, Submit, each_reply
 from ._transfers import FileOperations
+from .errors import Rejected, WaggleError
 from .values import Call, Reply, checked, make_call
+
+_PART_CALLS = 128
+_UNANSWERED_PARTS_MAX = 64
+
+
+class _Part:
+    """Calls that were sent before anybody waits for them."""
+
+    def __init__(self, session: Session, calls: list[Call]) -> None:
+        self.calls = calls
+        self.results: Future[Results] = Future()
+        self.ticket = session.submit(calls, self.results.set_result)
+
+    def follow(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
+        """Stands in for Session.submit()."""
+        self.results.add_done_callback(lambda done: on_results(done.result()))
+        return self.ticket
 
 
 class Batch(FileOperations[None]):
-    """Sent when its `with` block ends, unless the block raises."""
+    """Sent when its `with` block ends, unless the block raises. An eager one starts earlier."""
 
-    def __init__(self, atomic: bool = False) -> None:
+    def __init__(self, atomic: bool = False, eager_in: Session | None = None) -> None:
+        if atomic and eager_in:
+            raise Rejected("an atomic pipeline is one commit, so it cannot be eager")
         self._atomic = atomic
+        self._eager_in = eager_in
         self._calls: list[Call] = []
+        self._parts: collections.deque[_Part] = collections.deque()
         self._results: Results = []
 
     @cached_property
@@ -24,17 +49,39 @@ class Batch(FileOperations[None]):
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> None:
         # The caller may reuse a list or dict before the batch is sent.
         self._calls.append(make_call(op, arguments, durations, copy=True))
+        if self._eager_in and len(self._calls) >= _PART_CALLS and (
+                len(self._parts) < _UNANSWERED_PARTS_MAX
+                or self._parts[-_UNANSWERED_PARTS_MAX].results.done()):
+            try:
+                self._send(self._eager_in)
+            except (WaggleError, TypeError, ValueError):
+                self._eager_in = None  # the end of the block sends these calls, or raises
 
-    def _to_send(self) -> list[Call]:
-        if self._atomic and self._calls:
-            return [{"op": "group", "entries": self._calls}]
-        return self._calls
+    def _send(self, session: Session) -> None:
+        self._parts.append(_Part(session, self._calls))
+        self._calls = []
 
-    def _finish(self, results: Results, session: Session) -> None:
+    def _to_await(self, session: Session) -> Iterator[tuple[list[Call], Submit]]:
+        if not self._parts:
+            group: list[Call] = [{"op": "group", "entries": self._calls}]
+            yield group if self._atomic and self._calls else self._calls, session.submit
+        elif self._calls:
+            self._send(session)
+        while self._parts:
+            part = self._parts.popleft()
+            yield part.calls, part.follow
+
+    def _abandon(self, session: Session) -> None:
+        """Releases the claims and logs the refusals among the calls that were sent."""
+        session.discard(self._results)
+        for part in self._parts:
+            session.abandon(part.ticket)
+            part.follow(part.calls, session.discard)
+
+    def _finish(self, session: Session) -> None:
         """Raises the first failure, and logs the calls that were refused after it."""
-        self._results = results
         vars(self).pop("results", None)  # it may have been read within the block
-        failures = [result for result in results if result.get("ok") is False]
+        failures = [result for result in self._results if result.get("ok") is False]
         if failures:
             session.discard(failures[1:])
             checked(failures[0])
