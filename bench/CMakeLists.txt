@@ -13,8 +13,10 @@ waggle_apart(measure_restart.cc)
 waggle_apart(measure_stalls.cc measure_counter_rounds.cc measure_crowd.cc measure_team.cc measure_realtime.cc other_servers.cc measure_flood.cc measure_footprint.cc measure_locks.cc measure_resolver.cc measure_throughput.cc measure_typed.cc)
 set_source_files_properties(report.cc PROPERTIES COMPILE_DEFINITIONS
   "WAGGLE_BUILD=\"$<CONFIG>, $<IF:$<STREQUAL:${WAGGLE_PROFILE},use>,with,without> a profile\"")
+set_source_files_properties(measure_team.cc PROPERTIES COMPILE_DEFINITIONS
+  "WAGGLE_REDIS_QUEUE=\"${CMAKE_CURRENT_SOURCE_DIR}/redis_queue.lua\"")
 target_link_libraries(waggle_bench PRIVATE waggle_allocator
-  waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd PkgConfig::zlib RocksDB::rocksdb-shared Threads::Threads)
+  waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd PkgConfig::zlib waggle_rocksdb Threads::Threads)
 if(WAGGLE_SANITIZE)
   set_target_properties(waggle_bench PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()

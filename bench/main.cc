@@ -45,6 +45,8 @@ int run(int argc, char** argv) {
     if (argument == "--crowd" && i + 3 < argc)
       return waggle::bench::run_crowd(argv[i + 1], std::stoul(argv[i + 2]),
                                       std::stoul(argv[i + 3]));
+    if (argument == "--players" && i + 3 < argc)
+      return waggle::bench::run_players(argv[i + 1], argv[i + 2], argv[i + 3]);
     if (argument == "--flood-writes" && more) return waggle::bench::flood_with_writes(argv[i + 1]);
     if (argument == "--flood-questions" && more)
       return waggle::bench::flood_with_questions(argv[i + 1]);

@@ -21,7 +21,7 @@ namespace {
 
 // Times the latency of the baseline.
 constexpr double kGoal = 1.5;
-constexpr double kConflictGoal = 1.4;
+constexpr double kConflictGoal = 1.15;
 
 struct Size {
   std::size_t agents = 0;

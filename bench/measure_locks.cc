@@ -7,10 +7,14 @@
 // refused; a lock of Redis has none. etcd is asked through its JSON gateway over HTTP/1.1, which
 // costs it more than gRPC would; its own disk write is the larger part.
 
+#include <filesystem>
+#include <fstream>
 #include <stdexcept>
 #include <string>
 
 #include <fmt/format.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 #include "bench/claims.h"
 #include "bench/other_servers.h"
@@ -52,21 +56,48 @@ void require(bool fine, const std::string& what, const std::string& answer) {
   if (!fine) throw std::runtime_error(fmt::format("{}: {}", what, answer));
 }
 
-template <typename Take, typename Release>
-void measure(Run& run, const std::string& name, const Take& take, const Release& release) {
+// Of the block device below TMPDIR, by all processes; 0 if the kernel does not count them.
+double device_flushes() {
+  constexpr int kFlushesField = 16;
+  struct stat info{};
+  if (stat(std::filesystem::temp_directory_path().c_str(), &info) != 0) return 0;
+  std::ifstream counters(
+      fmt::format("/sys/dev/block/{}:{}/stat", major(info.st_dev), minor(info.st_dev)));
+  double value = 0;
+  for (int field = 0; field < kFlushesField; ++field) counters >> value;
+  return counters ? value : 0;
+}
+
+template <typename Take, typename Release, typename Write>
+void measure(Run& run, const std::string& name, const Take& take, const Release& release,
+             const Write& write) {
+  constexpr int kWarmUp = 50;
+  const int turns = run.quick ? 300 : 3'000;
   Samples takes;
   Samples pairs;
-  for (int i = 0; i < (run.quick ? 300 : 1'500); ++i) {
+  Samples writes;
+  double flushes = 0;
+  for (int i = -kWarmUp; i < turns; ++i) {
+    if (i == 0) flushes = device_flushes();
+    const std::string value = random_value(256);
     const double begin = now_micros();
     take();
     const double taken = now_micros();
     release();
-    if (i < 50) continue;  // warm-up
+    const double released = now_micros();
+    write(value);
+    if (i < 0) continue;
     takes.push_back(taken - begin);
-    pairs.push_back(now_micros() - begin);
+    pairs.push_back(released - begin);
+    writes.push_back(now_micros() - released);
   }
-  run.report.add({.name = name + ".take", .value = summarise(takes), .unit = "us"});
+  flushes = (device_flushes() - flushes) / (3 * turns);
+  run.report.add({.name = name + ".take",
+                  .value = summarise(takes),
+                  .unit = "us",
+                  .parts = {{"device flushes a step", fmt::format("{:.2f}", flushes)}}});
   run.report.add({.name = name + ".take_release", .value = summarise(pairs), .unit = "us"});
+  run.report.add({.name = name + ".write", .value = summarise(writes), .unit = "us"});
 }
 
 void measure_waggle(Run& run) {
@@ -84,7 +115,8 @@ void measure_waggle(Run& run) {
       [&] {
         peer.send(claim_request(peer, ClaimVerb::kRelease, "bench/lock", token));
         (void)claim_granted(peer);
-      });
+      },
+      [&](const std::string& value) { (void)peer.write("bench/key", value); });
 }
 
 void measure_redis(Run& run) {
@@ -103,6 +135,10 @@ void measure_redis(Run& run) {
       [&] {
         const std::string answer = ask_redis(redis, {"EVAL", kRelease, "1", "bench/lock", "me"});
         require(answer == ":1", "redis: EVAL", answer);
+      },
+      [&](const std::string& value) {
+        const std::string answer = ask_redis(redis, {"SET", "bench/key", value});
+        require(answer == "+OK", "redis: SET", answer);
       });
 }
 
@@ -124,6 +160,10 @@ void measure_etcd(Run& run) {
         const std::string answer =
             ask_etcd(etcd, "deleterange", fmt::format(R"({{"key":"{}"}})", key));
         require(answer.find("\"deleted\":\"1\"") != std::string::npos, "etcd: delete", answer);
+      },
+      [&](const std::string& value) {
+        const std::string base64(value.size() / 3 * 4, 'e');
+        (void)ask_etcd(etcd, "put", fmt::format(R"({{"key":"a2V5","value":"{}"}})", base64));
       });
 }
 
@@ -137,10 +177,11 @@ void measure_locks(Run& run) {
            run.wanted(fmt::format("locks.{}.take_release", of));
   };
   if (!wanted("waggle") && !wanted("redis") && !wanted("etcd")) return;
-  run.report.section("locks",
-                     fmt::format("taken and given back by one client, each step synced{}{}",
-                                 !redis ? "; redis-server is not installed" : "",
-                                 !etcd ? "; etcd is not installed" : ""));
+  run.report.section(
+      "locks",
+      fmt::format("one client takes a lock, releases it and writes a key, each step synced{}{}",
+                  !redis ? "; redis-server is not installed" : "",
+                  !etcd ? "; etcd is not installed" : ""));
   const auto one = [&](const char* name, const auto& measured) {
     try {
       measured();

@@ -2,10 +2,10 @@
 
 #include <atomic>
 #include <cmath>
-#include <ctime>
 #include <deque>
-#include <future>
+#include <fstream>
 #include <map>
+#include <sstream>
 #include <stdexcept>
 #include <thread>
 
@@ -25,6 +25,7 @@ namespace waggle::bench {
 namespace {
 
 constexpr int kPlayers = 64;
+constexpr int kPlayerProcesses = 4;
 constexpr double kFrameMicros = 1e6 / realtime::kTicksPerSecond;
 constexpr auto kPatience = std::chrono::seconds(30);
 
@@ -129,84 +130,52 @@ struct MatchTimes {
                     const auto updates = static_cast<int>(entity->clock.at(entity->writer));
                     for (int& frame = seen[player]; frame < updates; ++frame)
                       visible.push_back(now - scheduled(player, frame));
-                    for (int& frame = seen_by_any[player]; frame < updates; ++frame)
-                      visible_to_first.push_back(now - scheduled(player, frame));
                   }
-                  note_frame(change.tick);
                   visible_count = visible.size();
                 }};
-  }
-
-  // All players share this thread, so each waits while the earlier ones apply the frame.
-  void note_frame(std::uint64_t tick) {
-    timespec used{};
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-    const double cpu =
-        static_cast<double>(used.tv_sec) * 1e6 + static_cast<double>(used.tv_nsec) / 1e3;
-    behind_others.push_back(cpu - first_cpu_by_tick.try_emplace(tick, cpu).first->second);
   }
 
   double start = 0;
   Samples answered;
   Samples visible;
-  Samples visible_to_first;  // mostly the wait for the next frame
-  Samples behind_others;
-  std::vector<int> seen_by_any = std::vector<int>(kPlayers);
-  std::map<std::uint64_t, double> first_cpu_by_tick;
   std::atomic<std::size_t> visible_count = 0;
 };
+
+void save_samples(const Samples& samples, const std::string& path) {
+  std::ofstream file(path);
+  for (const double sample : samples) file << static_cast<std::int64_t>(sample) << '\n';
+}
+
+void load_samples(const std::string& path, Samples& samples) {
+  std::ifstream file(path);
+  for (std::int64_t sample = 0; file >> sample;) samples.push_back(static_cast<double>(sample));
+}
 
 // `Agents` of the players are agents, whose delays are measured. The others are bare.
 template <int Agents>
 void measure_match(Run& run, const std::string& name, const std::string& endpoint) {
+  constexpr double kJoinMicros = 2e6;
   const int frames = run.quick ? 30 : 600;
-  const auto updates = static_cast<std::size_t>(frames) * kPlayers;
+  const ScratchDirectory results;
   MatchTimes times;
-  times.visible.reserve(updates * Agents);
-  const auto host = std::make_shared<SwarmHost>();
-  std::vector<Player> players;
-  for (int i = 0; i < Agents; ++i)
-    players.emplace_back(endpoint, fmt::format("player-{}", i), name, host, times.watcher());
-  const ZmqContext context;
-  std::deque<BarePlayer> others;
-  for (int i = Agents; i < kPlayers; ++i)
-    others.emplace_back(context, endpoint, fmt::format("bare-{}", i), name);
+  times.start = now_micros() + kJoinMicros;
+  std::deque<Child> processes;
+  for (int i = 0; i < kPlayerProcesses; ++i)
+    processes.emplace_back(std::vector<std::string>{
+        own_program(), "--players", endpoint, results.path(std::to_string(i)),
+        fmt::format("{} {} {} {:.0f}", i, Agents, frames, times.start)});
   const auto writer = required(SwarmAgent::open({endpoint, kSwarmName, "writer"}));
   required(writer->wait_attached(kPatience));
-
-  times.start = now_micros() + 100'000;
-  auto durable = std::async(std::launch::async, write_durably, std::ref(*writer), times.start,
-                            times.scheduled(0, frames));
-  for (int frame = 0; frame < frames; ++frame) {
-    for (int i = 0; i < kPlayers; ++i) {
-      const double due = times.scheduled(i, frame);
-      std::this_thread::sleep_for(std::chrono::duration<double, std::micro>(due - now_micros()));
-      if (i >= Agents) {
-        others[i - Agents].send(player_update(i, frame));
-        continue;
-      }
-      required(players[i].world.send(player_update(i, frame), [&times, due](const auto& answer) {
-        if (answer && answer->ok()) times.answered.push_back(now_micros() - due);
-      }));
-    }
+  const int writes = write_durably(*writer, times.start, times.scheduled(0, frames));
+  for (int i = 0; i < kPlayerProcesses; ++i) {
+    (void)processes[i].read_line(2.0 * kPatience.count());
+    load_samples(results.path(fmt::format("{}.answered", i)), times.answered);
+    load_samples(results.path(fmt::format("{}.visible", i)), times.visible);
   }
-  const auto deadline = std::chrono::steady_clock::now() + kPatience;
-  while (times.visible_count < updates * Agents) {
-    if (std::chrono::steady_clock::now() > deadline)
-      throw std::runtime_error("not every update reached every player");
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  for (Player& player : players) required(player.agent->leave());
-  players.clear();
   Row answered = p99_row(name + ".answer", times.answered, 20);
-  answered.parts.emplace_back("durable writes", std::to_string(durable.get()));
+  answered.parts.emplace_back("durable writes", std::to_string(writes));
   run.report.add(std::move(answered));
-  Row visible = p99_row(name + ".visible", times.visible, 20);
-  visible.parts.emplace_back("to the first player",
-                             with_unit(p99_of(times.visible_to_first), "us"));
-  visible.parts.emplace_back("in the players' thread",
-                             with_unit(p99_of(times.behind_others), "us"));
-  run.report.add(std::move(visible));
+  run.report.add(p99_row(name + ".visible", times.visible, 20));
 }
 
 // Sends one update at a time.
@@ -280,6 +249,52 @@ void measure_frame_sizes(Run& run, const std::string& name, const std::string& /
 }
 
 }  // namespace
+
+int run_players(const std::string& endpoint, const std::string& results, const std::string& plan) {
+  int first = 0;
+  int agents = 0;
+  int frames = 0;
+  MatchTimes times;
+  std::istringstream(plan) >> first >> agents >> frames >> times.start;
+  const auto host = std::make_shared<SwarmHost>();
+  const ZmqContext context;
+  std::map<int, Player> players;
+  std::map<int, BarePlayer> others;
+  const auto expected = static_cast<std::size_t>(frames) * kPlayers * agents / kPlayerProcesses;
+  times.visible.reserve(expected);
+  for (int i = first; i < kPlayers; i += kPlayerProcesses) {
+    const std::string id = fmt::format("player-{}", i);
+    if (i < agents)
+      players.try_emplace(i, endpoint, id, "match", host, times.watcher());
+    else
+      others.try_emplace(i, context, endpoint, id, "match");
+  }
+  for (int frame = 0; frame < frames; ++frame) {
+    for (int i = first; i < kPlayers; i += kPlayerProcesses) {
+      const double due = times.scheduled(i, frame);
+      std::this_thread::sleep_for(std::chrono::duration<double, std::micro>(due - now_micros()));
+      if (i >= agents) {
+        others.at(i).send(player_update(i, frame));
+        continue;
+      }
+      required(players.at(i).world.send(player_update(i, frame), [&times, due](const auto& answer) {
+        if (answer && answer->ok()) times.answered.push_back(now_micros() - due);
+      }));
+    }
+  }
+  const auto deadline = std::chrono::steady_clock::now() + kPatience;
+  do {
+    if (std::chrono::steady_clock::now() > deadline)
+      throw std::runtime_error("not every update reached every player");
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  } while (times.visible_count < expected);
+  for (auto& [number, player] : players) required(player.agent->leave());
+  players.clear();
+  save_samples(times.answered, results + ".answered");
+  save_samples(times.visible, results + ".visible");
+  fmt::print("done\n");
+  return 0;
+}
 
 void measure_realtime(Run& run) {
   bool announced = false;

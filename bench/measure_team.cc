@@ -1,6 +1,8 @@
 // Messages and tasks beside Redis Streams, and the cost of a message in a full mailbox.
 
+#include <fstream>
 #include <functional>
+#include <list>
 #include <memory>
 #include <stdexcept>
 #include <utility>
@@ -22,6 +24,7 @@ namespace {
 
 constexpr std::size_t kMessageBatch = 100;
 constexpr std::size_t kTaskWorkers = 50;
+constexpr std::uint32_t kTaskBatch = 10;
 constexpr double kStreamsGoal = 0.7;
 constexpr double kMailboxTolerance = 1.1;
 
@@ -106,18 +109,21 @@ class TaskWorker {
       : peer_(context, endpoint, id) {}
 
   OwnThrough report() {
-    Mutation done = peer_.put(held_.pattern, R"({"state":"done"})");
-    done.fence = std::exchange(held_.token, {});
-    const OwnThrough id{done.incarnation, done.seq};
-    peer_.send(peer_.submit({std::move(done)}));
-    ++unanswered_;
-    return id;
+    std::vector<Mutation> reports;
+    for (const PrefetchedTask& task : std::exchange(held_, {}))
+      reports.emplace_back(peer_.put(task.pattern, R"({"state":"done","result":254})")).fence =
+          task.token;
+    const OwnThrough last{reports.back().incarnation, reports.back().seq};
+    unanswered_ += reports.size();
+    peer_.send(peer_.submit(std::move(reports)));
+    return last;
   }
 
-  // First reports the task that it holds, if any.
-  void ask_for_task() {
+  // First reports the tasks that it holds, if any.
+  void ask_for_tasks(std::uint32_t count) {
     ClaimRequest take = claim_request(peer_, ClaimVerb::kTake, std::string(kTaskKeys) + "*");
-    if (held_.token) take.after = report();
+    take.count = wanted_ = count;
+    if (!held_.empty()) take.after = report();
     peer_.send(take);
     ++unanswered_;
   }
@@ -129,8 +135,10 @@ class TaskWorker {
       if (const auto* reported = get_if<SubmitResult>(message.get())) {
         unanswered_ -= peer_.acknowledge(*reported);
       } else if (const auto* taken = get_if<ClaimResult>(message.get())) {
-        if (!taken->task) throw std::runtime_error("no task was granted: " + taken->text);
-        held_ = *taken;
+        if (!taken->task || taken->prefetched.size() + 1 != wanted_)
+          throw std::runtime_error("too few tasks were granted: " + taken->text);
+        held_ = taken->prefetched;
+        held_.push_back({taken->pattern, taken->token, {}});
         --unanswered_;
       } else if (const auto* error = get_if<ErrorReply>(message.get())) {
         throw std::runtime_error(error->text);
@@ -140,12 +148,13 @@ class TaskWorker {
 
  private:
   Peer peer_;
-  ClaimResult held_;
+  std::vector<PrefetchedTask> held_;
+  std::uint32_t wanted_ = 0;
   std::size_t unanswered_ = 0;
 };
 
 // With `chained`, a worker sends its report and its request for the next task together.
-Summary task_rate(const Run& run, bool chained) {
+Summary task_rate(const Run& run, bool chained, std::uint32_t share = 1) {
   const ScratchDirectory scratch;
   Coordinator coordinator(scratch.path("store"), 0);
   ZmqContext context;
@@ -156,12 +165,12 @@ Summary task_rate(const Run& run, bool chained) {
         std::make_unique<TaskWorker>(context, coordinator.endpoint(), fmt::format("worker-{}", i)));
   const std::string task = fmt::format(R"({{"title":"bench","body":{}}})", team_body());
   std::uint64_t number = 0;
-  return items_a_second(run, kTaskWorkers, [&] {
+  return items_a_second(run, kTaskWorkers * share, [&] {
     std::vector<Mutation> batch;
-    while (batch.size() < kTaskWorkers)
+    while (batch.size() < kTaskWorkers * share)
       batch.push_back(adder.put(task_key(fmt::format("t{}", ++number)).value(), task));
     commit_all(adder, std::move(batch));
-    for (const auto& worker : workers) worker->ask_for_task();
+    for (const auto& worker : workers) worker->ask_for_tasks(share);
     for (const auto& worker : workers) {
       worker->await_answers();
       if (!chained) worker->report();
@@ -232,6 +241,53 @@ Summary streams_rate(const Run& run, std::size_t readers, std::size_t share, boo
   });
 }
 
+// The turn of task_rate() with batches, on redis_queue.lua.
+Summary lua_queue_rate(const Run& run) {
+  const OtherServer server(OtherServer::Kind::kRedis);
+  Connection adder(server);
+  std::list<Connection> workers;
+  while (workers.size() < kTaskWorkers) workers.emplace_back(server);
+  std::ifstream file(WAGGLE_REDIS_QUEUE);
+  send_redis(adder, {"SCRIPT", "LOAD", std::string(std::istreambuf_iterator(file), {})});
+  const std::string script = redis_replies(adder).at(0);
+  const std::string body = team_body();
+  std::uint64_t number = 0;
+  return items_a_second(run, kTaskWorkers * kTaskBatch, [&] {
+    std::vector<std::string> add = {"EVALSHA", script, "0", "add"};
+    for (std::size_t i = 0; i < kTaskWorkers * kTaskBatch; ++i)
+      add.insert(add.end(), {fmt::format("t{}", ++number), body});
+    send_redis(adder, add);
+    (void)redis_replies(adder);
+    for (Connection& worker : workers)
+      send_redis(worker, {"EVALSHA", script, "0", "take", "worker", fmt::to_string(kTaskBatch)});
+    for (Connection& worker : workers) {
+      const std::vector<std::string> grants = redis_replies(worker);
+      std::vector<std::string> done = {"EVALSHA", script, "0", "done"};
+      for (std::size_t at = 0; at < grants.size(); at += 3)
+        done.insert(done.end(), {grants[at], grants[at + 1], "254"});
+      send_redis(worker, done);
+    }
+    for (Connection& worker : workers)
+      if (worker.line() != fmt::format(":{}", kTaskBatch))
+        throw std::runtime_error("tasks are missing");
+  });
+}
+
+void measure_task_batches(Run& run) {
+  Row row{.name = "team.batches",
+          .value = task_rate(run, false, kTaskBatch),
+          .unit = "/s",
+          .goal = "1x the Lua queue"};
+  if (OtherServer::installed(OtherServer::Kind::kRedis)) {
+    row.baseline = lua_queue_rate(run).median;
+    row.ratio = row.value.median / *row.baseline;
+    row.reached = *row.ratio >= 1;
+    row.parts = {{"Redis Streams",
+                  with_unit(streams_rate(run, kTaskWorkers, kTaskBatch, false).median, "/s")}};
+  }
+  run.report.add(std::move(row));
+}
+
 void compare_with_streams(Run& run, Row row, std::size_t readers, std::size_t share,
                           bool chained = false) {
   row.unit = "/s";
@@ -250,11 +306,13 @@ void measure_team(Run& run) {
   if (!run.wanted("team")) return;
   run.report.section(
       "messages and tasks of 256 B, beside Redis Streams; both servers sync before they reply",
-      fmt::format("  team.messages: send {0}, receive them, acknowledge them.\n"
-                  "  team.tasks: add {1}, then each of {1} workers claims and completes one.\n"
-                  "  team.tasks.chained: a completion is sent with the next claim, also to Redis.\n"
-                  "  team.mailbox: team.messages with 100,000 waiting. The baseline has 1,000.",
-                  kMessageBatch, kTaskWorkers));
+      fmt::format(
+          "  team.messages: send {0}, receive them, acknowledge them.\n"
+          "  team.tasks: add {1}, then each of {1} workers claims and completes one.\n"
+          "  team.tasks.chained: a completion is sent with the next claim, also to Redis.\n"
+          "  team.batches: team.tasks with ten each. The baseline is a Redis queue in Lua.\n"
+          "  team.mailbox: team.messages with 100,000 waiting. The baseline has 1,000.",
+          kMessageBatch, kTaskWorkers));
   if (run.wanted("team.messages"))
     compare_with_streams(run, {.name = "team.messages", .value = message_rate(run, 0)}, 1,
                          kMessageBatch);
@@ -262,6 +320,7 @@ void measure_team(Run& run) {
     if (const char* name = chained ? "team.tasks.chained" : "team.tasks"; run.wanted(name))
       compare_with_streams(run, {.name = name, .value = task_rate(run, chained)}, kTaskWorkers, 1,
                            chained);
+  if (run.wanted("team.batches")) measure_task_batches(run);
   if (!run.wanted("team.mailbox")) return;
   Row row{.name = "team.mailbox", .value = message_rate(run, 100'000), .unit = "/s"};
   row.baseline = message_rate(run, 1'000).median;

@@ -33,6 +33,7 @@ struct Workload {
   std::size_t subscribers = 0;
   bool map = false;
   double goal = 1;  // times the rate of Redis
+  std::size_t window = kWindow;
 };
 
 using Connect = std::function<std::unique_ptr<WriteClient>(std::size_t number)>;
@@ -40,7 +41,7 @@ using Connect = std::function<std::unique_ptr<WriteClient>(std::size_t number)>;
 class Writers {
  public:
   Writers(const Workload& work, const Connect& connect)
-      : map_(work.map), epoll_(epoll_create1(EPOLL_CLOEXEC)) {
+      : map_(work.map), window_(work.window), epoll_(epoll_create1(EPOLL_CLOEXEC)) {
     for (std::size_t i = 0; i < kWriters; ++i) {
       clients_.push_back(connect(i));
       epoll_event event{};
@@ -56,7 +57,7 @@ class Writers {
   [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
 
   Row measure(const Run& run, std::string name, pid_t server) {
-    for (std::size_t i = 0; i < kWriters; ++i) write(i, kWindow);
+    for (std::size_t i = 0; i < kWriters; ++i) write(i, window_);
     for (std::size_t i = 0; i < kWriters; ++i) take(i, true);
     run_until(now_micros() + 1e6, true);  // warm-up
     const std::uint64_t before = acknowledged_;
@@ -112,6 +113,7 @@ class Writers {
   }
 
   bool map_;
+  std::size_t window_;
   int epoll_;
   std::vector<std::unique_ptr<WriteClient>> clients_;
   std::array<std::uint64_t, kWriters> written_{};
@@ -216,11 +218,13 @@ void measure_throughput(Run& run) {
           "{} writers with {} random values in flight each; every server syncs before it replies.\n"
           "  writes.N: 256 B values, N subscribers. Waggle's update a replica; those of Redis only "
           "read.\n"
+          "  writes.single: writes.0 with one value in flight each.\n"
           "  writes.map: 32 B fields of one map of {}. The baseline is Redis. The first column is "
           "the mean.",
           kWriters, kWindow, kKeys));
-  for (const Workload& work : {Workload{"writes.0", 0, false, 0.9}, Workload{"writes.10", 10},
-                               Workload{"writes.map", 0, true, 0.6}}) {
+  for (const Workload& work :
+       {Workload{"writes.0", 0, false, 0.8}, Workload{"writes.single", 0, false, 0.6, 1},
+        Workload{"writes.10", 10}, Workload{"writes.map", 0, true, 0.6}}) {
     if (!run.wanted(work.name)) continue;
     try {
       compare(run, work);

@@ -31,13 +31,12 @@ def running(*command: str) -> Iterator[Iterator[str]]:
 
 
 @contextlib.contextmanager
-def waggle_client(program: str, directory: str) -> Iterator[waggle.Agent]:
+def waggle_server(program: str, directory: str) -> Iterator[str]:
     with running(program, "serve", "--json", "--listen", "tcp://127.0.0.1:0",
                  "--data", f"{directory}/waggle") as output:
         ready = json.loads(next(output))
         assert ready["level"] == "durable"
-        with waggle.Agent("bench", ready["endpoint"], timeout=60) as agent:
-            yield agent
+        yield ready["endpoint"]
 
 
 @contextlib.contextmanager
@@ -52,10 +51,10 @@ def redis_client(directory: str) -> Iterator[Any]:
 
 
 def write(client: Any, keys: list[str], depth: int, atomic: bool,
-          value: str | bytes = VALUE) -> None:
+          value: str | bytes = VALUE, eager: bool = False) -> None:
     for start in range(0, len(keys), depth):
         if isinstance(client, waggle.Agent):
-            with client.pipeline(atomic=atomic) as batch:
+            with client.pipeline(atomic=atomic, eager=eager) as batch:
                 for key in keys[start:start + depth]:
                     batch.put(key, value)
         else:
@@ -91,11 +90,14 @@ def main() -> None:
     options = parser.parse_args()
     count = 500 if options.quick else 20_000
     with (tempfile.TemporaryDirectory(dir=options.directory) as directory,
-          waggle_client(options.program, directory) as agent, redis_client(directory) as other):
+          waggle_server(options.program, directory) as endpoint,
+          waggle.Agent("bench", endpoint, timeout=60) as agent, redis_client(directory) as other):
         clients = [agent, other]
         print(f"{f'Keys per second, median of {RUNS}':<36}{'Waggle':>10}{'Redis':>10}{'Ratio':>8}")
         compare(clients, "Writes, pipelines of 1,000", "a", count,
                 lambda client, keys: write(client, keys, 1000, False))
+        compare(clients, "Writes, eager pipelines of 1,000", "e", count,
+                lambda client, keys: write(client, keys, 1000, False, eager=True))
         compare(clients, "Writes, atomic pipelines of 250", "b", count,
                 lambda client, keys: write(client, keys, 250, True))
         compare(clients, "Bytes, 4 KiB, atomic pipelines of 50", "c", count // 10,

@@ -48,6 +48,8 @@ void measure_subscriptions(Run& run);  // subscribe.*
 int join_once(const std::string& endpoint, const std::string& pattern);
 // Hidden role: runs `count` agents, and says when all are attached or have seen a change.
 int run_crowd(const std::string& endpoint, std::size_t number, std::size_t count);
+// Hidden role: runs a share of the players, and saves their delays in files that begin so.
+int run_players(const std::string& endpoint, const std::string& results, const std::string& plan);
 // Hidden role for cluster.py: puts the load of writes.0 on a running server, "waggle" or "etcd".
 int load_server(const std::string& kind, int port, int pid);
 
