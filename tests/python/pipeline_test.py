@@ -66,6 +66,12 @@ class PipelineTest(Case):
                 batch.put(f"k{number}", float("nan") if number == 5 else number)
         self.assertEqual((number, self.ada.get_all()), (299, {}))
 
+    def test_an_eager_one_sends_nothing_after_a_failed_upload(self):
+        with self.assertRaises(waggle.Rejected), self.ada.pipeline(eager=True) as batch:
+            for number in range(400):
+                batch.put(*(("k" * 5000, bytes(2 << 20)) if number == 200 else ("k", number)))
+        self.assertLess(self.ada.get("k"), 200)
+
     def test_an_eager_one_that_raises_releases_its_claims(self):
         with self.assertRaises(KeyError), self.ada.pipeline(eager=True) as batch:
             batch.claim("lock", ttl=600)

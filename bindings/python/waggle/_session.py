@@ -91,7 +91,8 @@ class Session:
         if self.closed:
             raise Unavailable("the agent is closed")
 
-    def submit(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
+    def submit(self, calls: list[Call], on_results: Callable[[Results], object],
+               may_upload: bool = True) -> int:
         ticket = next(self._tickets)
         self._waiting[ticket] = (
             self._noting_reports(calls, on_results) if self.open_tasks else on_results)
@@ -101,7 +102,7 @@ class Session:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
             else:
-                self._start(ticket, list(map(with_caller, calls)))
+                self._start(ticket, list(map(with_caller, calls)), may_upload)
         except BaseException:
             self.abandon(ticket)
             raise
@@ -198,10 +199,12 @@ class Session:
         if self.closing or not is_wanted():
             raise Unavailable("the agent is closed" if self.closing else "the call was cancelled")
 
-    def _start(self, ticket: int, calls: list[Call]) -> None:
+    def _start(self, ticket: int, calls: list[Call], may_upload: bool) -> None:
         waits = (self.uploads.held and self.uploads.delays(calls)) or any(map(has_source, calls))
         if waits or not self.native.submit(ticket, calls, to_json, in_handler.get()):
             self.check_open()
+            if not may_upload:
+                raise Unavailable("the calls would wait for an upload")
             calls = [copied(with_sources(call)) for call in calls]
             self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()))
 

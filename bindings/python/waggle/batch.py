@@ -18,10 +18,11 @@ _UNANSWERED_PARTS_MAX = 64
 class _Part:
     """Calls that were sent before anybody waits for them."""
 
-    def __init__(self, session: Session, calls: list[Call]) -> None:
+    def __init__(self, session: Session, calls: list[Call], is_last: bool) -> None:
         self.calls = calls
         self.results: Future[Results] = Future()
-        self.ticket = session.submit(calls, self.results.set_result)
+        # A failed upload drops its whole part, so no other part may follow.
+        self.ticket = session.submit(calls, self.results.set_result, may_upload=is_last)
 
     def follow(self, calls: list[Call], on_results: Callable[[Results], object]) -> int:
         """Stands in for Session.submit()."""
@@ -53,12 +54,12 @@ class Batch(FileOperations[None]):
                 len(self._parts) < _UNANSWERED_PARTS_MAX
                 or self._parts[-_UNANSWERED_PARTS_MAX].results.done()):
             try:
-                self._send(self._eager_in)
+                self._send(self._eager_in, is_last=False)
             except (WaggleError, TypeError, ValueError):
                 self._eager_in = None  # the end of the block sends these calls, or raises
 
-    def _send(self, session: Session) -> None:
-        self._parts.append(_Part(session, self._calls))
+    def _send(self, session: Session, is_last: bool) -> None:
+        self._parts.append(_Part(session, self._calls, is_last))
         self._calls = []
 
     def _to_await(self, session: Session) -> Iterator[tuple[list[Call], Submit]]:
@@ -66,7 +67,7 @@ class Batch(FileOperations[None]):
             group: list[Call] = [{"op": "group", "entries": self._calls}]
             yield group if self._atomic and self._calls else self._calls, session.submit
         elif self._calls:
-            self._send(session)
+            self._send(session, is_last=True)
         while self._parts:
             part = self._parts.popleft()
             yield part.calls, part.follow
