@@ -43,6 +43,13 @@ await scenario("short tasks run in order, and a long one keeps none from others"
   assert.deepEqual(attempts, Array(30).fill(1));
 });
 
+await scenario("work() stays for a task whose grant a restart has lost", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.taskAdd("missed", { backoff: 1 });
+  swarm.loseAnswerTo("task_claim", () => swarm.restart());
+  assert.deepEqual(await ada.work(() => 1, { ttl: 4000 }), { done: 1 });
+});
+
 await scenario("a pool takes one task ahead of an unanswered report, and no more", async () => {
   const [waits, answers] = [[], []];
   const attempt = async (_, completing) => {

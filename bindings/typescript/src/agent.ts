@@ -91,6 +91,7 @@ export class Agent extends Client {
   private claimLostAt = -Infinity;
   private serverTakesBatches = true;
   private mayHaveMissedTask = false;
+  private rejoinedAt = -Infinity;
   private closing: Promise<void> | undefined;
 
   private constructor(private readonly options: AgentOptions) {
@@ -218,7 +219,7 @@ export class Agent extends Client {
     };
     const worker = { stop: (name: string) => supervisor.onSignal(name), close: () => this.close() };
     try {
-      const run = () => runPool(claim, attempt, limits, stop.signal);
+      const run = () => runPool(claim, attempt, limits, stop.signal, () => this.hasMissedTask());
       const outcomes = await stoppingOnSignals(worker, run);
       if (closed.aborted && !(closed.reason instanceof Closed)) throw closed.reason;
       if (supervisor.failure) throw supervisor.failure;
@@ -355,6 +356,19 @@ export class Agent extends Client {
     }
   }
 
+  /** A former membership may hold tasks that never arrived. They are ready once they expire. */
+  private async hasMissedTask(): Promise<boolean> {
+    if (this.rejoinedAt < 0) return false;
+    const listed = await this.claimList("~task/*").catch(ignore);
+    return (listed?.claims ?? []).some(
+      ({ pattern, held, holder, ttl_ms = 0 }) =>
+        held &&
+        holder === this.id &&
+        !this.openTasks.has(pattern) &&
+        performance.now() < this.rejoinedAt + 2 * ttl_ms,
+    );
+  }
+
   private async attempt<Body, T extends Input | void>(
     lease: TaskLease,
     work: (task: Task<Body>) => T | Promise<T>,
@@ -397,6 +411,7 @@ export class Agent extends Client {
   }
 
   private restoreSession(ended: AbortSignal): void {
+    this.rejoinedAt = performance.now();
     const report = (error: unknown) => ended.aborted || this.connection.report(error);
     for (const line of [...this.subscribed.lines(), ...this.calls.received.lines()])
       this.calls.send(line, ended, true).catch(report);

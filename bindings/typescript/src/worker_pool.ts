@@ -23,6 +23,7 @@ export async function runPool<Grant>(
   attempt: (grant: Grant, completing: () => void) => Promise<Outcome>,
   { workers, count, batch, wait: idleLimit }: PoolLimits,
   stop: AbortSignal,
+  expectsTask?: () => Promise<boolean>,
 ): Promise<Outcomes> {
   for (const [name, number] of Object.entries({ workers, count, batch }))
     if (!(number >= 1 && Math.floor(number) === number))
@@ -32,6 +33,7 @@ export async function runPool<Grant>(
   const working = new Set<Grant>(); // without those whose result is being reported
   let completedSinceClaim = false;
   let idleSince = performance.now();
+  let expected = false;
   let claimAt = 0;
   let wake: (() => void) | undefined;
   const start = (grant: Grant) => {
@@ -77,7 +79,12 @@ export async function runPool<Grant>(
         if (stop.aborted) break;
         if (isTemporary(error)) await backOff(++failures, stop);
         else if (!(error instanceof NotFound || error instanceof Conflict)) throw error;
-        else if (idle && wait <= LONGEST_WAIT) break;
+        else if (idle && wait <= LONGEST_WAIT) {
+          const wasExpected = expected; // it may have become ready since the request
+          expected = (await expectsTask?.()) ?? false;
+          if (!expected && !wasExpected) break;
+          claimAt = performance.now() + FREE_ENDING_PAUSE;
+        }
       }
     }
   } finally {
