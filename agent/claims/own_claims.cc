@@ -374,7 +374,8 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
     return told;
   }
   // Another worker may still return a task that it has prefetched.
-  if (result.code == Code::kNotFound && result.ttl_millis > std::abs(left.count)) {
+  if (asking.request.count > 0 && result.code == Code::kNotFound &&
+      result.ttl_millis > std::abs(left.count)) {
     asking.resend_at = now + Millis{limits::kAnnounceStartMillis};
     return told;
   }
