@@ -52,6 +52,11 @@ def a_commit_is_reported_as_refused(exchange, calls, caller):
     return replies
 
 
+def reports_lose_their_writes(exchange, calls, caller):
+    return exchange([{name: value for name, value in call.items() if name != "writes"}
+                     for call in calls], caller)
+
+
 def conditional_puts_conflict(exchange, calls, caller):
     """To the application, this looks like a refusal that overtook the commit that caused it."""
     if calls[0].get("if_unchanged"):

@@ -24,6 +24,7 @@ CASES = [
     ("call_order", bugs.reordered("claim_renew"), "pipelined checkpoints"),
     ("call_order", bugs.reordered("claim_release"), "overtook"),
     ("next_task", bugs.claims_overtake_reports, "overtook"),
+    ("short_tasks", bugs.reports_lose_their_writes, "were lost"),
     ("mailbox", bugs.acknowledgements_are_dropped, "came again"),
     ("one_holder", bugs.callers_are_confused, "both hold"),
     ("private_zone", bugs.trails_ignore_rules, "private zone"),

@@ -318,6 +318,7 @@ Run rollback() {
     if (!found.wrong.empty()) return found.wrong;
     notes.asked = 1;
     SwarmRow swarm = swarm_row("bees", found.head);
+    swarm.last_conflict = ConflictId(1);  // as in known_commit()
     swarm.lineage = {{Epoch(7), Revision(found.head)}};
     if ((*store)->commit(synced({StoreRow{Epoch(8), {}}, swarm})) != CommitResult::kDone)
       return (*store)->failure();
