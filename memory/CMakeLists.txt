@@ -8,7 +8,7 @@ waggle_apart(parent_only.cc)  # runtime/io/ uses it without the stores
 set(WAGGLE_ROCKSDB_ARCHIVE "" CACHE FILEPATH "The result of packaging/build-rocksdb.sh, if any")
 add_library(waggle_rocksdb INTERFACE)
 if(WAGGLE_ROCKSDB_ARCHIVE)
-  # Its symbols are hidden, so a program can use another RocksDB beside libwaggle.
+  # libwaggle does not export its symbols.
   target_link_libraries(waggle_rocksdb INTERFACE "${WAGGLE_ROCKSDB_ARCHIVE}" Snappy::snappy
     PkgConfig::liblz4 PkgConfig::libzstd -Wl,--exclude-libs,librocksdb.a)
 else()

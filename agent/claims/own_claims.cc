@@ -22,6 +22,7 @@ namespace {
 
 constexpr Millis kResend{1'000};
 constexpr Millis kWorthWaiting{1'000};
+constexpr Millis kAskForReturnedTask{10};
 
 // Adds a task, or puts a dead one back to be open: of one that nobody holds.
 bool opens(const Mutation& mutation) {
@@ -375,8 +376,8 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
   }
   // Another worker may still return a task that it has prefetched.
   if (asking.request.count > 0 && result.code == Code::kNotFound &&
-      result.ttl_millis > std::abs(left.count)) {
-    asking.resend_at = now + Millis{limits::kAnnounceStartMillis};
+      result.ttl_millis > -left.count) {
+    asking.resend_at = now + kAskForReturnedTask;
     return told;
   }
   // It can't be done at present: asked again, until its time is over.

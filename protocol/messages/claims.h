@@ -69,8 +69,8 @@ struct ClaimResult {
   std::string text;
   std::uint32_t place = 0;  // in line, from 1: not the last answer. 0: done, by `code`
   FenceToken token;
-  std::int64_t ttl_millis = 0;
-  Revision revision;  // of its record; of a refusal: the head
+  std::int64_t ttl_millis = 0;  // with kNotFound: for how long a worker should ask again
+  Revision revision;            // of its record; of a refusal: the head
   std::optional<Register> checkpoint;
   std::optional<Register> task{};  // that was taken: its document
   // The results of the tasks that it depends on, as JSON by id. Those that are too large, or that
