@@ -175,6 +175,7 @@ class Move(MoveCase):
     def test_a_shard_that_is_added_again_does_not_continue_an_old_copy(self):
         self.node("a", "--cluster-shards", 2)
         absent = self.node("b")
+        self.await_shards("owner", ["a", "b"])  # a move is refused during the handover
         self.put("key", 1)
         self.move(1)
         self.move(0)
