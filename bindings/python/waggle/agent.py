@@ -110,14 +110,10 @@ class Agent(AgentBase[Reply]):
         calls that have not left yet.
         """
         batch = Batch(atomic, self._session if eager else None)
-        try:
+        with batch._settling(self._session):
             yield batch
             for calls, submit in batch._to_await(self._session):
                 batch._results += self._run(calls, submit)
-        except BaseException:
-            batch._abandon(self._session)
-            raise
-        batch._finish(self._session)
 
     @contextlib.contextmanager
     def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
@@ -165,7 +161,7 @@ class Agent(AgentBase[Reply]):
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
         is set, or on SIGINT or SIGTERM. It waits for the running functions first. SIGTERM and
-        `stop` leave them the time of `grace` to finish before they are told to stop. While tasks
+        `stop` let them run for up to `grace` before stopping them. While tasks
         are short, up to `batch` are fetched at once, and a thread runs one after another.
         """
         if inspect.iscoroutinefunction(function):

@@ -149,14 +149,10 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         calls that have not left yet.
         """
         batch = Batch(atomic, self._session if eager else None)
-        try:
+        with batch._settling(self._session):
             yield batch
             for calls, submit in batch._to_await(self._session):
                 batch._results += await self._run(calls, submit)
-        except BaseException:
-            batch._abandon(self._session)
-            raise
-        batch._finish(self._session)
 
     @contextlib.asynccontextmanager
     async def hold(self, pattern: str | None = None, *, path: str | list[str] | None = None,
@@ -207,7 +203,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         What the function returns is the task's result, and an exception fails the attempt. The call
         ends when no task has been ready for `wait` (None: never), after `count` tasks, when `stop`
         is set, when it is cancelled, or on SIGINT or SIGTERM. It waits for the running functions
-        first. SIGTERM and `stop` leave them the time of `grace` to finish. While tasks are short,
+        first. SIGTERM and `stop` let them run for up to `grace`. While tasks are short,
         up to `batch` are fetched at once.
         """
         loop, woken = self._attach(), asyncio.Event()

@@ -1,6 +1,7 @@
 """Calls that are collected and then sent together."""
 
 import collections
+import contextlib
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from functools import cached_property
@@ -71,6 +72,16 @@ class Batch(FileOperations[None]):
         while self._parts:
             part = self._parts.popleft()
             yield part.calls, part.follow
+
+    @contextlib.contextmanager
+    def _settling(self, session: Session) -> Iterator[None]:
+        """Encloses filling the batch and waiting for its results."""
+        try:
+            yield
+        except BaseException:
+            self._abandon(session)
+            raise
+        self._finish(session)
 
     def _abandon(self, session: Session) -> None:
         """Releases the claims and logs the refusals among the calls that were sent."""
