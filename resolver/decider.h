@@ -1,0 +1,79 @@
+#pragma once
+
+// Applies a policy's strategies to the offers for a register. Only resolver/round.cc uses this.
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "resolver/round.h"
+
+namespace waggle::deciding {
+
+[[nodiscard]] const MergeState& merge_state_of(const Record* record);
+[[nodiscard]] RoundDecision reject_offers(const RoundQuestion& q, Reason reason,
+                                          const std::string& text);
+// The number of members that have answered.
+[[nodiscard]] std::size_t answered(const RoundQuestion& q);
+[[nodiscard]] bool has_offer(const RoundQuestion& q);
+// True if the offer is based on a value that has been deleted since.
+[[nodiscard]] bool misses_deletion(const RoundQuestion& q, const RoundInput& input);
+
+// Votes for each value: the committed one has the index answers.size().
+struct Tally {
+  std::map<std::size_t, std::uint64_t> votes;  // by the first answer that holds the value
+  std::size_t best = 0;
+  std::uint64_t most = 0;
+  std::uint64_t answered = 0;  // votes of all who answered, whatever they said
+};
+
+[[nodiscard]] Tally tally(const RoundQuestion& q);
+[[nodiscard]] std::uint64_t electorate_of(const RoundQuestion& q);
+[[nodiscard]] bool has_quorum(const RoundQuestion& q, const Tally& votes);
+
+// Walks the chain of the policy.
+class Decider {
+ public:
+  explicit Decider(const RoundQuestion& question) : q_(question) {}
+
+  [[nodiscard]] RoundDecision decide();
+  // True if the policy's first strategy could not decide.
+  [[nodiscard]] bool fell_back() const { return !passed_.empty(); }
+
+  // The offers that `merge` or `custom` cannot combine with the current value or with another
+  // offer. Offers that fit together form a group, so an offer is compared with groups, not pairs.
+  [[nodiscard]] std::vector<std::size_t> unmergeable() const;
+
+ private:
+  [[nodiscard]] std::optional<RoundDecision> ask(Strategy strategy);
+  std::optional<RoundDecision> pass(std::string_view rule);
+  [[nodiscard]] bool missed_deletion() const;
+  // Applies when there are several values, counting the current one, and all are equal.
+  [[nodiscard]] std::optional<RoundDecision> all_equal() const;
+  [[nodiscard]] RoundDecision keep() const;
+  [[nodiscard]] RoundDecision crdt() const;
+  [[nodiscard]] RoundDecision parked() const;
+  [[nodiscard]] RoundDecision takes(std::size_t winner, std::string rule) const;
+  [[nodiscard]] RoundDecision makes(Register value, std::string rule) const;
+  [[nodiscard]] std::optional<RoundDecision> quorum();
+  // The committed record is an input too: of fww the only one, where it is live.
+  [[nodiscard]] std::optional<RoundDecision> by_stamp(bool greatest);
+  [[nodiscard]] std::optional<RoundDecision> by_clock();
+  [[nodiscard]] std::optional<RoundDecision> by_version();
+  // Changes the current value by one offer after the other. Empty if one of them does not fit.
+  [[nodiscard]] std::optional<Register> add_offers(Strategy strategy) const;
+  // One step of `merge` or `custom`. If it returns false, `value` is unchanged.
+  bool add_offer(Strategy strategy, const RoundInput& input, std::optional<Register>& value) const;
+  [[nodiscard]] std::optional<RoundDecision> merge_overlaps(const std::string& name);
+  [[nodiscard]] RecordPtr base_of(const RoundInput& input) const;
+  [[nodiscard]] const Merger* merger() const;
+
+  const RoundQuestion& q_;
+  bool no_quorum_ = false;
+  std::string passed_;
+};
+
+}  // namespace waggle::deciding
