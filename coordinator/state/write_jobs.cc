@@ -177,8 +177,9 @@ const Kind* WriteJobs::find_or_request(std::size_t bytes, std::size_t work,
 RoundDecision WriteJobs::decide(const Key& key, const RoundQuestion& question) {
   const Policy& policy = *question.policy;
   const Record* const present = question.present;
-  // A value of another type records the revision of its commit, which a job cannot know.
-  bool merges = merges_without_embedder(policy) &&
+  // A value of another type records the revision of its commit, which a job cannot know. A check
+  // reads the swarm's state, which only the core's thread may do.
+  bool merges = !question.check && merges_without_embedder(policy) &&
                 policy.type.value_or(ValueType::kRegister) == ValueType::kRegister &&
                 (present == nullptr || !present->live() || register_in(present) != nullptr);
   std::size_t work = 0;
