@@ -69,7 +69,7 @@ COORDINATOR_ORDER = """
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents services/claimants services/activity
     rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers
-    rounds/instance_votes rounds/offer_bases rounds/rounds rounds/round rounds/round_survey
+    rounds/instance_votes rounds/offer_bases rounds/round rounds/rounds rounds/round_survey
     rounds/round_keys rounds/share_handover rounds/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
     rounds/recent_reports rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer

@@ -33,28 +33,29 @@ bool covers_subject(const Diagnosis& diagnosis, const std::vector<Key>& keys) {
 }
 
 void find_missing_offers(Diagnosis& diagnosis, const Round& round) {
-  if (!round.poll_at || !round.lacks_offers()) return;
-  const std::vector<Key>& keys = round.all ? round.patterns : round.wanted;
-  Finding finding{Cause::kMissingOffers, diagnosis.wall_millis_at(round.started)};
+  if (!round.request.poll_at || !round.lacks_offers()) return;
+  const std::vector<Key>& keys = round.request.all ? round.request.patterns : round.request.wanted;
+  Finding finding{Cause::kMissingOffers, diagnosis.wall_millis_at(round.request.started)};
   if (!add_round_keys(diagnosis, keys, finding.blocked)) return;
   bool concerned = diagnosis.subject.empty() || covers_subject(diagnosis, keys);
-  for (const AgentId& member : round.roster) {
-    if (round.offering.contains(member)) continue;
+  for (const AgentId& member : round.asking.roster) {
+    if (round.asking.offering.contains(member)) continue;
     finding.on.add("agent", member.value());
     concerned = concerned || diagnosis.is_subject(member.value());
   }
   if (!concerned ||
-      !diagnosis.has_lasted(finding.since_wall_millis, (round.deadline - round.started).count / 2))
+      !diagnosis.has_lasted(finding.since_wall_millis,
+                            (round.request.deadline - round.request.started).count / 2))
     return;
   finding.text =
       fmt::format("The round on {} has offers from {} of the {} members that it needs. {}",
-                  finding.blocked.listed(), round.voters_offering(), round.min_offers,
+                  finding.blocked.listed(), round.voters_offering(), round.request.min_offers,
                   finding.on.count > 0 ? fmt::format("There is none from {}.", finding.on.listed())
                                        : std::string("No other member is connected."));
   finding.advice = fmt::format(
       "Start the missing members and let them offer. Otherwise the round ends in {} "
       "without a decision.",
-      time_left_text((round.deadline - diagnosis.context.step.now()).count));
+      time_left_text((round.request.deadline - diagnosis.context.step.now()).count));
   finding.commands = {diagnosis.command("agent ls")};
   diagnosis.add(std::move(finding));
 }

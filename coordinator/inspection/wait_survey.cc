@@ -278,16 +278,18 @@ class WaitSurvey {
       });
     }
     for (const Round* round : context_.rounds.unfinished(context_.reader.swarm)) {
-      const Session* caller = context_.step.sessions().by_id(round->caller_session);
+      const Session* caller = context_.step.sessions().by_id(round->request.caller_session);
       Things keys;
       if (caller == nullptr ||
-          !add_round_keys(diagnosis_, round->all ? round->patterns : round->wanted, keys))
+          !add_round_keys(diagnosis_,
+                          round->request.all ? round->request.patterns : round->request.wanted,
+                          keys))
         continue;
       define_request(kDecision, actor_of(*caller).value(), {}, [this, round, keys](WaitNode& node) {
-        node.moved = diagnosis_.wall_millis_at(round->started);
+        node.moved = diagnosis_.wall_millis_at(round->request.started);
         if (!round->lacks_offers()) node.patience = diagnosis_.stall_millis();
-        for (const AgentId& member : round->roster) {
-          const bool awaited = round->lacks_offers() ? !round->offering.contains(member)
+        for (const AgentId& member : round->asking.roster) {
+          const bool awaited = round->lacks_offers() ? !round->asking.offering.contains(member)
                                                      : round->answer_of(member) == nullptr;
           if (awaited && !link_decider(node, member)) break;
         }

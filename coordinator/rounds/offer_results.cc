@@ -40,10 +40,11 @@ RecordPtr OfferResults::add(const Settlement::Named& named) {
 }
 
 void OfferResults::add_merged(std::size_t member) {
-  const AnswerList& list = *round_.answers[member].list;
-  const AgentId& agent = round_.roster[member];
+  const AnswerList& list = *round_.asking.answers[member].list;
+  const AgentId& agent = round_.asking.roster[member];
   const bool has_positions = list.digest != Hash128{};
-  const bool uniform = has_positions && list.all_repeatable && !round_.restricted.contains(agent);
+  const bool uniform =
+      has_positions && list.all_repeatable && !round_.asking.restricted.contains(agent);
   OfferResult& result = results_[member];
   auto entry = list.entries.begin();
   const auto add_run = [&](std::ptrdiff_t count, Revision version) {
@@ -82,34 +83,35 @@ void OfferResults::add_parked(const Settlement::Named& named, const Settlement::
   for (std::size_t i = 0; i < named.words.size(); ++i) {
     const Word& word = named.words[i];
     if (word.entry->is_offer() &&
-        (!weighed.parks(i) ||
-         inbox.holds(named.key, round_.roster[word.member], word.entry->answer->offer.value)))
+        (!weighed.parks(i) || inbox.holds(named.key, round_.asking.roster[word.member],
+                                          word.entry->answer->offer.value)))
       add_outcome(word);
   }
 }
 
 void OfferResults::add_outcome(const Word& word) {
-  results_[word.member].outcomes.push_back(
-      committer_.offer_outcome(settlement_, round_.roster[word.member], *word.entry->answer));
+  results_[word.member].outcomes.push_back(committer_.offer_outcome(
+      settlement_, round_.asking.roster[word.member], *word.entry->answer));
 }
 
 void OfferResults::send(StepContext& step, Publisher* publisher) {
   for (std::size_t member = 0; member < results_.size(); ++member) {
     OfferResult& result = results_[member];
     const auto others = std::ssize(result.outcomes);
-    if (!ranges_.empty() && round_.answers[member].list) add_merged(member);
+    if (!ranges_.empty() && round_.asking.answers[member].list) add_merged(member);
     if (result.outcomes.empty() && result.merged.empty()) continue;
     std::ranges::inplace_merge(result.outcomes, result.outcomes.begin() + others, {},
                                &OfferOutcome::key);
     // The agent may have a new session since it answered.
-    const Session* session = step.sessions().holder(round_.swarm, round_.roster[member]);
+    const Session* session =
+        step.sessions().holder(round_.request.swarm, round_.asking.roster[member]);
     if (session == nullptr) continue;
     result.round = round_.id;
-    if (!result.merged.empty()) result.digest = round_.answers[member].list->digest;
+    if (!result.merged.empty()) result.digest = round_.asking.answers[member].list->digest;
     // The caller's result must precede its report. In a round that has waited, a result also tells
     // an agent that the round is over after it has replaced its offer.
-    if (publisher != nullptr && session->id != round_.caller_session && round_.min_offers == 0 &&
-        publisher->include_result(*session, result))
+    if (publisher != nullptr && session->id != round_.request.caller_session &&
+        round_.request.min_offers == 0 && publisher->include_result(*session, result))
       continue;
     send_offer_result(step, *session, std::move(result));
   }

@@ -22,7 +22,7 @@ class OfferResults {
         committer_(committer),
         round_(round),
         settlement_(settlement),
-        results_(round.roster.size()) {}
+        results_(round.asking.roster.size()) {}
 
   // Returns the key's record if it has a mergeable type and includes all of its offers.
   RecordPtr add(const Settlement::Named& named);

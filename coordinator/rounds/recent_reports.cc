@@ -15,13 +15,13 @@ constexpr std::size_t kKeptReportBytes = std::size_t{32} << 20;
 void RecentReports::add(const Round& round, const MessagePtr& report, RightsPtr rights) {
   constexpr std::size_t kOverheadBytes = 1'024;
   constexpr std::size_t kMemberBytes = 64;
-  Sent& sent = sent_[round.call];
+  Sent& sent = sent_[round.request.call];
   bytes_ -= sent.bytes;
-  sent = {step_.now(), round.caller_session, std::move(rights), nullptr};
+  sent = {step_.now(), round.request.caller_session, std::move(rights), nullptr};
   const std::size_t bytes =
-      kOverheadBytes + 2 * round.report_bytes + kMemberBytes * round.roster.size();
+      kOverheadBytes + 2 * round.result.report_bytes + kMemberBytes * round.asking.roster.size();
   // A dry run can simply run again.
-  if (round.dry_run || bytes_ + bytes > kKeptReportBytes) return;
+  if (round.request.dry_run || bytes_ + bytes > kKeptReportBytes) return;
   sent.report = report;
   bytes_ += sent.bytes = bytes;
 }

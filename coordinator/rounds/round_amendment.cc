@@ -34,7 +34,7 @@ DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentI
                                   MemberAnswer answer, Instant now) {
   forget_decided(now);
   const auto found = std::ranges::find_if(decided_, [&](const DecidedRound& decided) {
-    return decided.round.id == id && decided.round.swarm == swarm;
+    return decided.round.id == id && decided.round.request.swarm == swarm;
   });
   if (found == decided_.end()) return nullptr;
   // An offer made by who knew already what the round had left is one for the next.

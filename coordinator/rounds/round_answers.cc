@@ -15,12 +15,12 @@ namespace {
 // A member that is polled can answer for the same key several times. Its last offer counts.
 void forget_refusals(Round& round, const AgentId& agent, const AnswerIntake::Taken& taken) {
   const auto forget = [&](const Key& key) {
-    const auto refused = round.refused.find(key);
-    if (refused == round.refused.end()) return;
+    const auto refused = round.result.refused.find(key);
+    if (refused == round.result.refused.end()) return;
     std::erase_if(refused->second, [&](const UnusedOffer& offer) { return offer.agent == agent; });
-    if (refused->second.empty()) round.refused.erase(refused);
+    if (refused->second.empty()) round.result.refused.erase(refused);
   };
-  if (round.refused.empty()) return;
+  if (round.result.refused.empty()) return;
   for (const ListedAnswer& entry : taken.list->entries)
     if (entry.is_offer()) forget(entry.key());
   for (const OfferOutcome& refusal : taken.refusals) forget(refusal.key);
@@ -32,9 +32,10 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   const Swarm* const swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
   Round* asked = rounds_.find_recent(response.round);
-  if (asked != nullptr && asked->swarm != session.swarm) asked = nullptr;
+  if (asked != nullptr && asked->request.swarm != session.swarm) asked = nullptr;
   if (response.handler_failed) {
-    if (asked != nullptr && asked->misses(session.agent)) asked->failed.insert(session.agent);
+    if (asked != nullptr && asked->misses(session.agent))
+      asked->asking.failed.insert(session.agent);
     return;
   }
   const bool needed =
@@ -43,7 +44,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   if (response.delta && !needed) return step_.count("ignored_round_answers");
   if (intake_.full()) joined_.clear();
   AnswerIntake::Taken taken =
-      intake_.take(session, response, asked != nullptr ? asked->scope : 0,
+      intake_.take(session, response, asked != nullptr ? asked->asking.scope : 0,
                    [&](const Answer& answer, std::uint64_t& new_keys) {
                      return screen(*swarm, session, asked, answer, new_keys);
                    });
@@ -55,17 +56,17 @@ void RoundService::on_state_response(const Session& session, const StateResponse
     return;
   }
   // A request for a full answer does not call the member's handler again, as a poll must.
-  if (counts && round->lacks_offers()) round->asked_full.erase(session.agent);
+  if (counts && round->lacks_offers()) round->asking.asked_full.erase(session.agent);
   // A refused offer is final and does not count in this round.
   if (counts) {
-    if (round->min_offers > 0) forget_refusals(*round, session.agent, taken);
+    if (round->request.min_offers > 0) forget_refusals(*round, session.agent, taken);
     for (const OfferOutcome& refusal : taken.refusals) {
       if (!round->covers(refusal.key)) continue;
-      round->refused[refusal.key].push_back({session.agent, refusal.reason, refusal.text});
-      round->mentioned.insert(refusal.key);
+      round->result.refused[refusal.key].push_back({session.agent, refusal.reason, refusal.text});
+      round->asking.mentioned.insert(refusal.key);
     }
   }
-  if (round == nullptr || !round->dry_run)
+  if (round == nullptr || !round->request.dry_run)
     report_refusals(session, response.round, std::move(taken.refusals));
   MemberAnswer answer{response.rest, std::move(taken.list)};
   answer.incomplete = response.incomplete;
@@ -74,7 +75,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
     step_.count("offers_refused");
     answer.rest = AnswerKind::kBehind;
   }
-  if (counts && round->min_offers > 0)
+  if (counts && round->request.min_offers > 0)
     answer.usable = has_usable_offer(*swarm, *round, session.agent, *answer.list);
   if (!rounds_.answer(response.round, session.swarm, session.agent, answer))
     on_late_answer(response.round, session.swarm, session.agent, std::move(answer));
@@ -83,7 +84,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
 Screening RoundService::screen(const Swarm& swarm, const Session& session, const Round* round,
                                const Answer& answer, std::uint64_t& new_keys) {
   const bool covered = round == nullptr || round->covers(answer.key);
-  if (!covered && round->all) return {.ignored = true};
+  if (!covered && round->request.all) return {.ignored = true};
   // An agent has no say in keys that it may not read.
   const bool readable = session.rights->allows(Act::kRead, answer.key.value());
   Screening screening{.ignored = !covered || !readable};
@@ -119,7 +120,7 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
 void RoundService::on_unusable_answer(const Session& session, Round& round,
                                       AnswerIntake::Progress progress) {
   if (progress == AnswerIntake::Progress::kIncomplete ||
-      !round.asked_full.insert(session.agent).second)
+      !round.asking.asked_full.insert(session.agent).second)
     return;
   if (progress == AnswerIntake::Progress::kNoRoom) return step_.count("answers_without_room");
   step_.count("answers_asked_in_full");
@@ -153,7 +154,8 @@ bool RoundService::has_usable_offer(const Swarm& swarm, Round& round, const Agen
     std::optional<UnusedOffer> unusable =
         check_usable(step_.policy(entry.key().value()), swarm.ledger.find(entry.key()).get(),
                      {member, AnswerKind::kOffer, round.offer_of(entry)});
-    if (unusable && swarm.filter.is_public(entry.key())) round.unusable = std::move(unusable->text);
+    if (unusable && swarm.filter.is_public(entry.key()))
+      round.result.unusable = std::move(unusable->text);
     return !unusable;
   });
 }

@@ -20,8 +20,8 @@ namespace {
 
 // Moves the round past a settled slice of keys. Returns true if it was the last one.
 bool advance(Round& round, Settlement& settlement) {
-  std::ranges::move(settlement.moved, std::back_inserter(round.moved));
-  round.through = std::move(settlement.through);
+  std::ranges::move(settlement.moved, std::back_inserter(round.settling.moved));
+  round.settling.through = std::move(settlement.through);
   return settlement.complete;
 }
 
@@ -31,7 +31,7 @@ std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys)
   AnswerMerge merge = round.merge_answers();
   for (const Key& key : keys)
     for (const Word& word : merge.take(key))
-      if (word.entry->is_offer()) members.insert(round.voter(round.roster[word.member]));
+      if (word.entry->is_offer()) members.insert(round.voter(round.asking.roster[word.member]));
   return static_cast<std::uint32_t>(members.size());
 }
 
@@ -42,7 +42,7 @@ bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
   const auto reopen = [&](const Key& key) {
     const auto named = std::ranges::lower_bound(settlement.named, key, {}, &Settlement::Named::key);
     if (named->skipped.total() == 0) return;
-    round.joined->reopen(key);
+    round.settling.joined->reopen(key);
     any = true;
   };
   for (const auto& [key, offers] : settlement.unused) reopen(key);
@@ -53,7 +53,7 @@ bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
 }  // namespace
 
 void RoundService::amend_round(DecidedRound& decided) {
-  Swarm& swarm = *swarms_.find(decided.round.swarm);
+  Swarm& swarm = *swarms_.find(decided.round.request.swarm);
   const bool room = !swarm.ledger.full();
   Settlement settlement = rounds_.amend(
       decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members}, step_.now());
@@ -83,34 +83,35 @@ void RoundService::amend_round(DecidedRound& decided) {
 }
 
 bool RoundService::lost_offering_member(const Round& round) const {
-  return std::ranges::any_of(round.offering, [&](const AgentId& member) {
-    return step_.sessions().holder(round.swarm, member) == nullptr;
+  return std::ranges::any_of(round.asking.offering, [&](const AgentId& member) {
+    return step_.sessions().holder(round.request.swarm, member) == nullptr;
   });
 }
 
 void RoundService::report_too_few_offers(Round& round) {
   step_.count("rounds_short_of_offers");
-  std::string text =
-      fmt::format("too few offers: {} of the required {} members offered within {} ms; {}",
-                  round.voters_offering(), round.min_offers, (round.deadline - round.started).count,
-                  round.reports.empty() ? "nothing was committed, and the offers remain"
-                                        : "the keys that changed meanwhile were not settled");
-  if (!round.refused.empty())
-    text += "; an offer was refused: " + round.refused.begin()->second.front().text;
-  else if (!round.unusable.empty())
-    text += "; an offer could not be used: " + round.unusable;
+  std::string text = fmt::format(
+      "too few offers: {} of the required {} members offered within {} ms; {}",
+      round.voters_offering(), round.request.min_offers,
+      (round.request.deadline - round.request.started).count,
+      round.result.reports.empty() ? "nothing was committed, and the offers remain"
+                                   : "the keys that changed meanwhile were not settled");
+  if (!round.result.refused.empty())
+    text += "; an offer was refused: " + round.result.refused.begin()->second.front().text;
+  else if (!round.result.unusable.empty())
+    text += "; an offer could not be used: " + round.result.unusable;
   report(round, RoundOutcome::kNoQuorum, Code::kCommitted, std::move(text));
 }
 
 void RoundService::on_job_done(const JobPtr& job) {
   for (Round* round : rounds_.unfinished())
-    if (round->jobs.wanted == job)
-      round->jobs.finished.push_back(std::exchange(round->jobs.wanted, nullptr));
+    if (round->settling.jobs.wanted == job)
+      round->settling.jobs.finished.push_back(std::exchange(round->settling.jobs.wanted, nullptr));
 }
 
 void RoundService::conclude_finished() {
   for (Round& round : rounds_.starved(step_.now())) {
-    if (round.poll_at)
+    if (round.request.poll_at)
       report_too_few_offers(round);
     else
       report(round, RoundOutcome::kTimeout, Code::kCommitted,
@@ -129,14 +130,15 @@ void RoundService::conclude(RoundId id) {
     Round abandoned = rounds_.take(id);
     return report_too_few_offers(abandoned);
   }
-  if (const Round& round = *rounds_.find(id);
-      round.through.empty() && round.jobs.finished.empty() && lost_offering_member(round))
+  if (const Round& round = *rounds_.find(id); round.settling.through.empty() &&
+                                              round.settling.jobs.finished.empty() &&
+                                              lost_offering_member(round))
     return ask_after_wait(id);
   if (gives_way(*rounds_.find(id)) || !settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   keep_joined_offers(round);
-  const SwarmId swarm = round.swarm;
-  std::map<AgentId, MemberAnswer> belated = std::exchange(round.belated, {});
+  const SwarmId swarm = round.request.swarm;
+  std::map<AgentId, MemberAnswer> belated = std::exchange(round.settling.belated, {});
   keep_for_late_answers(round);
   report_or_ask_again(std::move(round));
   for (auto& [agent, answer] : belated) on_late_answer(id, swarm, agent, std::move(answer));
@@ -149,8 +151,8 @@ bool RoundService::has_small_slices(const Round& round) const {
   const auto is_long = [this](const MemberAnswer& answer) {
     return answer.list && answer.list->entries.size() > step_.options().round_slice_keys;
   };
-  return step_.now() < std::min(busy_until_, round.deadline) &&
-         (!round.through.empty() || std::ranges::any_of(round.answers, is_long));
+  return step_.now() < std::min(busy_until_, round.request.deadline) &&
+         (!round.settling.through.empty() || std::ranges::any_of(round.asking.answers, is_long));
 }
 
 // A small slice is not smaller than the roster, which each slice has to go through.
@@ -159,40 +161,41 @@ Slice RoundService::next_slice(const Round& round) const {
   constexpr std::size_t kSmallSliceKeys = 256;
   const std::size_t keys = step_.options().round_slice_keys;
   if (!has_small_slices(round)) return {keys};
-  return {std::min(keys, std::max(kSmallSliceKeys, round.roster.size())),
-          std::max(kSmallSliceOffers, 2 * round.roster.size())};
+  return {std::min(keys, std::max(kSmallSliceKeys, round.asking.roster.size())),
+          std::max(kSmallSliceOffers, 2 * round.asking.roster.size())};
 }
 
 // The group's writes have waited for the previous slice, and would also wait for this one. The
 // round still gets every other group.
 bool RoundService::gives_way(Round& round) const {
-  round.gave_way =
-      !round.gave_way && group_has_writes_ && !round.through.empty() && has_small_slices(round);
-  return round.gave_way;
+  round.settling.gave_way = !round.settling.gave_way && group_has_writes_ &&
+                            !round.settling.through.empty() && has_small_slices(round);
+  return round.settling.gave_way;
 }
 
 void RoundService::find_joined_offers(Round& round) {
   const auto has_repeatable = [](const MemberAnswer& answer) {
     return answer.list && std::ranges::any_of(answer.list->entries, &ListedAnswer::repeatable);
   };
-  if (std::ranges::none_of(round.answers, has_repeatable)) return;
+  if (std::ranges::none_of(round.asking.answers, has_repeatable)) return;
   std::vector<JoinedOffers::Member> members;
-  members.reserve(round.roster.size());
-  for (std::size_t place = 0; place < round.roster.size(); ++place) {
-    const auto rights = round.restricted.find(round.roster[place]);
-    members.push_back({round.roster[place], round.answers[place],
-                       rights != round.restricted.end() ? rights->second : nullptr});
+  members.reserve(round.asking.roster.size());
+  for (std::size_t place = 0; place < round.asking.roster.size(); ++place) {
+    const auto rights = round.asking.restricted.find(round.asking.roster[place]);
+    members.push_back({round.asking.roster[place], round.asking.answers[place],
+                       rights != round.asking.restricted.end() ? rights->second : nullptr});
   }
-  round.joined = joined_.get(round.swarm, round.scope, !round.dry_run);
-  round.joined->compare(std::move(members));
+  round.settling.joined =
+      joined_.get(round.request.swarm, round.asking.scope, !round.request.dry_run);
+  round.settling.joined->compare(std::move(members));
 }
 
 void RoundService::keep_joined_offers(Round& round) {
-  std::shared_ptr<JoinedOffers> joined = std::move(round.joined);
+  std::shared_ptr<JoinedOffers> joined = std::move(round.settling.joined);
   // The answers may hold a value that was purged meanwhile.
-  if (joined && !round.dry_run && !round.stopped && round.purges == step_.purges() &&
-      joined->finish())
-    joined_.put(round.swarm, round.scope, std::move(joined));
+  if (joined && !round.request.dry_run && !round.settling.stopped &&
+      round.asking.purges == step_.purges() && joined->finish())
+    joined_.put(round.request.swarm, round.asking.scope, std::move(joined));
 }
 
 Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit) {
@@ -200,16 +203,17 @@ Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit
   const auto settle = [&](Slice slice, const JoinedOffers* joined) {
     return rounds_.settle(round, context, slice, joined);
   };
-  if (round.through.empty() && round.jobs.finished.empty()) find_joined_offers(round);
+  if (round.settling.through.empty() && round.settling.jobs.finished.empty())
+    find_joined_offers(round);
   Settlement settlement;
   context.jobs = &swarm.jobs;
-  swarm.jobs.set_write(&round.jobs);
+  swarm.jobs.set_write(&round.settling.jobs);
   for (bool again = true; again;) {
-    settlement = settle(next_slice(round), round.joined.get());
-    if (!round.jobs.wanted) permit = swarm.committer.admit(settlement);
+    settlement = settle(next_slice(round), round.settling.joined.get());
+    if (!round.settling.jobs.wanted) permit = swarm.committer.admit(settlement);
     // A further pass has other inputs than the jobs had.
     swarm.jobs.set_write(nullptr);
-    if (round.jobs.wanted) return settlement;
+    if (round.settling.jobs.wanted) return settlement;
     again = reopen_skipped_offers(round, settlement);
     // Only a refusal makes it worth checking the offers one by one.
     if (settlement.refused && !context.check) {
@@ -217,10 +221,10 @@ Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit
       again = true;
     }
   }
-  if (!round.joined) return settlement;
+  if (!round.settling.joined) return settlement;
   if (step_.options().check_rounds) {
     const Slice same{settlement.named.size()};
-    check_same_decisions(settle(same, round.joined.get()), settle(same, nullptr));
+    check_same_decisions(settle(same, round.settling.joined.get()), settle(same, nullptr));
   }
   std::uint64_t skipped = 0;
   for (const Settlement::Named& named : settlement.named) skipped += named.skipped.total();
@@ -229,23 +233,23 @@ Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit
 }
 
 bool RoundService::settle_slice(Round& round) {
-  Swarm& swarm = *swarms_.find(round.swarm);
+  Swarm& swarm = *swarms_.find(round.request.swarm);
   Permit permit;
   Settlement settlement = decide_slice(swarm, round, permit);
-  if (round.jobs.wanted) {
+  if (round.settling.jobs.wanted) {
     step_.count("jobs");
-    step_.start(round.jobs.wanted);
+    step_.start(round.settling.jobs.wanted);
     return false;
   }
-  round.jobs = {};
+  round.settling.jobs = {};
   const RightsPtr caller = caller_rights(swarm, round);
-  if (round.dry_run) {
+  if (round.request.dry_run) {
     add_key_reports(round, settlement, {}, swarm.filter.visible_to(*caller));
     return advance(round, settlement);
   }
   const auto stop = [&round](Code code, std::string text) {
-    if (!round.through.empty()) text += "; some keys were already settled";
-    round.stopped = Error{code, std::move(text)};
+    if (!round.settling.through.empty()) text += "; some keys were already settled";
+    round.settling.stopped = Error{code, std::move(text)};
     return true;
   };
   // Losing offers leave receipts, so even a round without a commit writes to the store.
@@ -286,56 +290,56 @@ bool RoundService::settle_slice(Round& round) {
       results.omit();
     else
       merged = results.add(named);
-    if (round.joined)
-      round.joined->note(named.key, named.words, named.skipped, merged.get(),
-                         step_.policy(named.key.value()));
+    if (round.settling.joined)
+      round.settling.joined->note(named.key, named.words, named.skipped, merged.get(),
+                                  step_.policy(named.key.value()));
   }
   results.send(step_, versions.empty() ? nullptr : &swarm.publisher);
-  if (round.answered < round.roster.size())
+  if (round.asking.answered < round.asking.roster.size())
     for (Round::Left& left : settlement.amendable) {
       if (const RecordPtr now = swarm.ledger.find(left.key)) left.version = now->version;
       left.head = swarm.ledger.head();
-      round.left.push_back(std::move(left));
+      round.settling.left.push_back(std::move(left));
     }
   return advance(round, settlement);
 }
 
 void RoundService::report_or_ask_again(Round round) {
-  const Swarm& swarm = *swarms_.find(round.swarm);
+  const Swarm& swarm = *swarms_.find(round.request.swarm);
   // In a round over all keys, more may have changed than one request can name.
-  const bool time_left = step_.now() < round.deadline && !round.stopped;
-  const std::size_t asked_again = time_left ? std::min(round.moved.size(), limits::kRoundKeys) : 0;
-  for (std::size_t i = asked_again; i < round.moved.size(); ++i) {
-    const Key& key = round.moved[i];
+  const bool time_left = step_.now() < round.request.deadline && !round.settling.stopped;
+  const std::size_t asked_again =
+      time_left ? std::min(round.settling.moved.size(), limits::kRoundKeys) : 0;
+  for (std::size_t i = asked_again; i < round.settling.moved.size(); ++i) {
+    const Key& key = round.settling.moved[i];
     KeyReport moved;
     moved.key = key;
     moved.outcome = RoundOutcome::kMoved;
     moved.strategy = to_text(step_.policy(key.value()).strategy);
     if (const RecordPtr record = swarm.ledger.find(key); record && record->live())
       moved.version = record->version;
-    round.reports.push_back(std::move(moved));
+    round.result.reports.push_back(std::move(moved));
   }
   if (asked_again > 0) {
-    round.moved.resize(asked_again);
+    round.settling.moved.resize(asked_again);
     // The offers for these keys counted towards the minimum, so they must still be there.
-    if (round.min_offers > 0)
-      round.min_offers = std::min(round.min_offers, members_offering(round, round.moved));
-    Round again = std::move(round);
-    again.again = true;
-    again.all = false;
-    again.through = {};
-    again.wanted = std::exchange(again.moved, {});
+    if (round.request.min_offers > 0)
+      round.request.min_offers =
+          std::min(round.request.min_offers, members_offering(round, round.settling.moved));
+    round.request.again = true;
+    round.request.all = false;
+    round.request.wanted = std::move(round.settling.moved);
     step_.count("rounds_asked_again");
-    to_ask_again_.push_back(std::move(again));
+    to_ask_again_.push_back(std::move(round));
     return;
   }
   redact_reports(round);
-  const Error stopped = round.stopped.value_or(Error{Code::kCommitted, {}});
+  const Error stopped = round.settling.stopped.value_or(Error{Code::kCommitted, {}});
   report(round, worst_outcome(round), stopped.code, stopped.text);
 }
 
 void RoundService::keep_for_late_answers(Round& round) {
-  std::vector<Round::Left> keys = std::exchange(round.left, {});
+  std::vector<Round::Left> keys = std::exchange(round.settling.left, {});
   if (keys.empty()) return;
   for (Round::Left& left : keys)
     left.until = step_.now() + Millis{step_.policy(left.key.value()).amend_millis};
@@ -343,22 +347,23 @@ void RoundService::keep_for_late_answers(Round& round) {
 }
 
 RightsPtr RoundService::caller_rights(const Swarm& swarm, const Round& round) const {
-  if (round.schedule) return Rights::all();
+  if (round.request.schedule) return Rights::all();
   // Use the rights of the session that has the caller's connection now.
-  const Session* const session = step_.sessions().by_peer(round.caller);
-  return session != nullptr && session->swarm == round.swarm ? session->rights
-                                                             : swarm.filter.public_rights();
+  const Session* const session = step_.sessions().by_peer(round.request.caller);
+  return session != nullptr && session->swarm == round.request.swarm ? session->rights
+                                                                     : swarm.filter.public_rights();
 }
 
 void RoundService::redact_reports(Round& round) {
-  const Swarm* const swarm = swarms_.find(round.swarm);
-  if (swarm == nullptr || round.schedule) return;
+  const Swarm* const swarm = swarms_.find(round.request.swarm);
+  if (swarm == nullptr || round.request.schedule) return;
   const RightsPtr rights = caller_rights(*swarm, round);
   const SwarmState::Shown visible = swarm->filter.visible_to(*rights);
   if (!visible) return;
-  if (!round.named)
-    std::erase_if(round.reports, [&](const KeyReport& report) { return !visible(report.key); });
-  for (KeyReport& report : round.reports) {
+  if (!round.request.named)
+    std::erase_if(round.result.reports,
+                  [&](const KeyReport& report) { return !visible(report.key); });
+  for (KeyReport& report : round.result.reports) {
     if (visible(report.key)) continue;
     KeyReport bare;
     bare.key = std::move(report.key);
@@ -370,30 +375,31 @@ void RoundService::redact_reports(Round& round) {
 
 void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::string text) {
   SyncReport report;
-  report.session = round.caller_session;
-  report.request = round.call.request;
+  report.session = round.request.caller_session;
+  report.request = round.request.call.request;
   report.round = round.id;
   report.outcome = outcome;
   report.code = code;
   report.text = std::move(text);
-  if (const Swarm* swarm = swarms_.find(round.swarm)) report.head = swarm->ledger.head();
-  report.elapsed_millis = (step_.now() - round.started).count;
+  if (const Swarm* swarm = swarms_.find(round.request.swarm)) report.head = swarm->ledger.head();
+  report.elapsed_millis = (step_.now() - round.request.started).count;
   if (round.id) step_.round_durations().observe(report.elapsed_millis * 1000);
   redact_reports(round);
   describe_round(round, report);
   if (!report.missing.empty()) step_.count("rounds_incomplete");
   // A round that is decided early, for example by a quorum, does not need the missing answers.
-  if (!report.missing.empty() && step_.now() >= round.deadline) step_.count("rounds_timed_out");
+  if (!report.missing.empty() && step_.now() >= round.request.deadline)
+    step_.count("rounds_timed_out");
   step_.count("rounds_reported");
-  if (Swarm* swarm = swarms_.find(round.swarm))
+  if (Swarm* swarm = swarms_.find(round.request.swarm))
     swarm->journal.record(round, report, step_.wall_millis());
-  if (round.schedule)
-    return scheduler_.finish(*round.schedule, report, step_.now(), step_.wall_millis());
+  if (round.request.schedule)
+    return scheduler_.finish(*round.request.schedule, report, step_.now(), step_.wall_millis());
   const MessagePtr message = make_message(std::move(report));
-  const Session* const caller = step_.sessions().by_peer(round.caller);
-  if (round.id || round.poll_at)
+  const Session* const caller = step_.sessions().by_peer(round.request.caller);
+  if (round.id || round.request.poll_at)
     reports_.add(round, message, caller != nullptr ? caller->rights : nullptr);
-  step_.send(round.caller, message);
+  step_.send(round.request.caller, message);
 }
 
 }  // namespace waggle::coord

@@ -27,11 +27,11 @@ std::string offer_excerpt(const Register& value) {
 
 std::vector<AnswerGroup> group_answers(const Round& round, const KeyReport& report) {
   std::map<std::pair<AnswerKind, std::string_view>, AnswerGroup> by_answer;
-  for (std::size_t i = 0; i < round.roster.size(); ++i) {
-    const AgentId& member = round.roster[i];
-    if (!round.answers[i].list || !round.asks(member, report.key)) continue;
-    const ListedAnswer* const entry = round.answers[i].list->find(report.key);
-    const AnswerKind kind = entry != nullptr ? entry->answer->kind : round.answers[i].rest;
+  for (std::size_t i = 0; i < round.asking.roster.size(); ++i) {
+    const AgentId& member = round.asking.roster[i];
+    if (!round.asking.answers[i].list || !round.asks(member, report.key)) continue;
+    const ListedAnswer* const entry = round.asking.answers[i].list->find(report.key);
+    const AnswerKind kind = entry != nullptr ? entry->answer->kind : round.asking.answers[i].rest;
     const Offer* const offer = kind == AnswerKind::kOffer ? &entry->answer->offer : nullptr;
     AnswerGroup& group =
         by_answer[{kind, offer != nullptr ? offer->value.bytes : std::string_view()}];
@@ -54,8 +54,8 @@ std::vector<AnswerGroup> group_answers(const Round& round, const KeyReport& repo
 
 void note_answers(Round& round, const Settlement& settlement, const KeyReport& report) {
   const std::size_t room = report.offers > 0 ? kJournalKeys : kJournalKeysWithoutOffers;
-  if (round.key_answers.size() >= room) return;
-  KeyAnswers& noted = round.key_answers.emplace_back();
+  if (round.result.key_answers.size() >= room) return;
+  KeyAnswers& noted = round.result.key_answers.emplace_back();
   noted.report = report;
   noted.report.preview.reset();
   const auto weighed = std::ranges::find(settlement.weighed, report.key, &Settlement::Weighed::key);
@@ -71,26 +71,27 @@ void note_answers(Round& round, const Settlement& settlement, const KeyReport& r
 
 void RoundJournal::record(Round& round, const SyncReport& report, std::int64_t wall_millis) {
   if (!round.id) return;
-  rounds_.push_front(
-      {.id = round.id,
-       .outcome = report.outcome,
-       .text = report.text,
-       .wall_millis = wall_millis,
-       .elapsed_millis = report.elapsed_millis,
-       .scheduled = round.schedule.has_value(),
-       .dry_run = round.dry_run,
-       .expected = report.expected,
-       .key_count = std::max(round.reports.size() + round.unlisted, round.key_answers.size()),
-       .keys = std::exchange(round.key_answers, {})});
+  rounds_.push_front({.id = round.id,
+                      .outcome = report.outcome,
+                      .text = report.text,
+                      .wall_millis = wall_millis,
+                      .elapsed_millis = report.elapsed_millis,
+                      .scheduled = round.request.schedule.has_value(),
+                      .dry_run = round.request.dry_run,
+                      .expected = report.expected,
+                      .key_count = std::max(round.result.reports.size() + round.result.unlisted,
+                                            round.result.key_answers.size()),
+                      .keys = std::exchange(round.result.key_answers, {})});
   FinishedRound& finished = rounds_.front();
   for (const AgentId& agent : report.missing) finished.missing.add(agent);
-  const std::vector<Key>& asked = round.all ? round.patterns : round.wanted;
-  finished.scope = round.scope;
+  const std::vector<Key>& asked = round.request.all ? round.request.patterns : round.request.wanted;
+  finished.scope = round.asking.scope;
   finished.first_asked.assign(asked.data(), asked.data() + std::min(asked.size(), kJournalKeys));
   finished.lacked_offers = round.lacks_offers();
   finished.timed_out =
       finished.lacked_offers ||
-      (!report.missing.empty() && report.elapsed_millis >= (round.deadline - round.started).count);
+      (!report.missing.empty() &&
+       report.elapsed_millis >= (round.request.deadline - round.request.started).count);
   for (const KeyAnswers& key : finished.keys) keys_.insert(key.report.key);
   if (rounds_.size() <= kJournalRounds) return;
   for (const KeyAnswers& key : rounds_.back().keys) keys_.erase(keys_.find(key.report.key));

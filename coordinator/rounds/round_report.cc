@@ -39,8 +39,8 @@ int severity(RoundOutcome outcome) {
 
 // No time has run out if every handler has failed.
 RoundOutcome outcome_without_answers(const Round& round) {
-  return round.failed.size() == round.roster.size() ? RoundOutcome::kPartial
-                                                    : RoundOutcome::kTimeout;
+  return round.asking.failed.size() == round.asking.roster.size() ? RoundOutcome::kPartial
+                                                                  : RoundOutcome::kTimeout;
 }
 
 void add_text(SyncReport& report, const std::string& text) {
@@ -84,10 +84,10 @@ void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, R
     if (report.outcome == RoundOutcome::kTimeout) report.outcome = outcome_without_answers(round);
     add_unused(report, settlement.unused);
     // The resolver saw refused offers as answers of the kind `behind`.
-    const std::uint32_t refused = add_unused(report, round.refused);
+    const std::uint32_t refused = add_unused(report, round.result.refused);
     report.offers += refused;
     report.behind -= std::min(report.behind, refused);
-    if (round.dry_run) {
+    if (round.request.dry_run) {
       const auto put =
           std::ranges::lower_bound(settlement.puts, report.key, {}, &Settlement::Put::key);
       if (put != settlement.puts.end() && put->key == report.key &&
@@ -96,47 +96,50 @@ void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, R
     }
     note_answers(round, settlement, report);
     const bool shown = !visible || visible(report.key);
-    if (round.report_bytes <= kReportBytes || round.named) {
-      round.report_bytes += shown ? encoded_size(report) : 0;
-      round.reports.push_back(std::move(report));
+    if (round.result.report_bytes <= kReportBytes || round.request.named) {
+      round.result.report_bytes += shown ? encoded_size(report) : 0;
+      round.result.reports.push_back(std::move(report));
     } else if (shown) {
-      ++round.unlisted;
-      round.worst_unlisted = std::ranges::max(round.worst_unlisted, report.outcome, {}, severity);
+      ++round.result.unlisted;
+      round.result.worst_unlisted =
+          std::ranges::max(round.result.worst_unlisted, report.outcome, {}, severity);
     }
   }
 }
 
 RoundOutcome worst_outcome(const Round& round) {
   // A silent member may have had an offer for any key.
-  if (round.all && round.answered < round.roster.size())
-    return round.answered == 0 ? outcome_without_answers(round) : RoundOutcome::kPartial;
-  RoundOutcome worst = round.worst_unlisted;
-  if (std::ranges::any_of(round.answers, &MemberAnswer::incomplete))
+  if (round.request.all && round.asking.answered < round.asking.roster.size())
+    return round.asking.answered == 0 ? outcome_without_answers(round) : RoundOutcome::kPartial;
+  RoundOutcome worst = round.result.worst_unlisted;
+  if (std::ranges::any_of(round.asking.answers, &MemberAnswer::incomplete))
     worst = std::ranges::max(worst, RoundOutcome::kRejected, {}, severity);
-  for (const KeyReport& key : round.reports)
+  for (const KeyReport& key : round.result.reports)
     if (severity(key.outcome) > severity(worst)) worst = key.outcome;
   return worst;
 }
 
 void describe_round(Round& round, SyncReport& report) {
-  report.expected = static_cast<std::uint32_t>(round.roster.size());
+  report.expected = static_cast<std::uint32_t>(round.asking.roster.size());
   std::vector<AgentId> incomplete;
-  for (std::size_t place = 0; place < round.roster.size(); ++place) {
-    (round.answers[place].list ? report.answered : report.missing).push_back(round.roster[place]);
-    if (round.answers[place].incomplete) incomplete.push_back(round.roster[place]);
+  for (std::size_t place = 0; place < round.asking.roster.size(); ++place) {
+    (round.asking.answers[place].list ? report.answered : report.missing)
+        .push_back(round.asking.roster[place]);
+    if (round.asking.answers[place].incomplete) incomplete.push_back(round.asking.roster[place]);
   }
-  report.failed.assign(round.failed.begin(), round.failed.end());
+  report.failed.assign(round.asking.failed.begin(), round.asking.failed.end());
   add_handler_text(report, report.failed, "failed or was too slow");
   add_handler_text(report, incomplete, "reported an invalid offer");
-  report.late.assign(round.late.begin(), round.late.end());
-  report.keys.reserve(round.reports.size());
+  report.late.assign(round.asking.late.begin(), round.asking.late.end());
+  report.keys.reserve(round.result.reports.size());
   std::size_t bytes = 0;
-  for (KeyReport& key : round.reports) {
+  for (KeyReport& key : round.result.reports) {
     bytes += encoded_size(key);
     if (bytes > kReportBytes) break;
     report.keys.push_back(std::move(key));
   }
-  if (const std::size_t all = round.reports.size() + round.unlisted; report.keys.size() < all)
+  if (const std::size_t all = round.result.reports.size() + round.result.unlisted;
+      report.keys.size() < all)
     add_text(report, fmt::format("{} of {} keys are listed", report.keys.size(), all));
 }
 

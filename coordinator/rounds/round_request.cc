@@ -29,14 +29,15 @@ std::int64_t default_timeout(Priority priority) {
 
 Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncRequest& request) {
   Round round;
-  round.swarm = swarm;
-  round.call.request = request.request;
-  round.set_options(request);
+  round.request.swarm = swarm;
+  round.request.call.request = request.request;
+  round.request.set_options(request);
   // Only the agents know which new keys match a glob, so it is a filtered round over all keys.
-  round.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
-  round.named = !round.all;
+  round.request.all = request.all || !std::ranges::all_of(request.keys, is_plain_key, &Key::value);
+  round.request.named = !round.request.all;
   const std::set<Key> keys(request.keys.begin(), request.keys.end());
-  (round.all ? round.patterns : round.wanted).assign(keys.begin(), keys.end());
+  (round.request.all ? round.request.patterns : round.request.wanted)
+      .assign(keys.begin(), keys.end());
 
   std::int64_t timeout = request.priority_given ? default_timeout(request.priority)
                                                 : step.options().round_timeout_millis;
@@ -44,11 +45,11 @@ Round plan_round(const StepContext& step, const SwarmId& swarm, const SyncReques
     const Policy& policy = step.policy(key.value());
     timeout = std::max(timeout, policy.timeout_millis.value_or(0));
     if (!request.priority_given && policy.priority)
-      round.priority = std::max(round.priority, *policy.priority);
+      round.request.priority = std::max(round.request.priority, *policy.priority);
   }
   if (request.timeout_millis > 0) timeout = request.timeout_millis;
-  round.started = round.caller_heard = step.now();
-  round.deadline = step.now() + Millis{std::min(timeout, kRoundMillisMax)};
+  round.request.started = round.request.caller_heard = step.now();
+  round.request.deadline = step.now() + Millis{std::min(timeout, kRoundMillisMax)};
   return round;
 }
 

@@ -25,10 +25,10 @@ RoundCall call_of(const Session& session, RequestId request) {
 Instant next_poll(const Round& round, Instant now) {
   constexpr std::int64_t kShortestMillis = 25;
   constexpr std::int64_t kLongestMillis = 1'000;
-  const std::int64_t relaxed =
-      std::min({(now - round.started).count / 8, (round.deadline - now).count / 2, kLongestMillis});
+  const std::int64_t relaxed = std::min({(now - round.request.started).count / 8,
+                                         (round.request.deadline - now).count / 2, kLongestMillis});
   const std::int64_t shortest =
-      std::min<std::int64_t>(kShortestMillis + std::ssize(round.roster), kLongestMillis);
+      std::min<std::int64_t>(kShortestMillis + std::ssize(round.asking.roster), kLongestMillis);
   return now + Millis{std::max(relaxed, shortest)};
 }
 
@@ -37,18 +37,19 @@ Instant next_poll(const Round& round, Instant now) {
 void RoundService::on_sync_request(const Session& session, const SyncRequest& request) {
   const RoundCall call = call_of(session, request.request);
   for (Round* round : rounds_.unfinished()) {
-    if (round->call != call) continue;
-    round->caller = session.peer;
-    round->caller_session = session.id;
-    round->caller_heard = step_.now();
+    if (round->request.call != call) continue;
+    round->request.caller = session.peer;
+    round->request.caller_session = session.id;
+    round->request.caller_heard = step_.now();
     return;
   }
   if (reports_.answer(session, call)) return;
   Round round = plan_round(step_, session.swarm, request);
-  round.caller = session.peer;
-  round.caller_session = session.id;
-  round.call = call;
-  round.asker = session.sender.together.empty() ? session.sender.own : session.sender.together;
+  round.request.caller = session.peer;
+  round.request.caller_session = session.id;
+  round.request.call = call;
+  round.request.asker =
+      session.sender.together.empty() ? session.sender.own : session.sender.together;
   Status valid = check_round_keys(step_, request);
   if (valid) valid = check_access(session, request);
   if (const Swarm* swarm = swarms_.find(session.swarm); valid && swarm && !request.area.empty()) {
@@ -59,7 +60,7 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
                                                               Members::kRepublishTime.count}));
     Result<std::set<AgentId>> agents = swarm->presence.agents_in(session, request.area);
     if (!agents) return enqueue(std::move(round), std::unexpected(agents.error()));
-    round.in_area = *std::move(agents);
+    round.request.in_area = *std::move(agents);
   }
   enqueue(std::move(round), valid);
 }
@@ -67,25 +68,25 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
 void RoundService::withdraw(const Session& session, RequestId request) {
   if (!request) reports_.forget(call_of(session, {}));
   const std::size_t ended = rounds_.abandon([&](const Round& round) {
-    return round.call == call_of(session, request ? request : round.call.request);
+    return round.request.call == call_of(session, request ? request : round.request.call.request);
   });
   if (ended > 0) step_.count("rounds_abandoned", ended);
 }
 
 void RoundService::check_callers() {
   const auto silent_for = [this](const Round& round, Millis time) {
-    return !round.schedule && step_.now() - round.caller_heard >= time;
+    return !round.request.schedule && step_.now() - round.request.caller_heard >= time;
   };
   const std::size_t ended = rounds_.abandon([&](const Round& round) {
     return silent_for(round, kCallerGoneAfter) &&
-           step_.sessions().by_id(round.caller_session) == nullptr;
+           step_.sessions().by_id(round.request.caller_session) == nullptr;
   });
   if (ended > 0) step_.count("rounds_abandoned", ended);
   // The transport notices a closed connection only when it sends. Peers of every version ignore a
   // message that does not name their session.
   for (const Round* round : rounds_.unfinished())
     if (silent_for(*round, kCallerProbedAfter))
-      step_.send(round->caller, make_message(HeartbeatAck{}));
+      step_.send(round->request.caller, make_message(HeartbeatAck{}));
 }
 
 Status RoundService::check_access(const Session& session, const SyncRequest& request) {
@@ -107,7 +108,7 @@ void RoundService::start_scheduled() {
     request.set_options(schedule);
     request.priority_given = true;
     Round round = plan_round(step_, schedule.swarm, request);
-    round.schedule = index;
+    round.request.schedule = index;
     enqueue(std::move(round), check_round_keys(step_, request));
   }
 }
@@ -115,9 +116,9 @@ void RoundService::start_scheduled() {
 void RoundService::enqueue(Round round, const Status& admitted) {
   if (!admitted)
     return report(round, RoundOutcome::kUnchanged, admitted.error().code, admitted.error().text);
-  if (swarms_.find(round.swarm) == nullptr && round.min_offers == 0)
+  if (swarms_.find(round.request.swarm) == nullptr && round.request.min_offers == 0)
     return report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-                  fmt::format("swarm '{}' has no members", round.swarm.value()));
+                  fmt::format("swarm '{}' has no members", round.request.swarm.value()));
   if (const Status added = rounds_.add(round, step_.options().limits.rounds); !added) {
     step_.count("over_limit_rounds");
     report(round, RoundOutcome::kUnchanged, added.error().code, added.error().text);
@@ -141,152 +142,147 @@ void RoundService::sweep() {
 
 StateRequest RoundService::state_request(const Round& round, const AgentId& member) {
   StateRequest request;
-  request.swarm = round.swarm;
+  request.swarm = round.request.swarm;
   request.start = step_.start_id();
   request.round = round.id;
-  request.epoch = step_.epoch(round.swarm);
+  request.epoch = step_.epoch(round.request.swarm);
   // A reminder repeats the original head, to which the key versions refer.
-  request.head = round.head;
-  request.hlc = round.hlc;
-  request.digest = round.digest;
-  request.all = round.all;
-  request.full = round.asked_full.contains(member);
-  request.waits = round.min_offers > 0;
+  request.head = round.asking.head;
+  request.hlc = round.asking.hlc;
+  request.digest = round.asking.digest;
+  request.all = round.request.all;
+  request.full = round.asking.asked_full.contains(member);
+  request.waits = round.request.min_offers > 0;
   // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
-  if (round.all && swarms_.find(round.swarm)->filter.public_rights()->everything(Act::kRead))
-    request.patterns = round.patterns;
-  for (const AskedKey& asked : round.keys)
+  if (round.request.all &&
+      swarms_.find(round.request.swarm)->filter.public_rights()->everything(Act::kRead))
+    request.patterns = round.request.patterns;
+  for (const AskedKey& asked : round.asking.keys)
     if (round.asks(member, asked.key)) request.keys.push_back(asked);
-  request.remaining_millis = std::max<std::int64_t>((round.deadline - step_.now()).count, 0);
+  request.remaining_millis =
+      std::max<std::int64_t>((round.request.deadline - step_.now()).count, 0);
   return request;
 }
 
 bool RoundService::has_private_keys(const Swarm& swarm, const Round& round) {
-  return std::ranges::any_of(round.wanted,
+  return std::ranges::any_of(round.request.wanted,
                              [&](const Key& key) { return !swarm.filter.is_public(key); });
 }
 
 void RoundService::extend_roster(const Swarm& swarm, Round& round) {
   // Agents may enter the area while the round waits.
-  if (round.min_offers > 0 && !round.area.empty()) {
-    if (!round.in_area) round.in_area.emplace();
-    if (const Session* caller = step_.sessions().by_peer(round.caller))
-      if (auto agents = swarm.presence.agents_in(*caller, round.area))
-        round.in_area = *std::move(agents);
+  if (round.request.min_offers > 0 && !round.request.area.empty()) {
+    if (!round.request.in_area) round.request.in_area.emplace();
+    if (const Session* caller = step_.sessions().by_peer(round.request.caller))
+      if (auto agents = swarm.presence.agents_in(*caller, round.request.area))
+        round.request.in_area = *std::move(agents);
   }
   const bool hidden = has_private_keys(swarm, round);
-  round.outside.clear();
+  round.asking.outside.clear();
   for (const AgentId& member : swarm.members.roster()) {
-    if (round.places.contains(member)) continue;
-    const Session* const session = step_.sessions().holder(round.swarm, member);
-    const RightsPtr rights =
-        session != nullptr ? session->rights : access_.rights_of(nullptr, member, round.swarm);
-    if (hidden && std::ranges::none_of(round.wanted, [&](const Key& key) {
+    if (round.asking.places.contains(member)) continue;
+    const Session* const session = step_.sessions().holder(round.request.swarm, member);
+    const RightsPtr rights = session != nullptr
+                                 ? session->rights
+                                 : access_.rights_of(nullptr, member, round.request.swarm);
+    if (hidden && std::ranges::none_of(round.request.wanted, [&](const Key& key) {
           return rights->allows(Act::kRead, key.value());
         }))
       continue;
     const AgentId voter = swarm.members.voter_of(member);
-    if (voter != member) round.instances.emplace(member, voter);
-    if (round.in_area && !round.in_area->contains(voter)) {
-      round.outside.emplace(member, rights);
+    if (voter != member) round.asking.instances.emplace(member, voter);
+    if (round.request.in_area && !round.request.in_area->contains(voter)) {
+      round.asking.outside.emplace(member, rights);
       continue;
     }
     round.enroll(member);
-    if ((round.all || hidden) && !rights->everything(Act::kRead))
-      round.restricted.emplace(member, rights);
+    if ((round.request.all || hidden) && !rights->everything(Act::kRead))
+      round.asking.restricted.emplace(member, rights);
   }
 }
 
 void RoundService::ask_member(const Round& round, const AgentId& member) {
-  if (const Session* session = step_.sessions().holder(round.swarm, member))
+  if (const Session* session = step_.sessions().holder(round.request.swarm, member))
     step_.send(session->peer, make_message(state_request(round, member)));
 }
 
 void RoundService::ask_returned(const Session& member) {
   for (Round* round : rounds_.unfinished()) {
-    if (round->swarm != member.swarm || round->over || !round->misses(member.agent)) continue;
+    if (round->request.swarm != member.swarm || round->settling.over ||
+        !round->misses(member.agent))
+      continue;
     // Its rights may have changed while it was away.
-    if (!member.rights->everything(Act::kRead)) round->restricted[member.agent] = member.rights;
+    if (!member.rights->everything(Act::kRead))
+      round->asking.restricted[member.agent] = member.rights;
     ask_member(*round, member.agent);
   }
 }
 
 void RoundService::poll_for_offers(Round& round) {
-  const std::size_t members = round.roster.size();
-  extend_roster(*swarms_.find(round.swarm), round);
-  if (round.roster.size() > members) round.waited = true;
-  for (const AgentId& member : round.roster)
-    if (!round.offering.contains(member)) ask_member(round, member);
-  round.poll_at = next_poll(round, step_.now());
-  round.remind_at = step_.now() + Millis{(round.deadline - step_.now()).count / 4};
+  const std::size_t members = round.asking.roster.size();
+  extend_roster(*swarms_.find(round.request.swarm), round);
+  if (round.asking.roster.size() > members) round.asking.waited = true;
+  for (const AgentId& member : round.asking.roster)
+    if (!round.asking.offering.contains(member)) ask_member(round, member);
+  round.request.poll_at = next_poll(round, step_.now());
+  round.asking.remind_at = step_.now() + Millis{(round.request.deadline - step_.now()).count / 4};
 }
 
 void RoundService::ask_after_wait(RoundId id) {
   // An offer that arrives just in time must leave the members time to answer. A silent one would
   // use all of it.
   Round round = rounds_.take(id);
-  const Millis last_asking{round.answered == round.roster.size() ? 10'000 : 2'000};
-  const Instant needed = step_.now() + std::min(last_asking, round.deadline - round.started);
-  if (needed > round.deadline && !std::exchange(round.extended, true)) round.deadline = needed;
+  const Millis last_asking{round.asking.answered == round.asking.roster.size() ? 10'000 : 2'000};
+  const Instant needed =
+      step_.now() + std::min(last_asking, round.request.deadline - round.request.started);
+  if (needed > round.request.deadline && !std::exchange(round.request.extended, true))
+    round.request.deadline = needed;
   step_.count("rounds_asked_after_wait");
   to_ask_again_.push_back(std::move(round));
 }
 
 void RoundService::ask(Round round) {
-  Swarm* const found = swarms_.find(round.swarm);
-  round.roster.clear();
-  round.places.clear();
-  round.restricted.clear();
-  round.instances.clear();
-  round.answers.clear();
-  round.offering.clear();
-  round.waited = false;
-  round.over = false;
-  round.unsettled.reset();
-  round.answered = 0;
-  round.failed.clear();
-  round.asked_full.clear();
-  round.mentioned.clear();
-  round.late.clear();
+  Swarm* const found = swarms_.find(round.request.swarm);
+  round.asking = {};
+  round.settling = {};
   if (found != nullptr) extend_roster(*found, round);
-  if (round.min_offers > 0) round.poll_at = next_poll(round, step_.now());
+  if (round.request.min_offers > 0) round.request.poll_at = next_poll(round, step_.now());
   // Not even the swarm need exist before its first member joins.
-  if (round.min_offers > 0 && round.roster.empty() && !round.again)
+  if (round.request.min_offers > 0 && round.asking.roster.empty() && !round.request.again)
     return rounds_.defer(std::move(round));
   if (found == nullptr)
     return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");
   Swarm& swarm = *found;
   round.id = step_.random().id<RoundId>();
-  round.scope = scope_of(round.all, round.all ? round.patterns : round.wanted);
-  round.purges = step_.purges();
-  round.head = swarm.ledger.head();
-  round.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
-  round.digest = swarm.filter.public_digest();
+  round.asking.scope = scope_of(round.request.all,
+                                round.request.all ? round.request.patterns : round.request.wanted);
+  round.asking.purges = step_.purges();
+  round.asking.head = swarm.ledger.head();
+  round.asking.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
+  round.asking.digest = swarm.filter.public_digest();
   // A key that is named beside a glob is reported even if nobody offers it.
-  if (round.all)
-    for (const Key& pattern : round.patterns)
-      if (is_plain_key(pattern.value())) round.mentioned.insert(pattern);
-  for (const auto& [key, offers] : round.refused) round.mentioned.insert(key);
+  if (round.request.all)
+    for (const Key& pattern : round.request.patterns)
+      if (is_plain_key(pattern.value())) round.asking.mentioned.insert(pattern);
+  for (const auto& [key, offers] : round.result.refused) round.asking.mentioned.insert(key);
   // Private keys cannot be broadcast: each member that may read them is asked directly.
   const bool hidden = has_private_keys(swarm, round);
-  if (round.roster.empty()) {
+  if (round.asking.roster.empty()) {
     report(round, RoundOutcome::kNoAgents, Code::kCommitted,
-           fmt::format("swarm '{}' has no live member to ask{}", round.swarm.value(),
-                       round.in_area ? " in this area" : ""));
+           fmt::format("swarm '{}' has no live member to ask{}", round.request.swarm.value(),
+                       round.request.in_area ? " in this area" : ""));
     return;
   }
-  round.keys.clear();
-  for (const Key& key : round.wanted) {
+  for (const Key& key : round.request.wanted) {
     const RecordPtr record = swarm.ledger.find(key);
     const bool live = record && record->live();
-    round.keys.push_back(
+    round.asking.keys.push_back(
         {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
   }
-  const std::int64_t time = (round.deadline - step_.now()).count;
-  round.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
-  round.reminded = false;
-  if (hidden || round.in_area) {
-    for (const AgentId& member : round.roster) ask_member(round, member);
+  const std::int64_t time = (round.request.deadline - step_.now()).count;
+  round.asking.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
+  if (hidden || round.request.in_area) {
+    for (const AgentId& member : round.asking.roster) ask_member(round, member);
   } else {
     swarm.publisher.broadcast(state_request(round, {}));
   }

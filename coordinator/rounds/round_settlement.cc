@@ -23,8 +23,8 @@ constexpr std::size_t kRecordOverhead = 384;
 // since, by a clear or a compaction.
 Revision asked_version(const Round& round, const Record* present, Revision floor) {
   const Revision moved(limits::kNumberMax);
-  if (present == nullptr) return floor > round.head ? moved : Revision{};
-  if (present->version > round.head) return moved;
+  if (present == nullptr) return floor > round.asking.head ? moved : Revision{};
+  if (present->version > round.asking.head) return moved;
   return present->live() ? present->version : Revision{};
 }
 
@@ -67,22 +67,24 @@ bool Settlement::includes_offers(const Named& key) const {
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   std::vector<RoundId> over;
   for (auto& [id, round] : open_) {
-    if (round.swarm != state.id() || round.jobs.wanted) continue;
-    if (round.lacks_offers() && now < round.deadline) continue;
-    if (now >= round.deadline || round.answered + round.failed.size() == round.roster.size())
-      round.over = true;
-    if (round.over) {
+    if (round.request.swarm != state.id() || round.settling.jobs.wanted) continue;
+    if (round.lacks_offers() && now < round.request.deadline) continue;
+    if (now >= round.request.deadline ||
+        round.asking.answered + round.asking.failed.size() == round.asking.roster.size())
+      round.settling.over = true;
+    if (round.settling.over) {
       over.push_back(id);
       continue;
     }
-    if (round.all || round.answered == 0) continue;  // a missing member may still name a key
-    if (const auto& last = round.unsettled;
-        last && round.answered < last->answers &&
+    if (round.request.all || round.asking.answered == 0)
+      continue;  // a missing member may still name a key
+    if (const auto& last = round.asking.unsettled;
+        last && round.asking.answered < last->answers &&
         asked_version(round, state.find(last->key).get(), state.floor()) == last->version)
       continue;
-    round.unsettled = find_unsettled(round, state);
-    round.over = !round.unsettled;
-    if (round.over) over.push_back(id);
+    round.asking.unsettled = find_unsettled(round, state);
+    round.settling.over = !round.asking.unsettled;
+    if (round.settling.over) over.push_back(id);
   }
   return over;
 }
@@ -91,20 +93,20 @@ std::optional<Round::Unsettled> Rounds::find_unsettled(const Round& round,
                                                        const SwarmState& state) const {
   Survey survey(round, policies_, InstanceVotes::Silent::kAwaited);
   std::optional<AnswerMerge> merge;
-  for (const AskedKey& asked : round.keys) {
+  for (const AskedKey& asked : round.asking.keys) {
     const RecordPtr present = state.find(asked.key);
     const Revision version = asked_version(round, present.get(), state.floor());
     const Strategy strategy = policies_.of(asked.key.value()).strategy;
     // Any missing offer may be the latest, or add to a join, whatever the others say.
     if (present && present->live() &&
         (type_of(*present->value) != ValueType::kRegister || strategy == Strategy::kLww))
-      return Round::Unsettled{asked.key, version, round.answered + 1};
+      return Round::Unsettled{asked.key, version, round.asking.answered + 1};
     if (!merge) merge = round.merge_answers();
     // Only votes are counted by their values.
     const std::size_t needed =
         answers_needed(survey.question(take_entries(round, *merge, asked.key), version,
                                        present.get(), strategy == Strategy::kQuorum));
-    if (needed > 0) return Round::Unsettled{asked.key, version, round.answered + needed};
+    if (needed > 0) return Round::Unsettled{asked.key, version, round.asking.answered + needed};
   }
   return std::nullopt;
 }
@@ -121,7 +123,8 @@ Settlement Rounds::settle(const Round& round, const SettleContext& context, Slic
     const RecordPtr present = state.find(key);
     const Settlement::Named& named = settlement.named.emplace_back(keys.take(key, present.get()));
     // Nothing has changed for this key, and no missing answer can affect it.
-    if (named.words.empty() && named.skipped.total() > 0 && round.answered == round.roster.size()) {
+    if (named.words.empty() && named.skipped.total() > 0 &&
+        round.asking.answered == round.asking.roster.size()) {
       KeyReport& report = settlement.reports.emplace_back();
       report.key = key;
       report.strategy = to_text(Strategy::kCrdt);
@@ -135,7 +138,7 @@ Settlement Rounds::settle(const Round& round, const SettleContext& context, Slic
     settle_key(survey, asked, context, settlement);
     if (settlement.puts.size() > puts) bytes += settlement.puts.back().size();
     const bool moved = !settlement.moved.empty() && settlement.moved.back() == key;
-    if (!moved && round.answered < round.roster.size() &&
+    if (!moved && round.asking.answered < round.asking.roster.size() &&
         policies_.of(key.value()).amend_millis > 0)
       settlement.amendable.push_back(
           {key, asked.version, present, {}, {}, {}, earlier_offers(settlement, key)});
@@ -145,7 +148,8 @@ Settlement Rounds::settle(const Round& round, const SettleContext& context, Slic
          bytes < limits::kCommitBytes;
        key = keys.next())
     settle_one(*key);
-  settlement.through = settlement.named.empty() ? round.through : settlement.named.back().key;
+  settlement.through =
+      settlement.named.empty() ? round.settling.through : settlement.named.back().key;
   settlement.complete = key == nullptr;
   return settlement;
 }
@@ -160,7 +164,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   q.next = asked.next;
   q.deletions_known = true;
   if (context.check) q.check = std::bind_front(context.check, key);
-  resolve_offer_bases(key, asked.named.words, survey.round().hlc, history, q);
+  resolve_offer_bases(key, asked.named.words, survey.round().asking.hlc, history, q);
   if (asked.amended != nullptr) {
     const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
     for (RoundInput& input : q.answers)
@@ -175,7 +179,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   const bool skips = asked.named.skipped.total() > 0;
   if (skips) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
-  if (decision.outcome == RoundOutcome::kMoved && !survey.round().again) {
+  if (decision.outcome == RoundOutcome::kMoved && !survey.round().request.again) {
     settlement.moved.push_back(key);
     return;
   }
@@ -211,7 +215,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
                                {}});
   } else if (decision.commit) {
     Hlc greatest = present ? present->hlc : Hlc{};
-    if (skips) greatest = std::max(greatest, survey.round().hlc);
+    if (skips) greatest = std::max(greatest, survey.round().asking.hlc);
     for (const RoundInput& input : q.answers) greatest = std::max(greatest, input.offer.stamp());
     settlement.puts.push_back({key, *std::move(decision.made), greatest, {}, {}});
   } else if (confirmed && (q.policy->live_millis || ttl_millis_of(present->metadata))) {

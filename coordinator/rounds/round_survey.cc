@@ -11,11 +11,11 @@ namespace {
 
 InstanceVotes instance_votes_of(const Round& round, InstanceVotes::Silent silent) {
   InstanceVotes votes(silent);
-  for (const auto& [instance, voter] : round.instances) {
+  for (const auto& [instance, voter] : round.asking.instances) {
     for (const AgentId* id : {&instance, &voter}) {
       InstanceVotes::Member member;
-      member.asked = round.places.contains(*id);
-      if (!member.asked && !round.outside.contains(*id)) continue;
+      member.asked = round.asking.places.contains(*id);
+      if (!member.asked && !round.asking.outside.contains(*id)) continue;
       if (const MemberAnswer* const answer = round.answer_of(*id)) member.rest = answer->rest;
       votes.add(voter, *id, member);
     }
@@ -52,19 +52,19 @@ const Rounds::Survey::ByView& Rounds::Survey::readers(const Policy& policy) {
   const auto [found, added] = readers_.try_emplace(
       policy.weights.empty() && policy.voters.empty() ? nullptr : &policy, ByView{});
   if (!added) return found->second;
-  for (std::size_t place = 0; place < round_.roster.size(); ++place) {
-    const AgentId& member = round_.roster[place];
-    const auto restricted = round_.restricted.find(member);
+  for (std::size_t place = 0; place < round_.asking.roster.size(); ++place) {
+    const AgentId& member = round_.asking.roster[place];
+    const auto restricted = round_.asking.restricted.find(member);
     const Rights* const rights =
-        restricted == round_.restricted.end() ? nullptr : restricted->second.get();
+        restricted == round_.asking.restricted.end() ? nullptr : restricted->second.get();
     Readers& group = found->second[rights == nullptr ? 0 : rights->view()];
     const std::uint32_t votes = policy.weight_of(member);
     group.rights = rights;
     ++group.members;
     group.voters += votes > 0 ? 1 : 0;
     group.votes += votes;
-    if (!round_.answers[place].list) continue;
-    RoundQuestion::Others& rest = group.rest[round_.answers[place].rest];
+    if (!round_.asking.answers[place].list) continue;
+    RoundQuestion::Others& rest = group.rest[round_.asking.answers[place].rest];
     ++rest.members;
     rest.votes += votes;
   }
@@ -78,7 +78,7 @@ void Rounds::Survey::count_outside(const Key& key, RoundQuestion& question, std:
   if (added) {
     outside.quorum_only = *question.policy;
     outside.quorum_only.otherwise = outside.quorum_only.at_last = Strategy::kKeep;
-    for (const auto& [member, rights] : round_.outside) {
+    for (const auto& [member, rights] : round_.asking.outside) {
       Readers& group = outside.readers[rights->view()];
       group.rights = rights.get();
       const std::uint32_t votes = question.policy->weight_of(member);
@@ -119,13 +119,13 @@ RoundQuestion Rounds::Survey::question(const Settlement::Named& named, Revision 
       question.others[kind].votes += rest.votes;
     }
   }
-  if (uses_quorum && !round_.outside.empty()) count_outside(key, question, voters);
+  if (uses_quorum && !round_.asking.outside.empty()) count_outside(key, question, voters);
   if (uses_quorum) count_absent_voters(configured, voters, question);
   question.answers.reserve(named.words.size());
   for (const Word& word : named.words) {
     const ListedAnswer& entry = *word.entry;
-    const AnswerKind rest = round_.answers[word.member].rest;
-    const AgentId& member = round_.roster[word.member];
+    const AnswerKind rest = round_.asking.answers[word.member].rest;
+    const AgentId& member = round_.asking.roster[word.member];
     RoundQuestion::Others& others = question.others[rest];
     --others.members;
     others.votes -= question.policy->weight_of(member);

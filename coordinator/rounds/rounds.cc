@@ -20,7 +20,7 @@ namespace {
 constexpr std::size_t kAllRounds = 16 * limits::kOpenRounds;
 
 // Compares only the literal prefixes of globs, which is cheap and errs towards true.
-bool may_share_keys(const Round& a, const Round& b) {
+bool may_share_keys(const Round::Request& a, const Round::Request& b) {
   const std::vector<Key>& ours = a.all ? a.patterns : a.wanted;
   const std::vector<Key>& theirs = b.all ? b.patterns : b.wanted;
   if (ours.empty() || theirs.empty() || ours.size() * theirs.size() > limits::kRoundKeys)
@@ -35,7 +35,7 @@ bool may_share_keys(const Round& a, const Round& b) {
   return false;
 }
 
-bool overlap(const Round& a, const Round& b) {
+bool overlap(const Round::Request& a, const Round::Request& b) {
   if (a.swarm != b.swarm) return false;
   if (a.all || b.all) return may_share_keys(a, b);
   return std::ranges::any_of(
@@ -45,13 +45,13 @@ bool overlap(const Round& a, const Round& b) {
 }  // namespace
 
 Status Rounds::add(Round round, std::size_t each_max) {
-  if (each_max > 0 && !round.asker.empty()) {
+  if (each_max > 0 && !round.request.asker.empty()) {
     std::size_t own = 0;
     Instant first_over = Instant::never();
     const auto look = [&](const Round& other) {
-      if (other.asker != round.asker) return;
+      if (other.request.asker != round.request.asker) return;
       ++own;
-      first_over = std::min(first_over, other.deadline);
+      first_over = std::min(first_over, other.request.deadline);
     };
     std::ranges::for_each(waiting_, look);
     for (const auto& [id, open] : open_) look(open);
@@ -59,10 +59,10 @@ Status Rounds::add(Round round, std::size_t each_max) {
       return failed(
           Code::kOverloaded,
           fmt::format("this caller already has {} open rounds (limits.rounds); retry in {} ms", own,
-                      std::max<std::int64_t>((first_over - round.started).count, 1)));
+                      std::max<std::int64_t>((first_over - round.request.started).count, 1)));
   }
-  const auto of_swarm =
-      static_cast<std::size_t>(std::ranges::count(waiting_, round.swarm, &Round::swarm));
+  const auto of_swarm = static_cast<std::size_t>(std::ranges::count(
+      waiting_, round.request.swarm, [](const Round& one) { return one.request.swarm; }));
   if (of_swarm >= limits::kOpenRounds || waiting_.size() >= kAllRounds)
     return failed(Code::kOverloaded,
                   fmt::format("{} rounds are already queued; retry later", of_swarm));
@@ -72,8 +72,9 @@ Status Rounds::add(Round round, std::size_t each_max) {
 
 void Rounds::defer(Round round) {
   const auto place = std::find_if(waiting_.begin(), waiting_.end(), [&](const Round& other) {
-    return other.priority < round.priority ||
-           (other.priority == round.priority && other.started > round.started);
+    return other.request.priority < round.request.priority ||
+           (other.request.priority == round.request.priority &&
+            other.request.started > round.request.started);
   });
   waiting_.insert(place, std::move(round));
 }
@@ -87,7 +88,7 @@ std::vector<Round*> Rounds::unfinished() {
 
 std::size_t Rounds::abandon(const std::function<bool(const Round&)>& selected) {
   const auto ends = [&](const Round& round) {
-    return !round.over && !round.again && selected(round);
+    return !round.settling.over && !round.request.again && selected(round);
   };
   return std::erase_if(waiting_, ends) +
          std::erase_if(open_, [&](const auto& entry) { return ends(entry.second); });
@@ -99,9 +100,12 @@ std::optional<Round> Rounds::next_to_ask(Instant now) {
   ahead.reserve(open_.size());
   for (const auto& [id, round] : open_) ahead.push_back(&round);
   for (auto waiting = waiting_.begin(); waiting != waiting_.end(); ++waiting) {
-    const auto blocks = [&](const Round* other) { return overlap(*other, *waiting); };
-    const bool due = !waiting->poll_at || now >= *waiting->poll_at;
-    if (due && open(waiting->swarm) < limits::kOpenRounds && std::ranges::none_of(ahead, blocks)) {
+    const auto blocks = [&](const Round* other) {
+      return overlap(other->request, waiting->request);
+    };
+    const bool due = !waiting->request.poll_at || now >= *waiting->request.poll_at;
+    if (due && open(waiting->request.swarm) < limits::kOpenRounds &&
+        std::ranges::none_of(ahead, blocks)) {
       Round round = std::move(*waiting);
       waiting_.erase(waiting);
       return round;
@@ -114,8 +118,7 @@ std::optional<Round> Rounds::next_to_ask(Instant now) {
 }
 
 void Rounds::start(Round round) {
-  WAGGLE_CHECK(round.id && !open_.contains(round.id) && !round.roster.empty());
-  round.asked = true;
+  WAGGLE_CHECK(round.id && !open_.contains(round.id) && !round.asking.roster.empty());
   const RoundId id = round.id;
   open_.emplace(id, std::move(round));
 }
@@ -123,39 +126,40 @@ void Rounds::start(Round round) {
 bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, MemberAnswer answer) {
   Round* round = find(id);
   // An agent of another swarm may have the same id.
-  if (round == nullptr || round->swarm != swarm) return false;
-  if (round->over)
-    return round->misses(agent) && round->belated.try_emplace(agent, std::move(answer)).second;
+  if (round == nullptr || round->request.swarm != swarm) return false;
+  if (round->settling.over)
+    return round->misses(agent) &&
+           round->settling.belated.try_emplace(agent, std::move(answer)).second;
   if (!round->awaits(agent)) return false;
   const bool first = round->misses(agent);
-  if (take_answer(*round, agent, std::move(answer)) && first && round->reminded)
-    round->late.insert(agent);
+  if (take_answer(*round, agent, std::move(answer)) && first && round->asking.reminded)
+    round->asking.late.insert(agent);
   return true;
 }
 
 bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer) {
   if (round.misses(agent)) {
-    ++round.answered;
-    round.failed.erase(agent);
+    ++round.asking.answered;
+    round.asking.failed.erase(agent);
   } else if (round.awaits(agent)) {
-    round.unsettled.reset();
-    if (answer.usable && round.lacks_offers() && !round.offering.contains(agent))
-      round.waited = true;
+    round.asking.unsettled.reset();
+    if (answer.usable && round.lacks_offers() && !round.asking.offering.contains(agent))
+      round.asking.waited = true;
   } else {
     return false;
   }
   if (answer.usable)
-    round.offering.insert(agent);
+    round.asking.offering.insert(agent);
   else
-    round.offering.erase(agent);
-  round.answers[round.places.at(agent)] = std::move(answer);
+    round.asking.offering.erase(agent);
+  round.asking.answers[round.asking.places.at(agent)] = std::move(answer);
   return true;
 }
 
 std::vector<Round> Rounds::starved(Instant now) {
   std::vector<Round> starved;
   for (auto round = waiting_.begin(); round != waiting_.end();) {
-    if (now < round->deadline) {
+    if (now < round->request.deadline) {
       ++round;
       continue;
     }
@@ -168,9 +172,11 @@ std::vector<Round> Rounds::starved(Instant now) {
 std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
   std::vector<std::pair<RoundId, AgentId>> reminders;
   for (auto& [id, round] : open_) {
-    if (round.over || round.reminded || round.lacks_offers() || now < round.remind_at) continue;
-    round.reminded = true;
-    for (const AgentId& member : round.roster)
+    if (round.settling.over || round.asking.reminded || round.lacks_offers() ||
+        now < round.asking.remind_at)
+      continue;
+    round.asking.reminded = true;
+    for (const AgentId& member : round.asking.roster)
       if (round.misses(member)) reminders.emplace_back(id, member);
   }
   return reminders;
@@ -179,14 +185,14 @@ std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
 std::vector<RoundId> Rounds::due_polls(Instant now) const {
   std::vector<RoundId> due;
   for (const auto& [id, round] : open_)
-    if (round.lacks_offers() && round.poll_at <= now) due.push_back(id);
+    if (round.lacks_offers() && round.request.poll_at <= now) due.push_back(id);
   return due;
 }
 
 std::vector<RoundId> Rounds::done_waiting() const {
   std::vector<RoundId> done;
   for (const auto& [id, round] : open_)
-    if (round.waited && !round.lacks_offers()) done.push_back(id);
+    if (round.asking.waited && !round.lacks_offers()) done.push_back(id);
   return done;
 }
 
@@ -215,7 +221,7 @@ void Rounds::keep(DecidedRound decided) {
 
 void Rounds::forget_decided(Instant now) {
   std::erase_if(decided_, [now](const DecidedRound& decided) {
-    return decided.round.answered == decided.round.roster.size() ||
+    return decided.round.asking.answered == decided.round.asking.roster.size() ||
            std::ranges::all_of(decided.keys, [now](const auto& left) { return now >= left.until; });
   });
 }
@@ -223,38 +229,39 @@ void Rounds::forget_decided(Instant now) {
 Instant Rounds::next_wake(Instant now) const {
   Instant next = Instant::never();
   for (const Round& round : waiting_) {
-    next = std::min(next, round.deadline);
+    next = std::min(next, round.request.deadline);
     // Once that time has passed, the round waits for another one to end.
-    if (round.poll_at > now) next = std::min(next, *round.poll_at);
+    if (round.request.poll_at > now) next = std::min(next, *round.request.poll_at);
   }
   for (const auto& [id, round] : open_) {
-    if (round.jobs.wanted) continue;
-    next = std::min(next, round.over ? now : round.deadline);
+    if (round.settling.jobs.wanted) continue;
+    next = std::min(next, round.settling.over ? now : round.request.deadline);
     if (round.lacks_offers())
-      next = std::min(next, round.poll_at.value_or(now));
-    else if (!round.reminded)
-      next = std::min(next, round.remind_at);
+      next = std::min(next, round.request.poll_at.value_or(now));
+    else if (!round.asking.reminded)
+      next = std::min(next, round.asking.remind_at);
   }
   return next;
 }
 
 std::size_t Rounds::open(const SwarmId& swarm) const {
-  return static_cast<std::size_t>(std::count_if(
-      open_.begin(), open_.end(), [&](const auto& entry) { return entry.second.swarm == swarm; }));
+  return static_cast<std::size_t>(std::count_if(open_.begin(), open_.end(), [&](const auto& entry) {
+    return entry.second.request.swarm == swarm;
+  }));
 }
 
 std::vector<const Round*> Rounds::unfinished(const SwarmId& swarm) const {
   std::vector<const Round*> rounds;
   for (const auto& [id, round] : open_)
-    if (round.swarm == swarm) rounds.push_back(&round);
+    if (round.request.swarm == swarm) rounds.push_back(&round);
   for (const Round& round : waiting_)
-    if (round.swarm == swarm) rounds.push_back(&round);
+    if (round.request.swarm == swarm) rounds.push_back(&round);
   return rounds;
 }
 
 std::set<SwarmId> Rounds::swarms_with_rounds() const {
   std::set<SwarmId> swarms;
-  for (const auto& [id, round] : open_) swarms.insert(round.swarm);
+  for (const auto& [id, round] : open_) swarms.insert(round.request.swarm);
   return swarms;
 }
 

@@ -40,19 +40,11 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
-#include "base/ids.h"
-#include "base/time.h"
-#include "coordinator/rounds/answer_list.h"
-#include "coordinator/rounds/joined_offers.h"
-#include "coordinator/rounds/key_answers.h"
+#include "coordinator/rounds/round.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/swarm_state.h"
-#include "coordinator/state/write_jobs.h"
-#include "protocol/access.h"
-#include "protocol/round_options.h"
 #include "resolver/policy.h"
 #include "resolver/round.h"
 
@@ -61,119 +53,6 @@ namespace waggle {
 namespace coord {
 class Members;
 }
-
-// Identifies a request for a round, also after its caller has reconnected.
-struct RoundCall {
-  SwarmId swarm;
-  AgentId agent;
-  Incarnation process;
-  RequestId request;
-  friend auto operator<=>(const RoundCall&, const RoundCall&) = default;
-};
-
-// One round from the request to the report.
-struct Round : RoundOptions {
-  RoundId id;  // a new one when keys are asked again
-  SwarmId swarm;
-  PeerId caller;
-  SessionId caller_session;
-  RoundCall call;
-  Instant caller_heard;  // when the request last arrived
-  std::string asker;     // its rounds are counted together; empty: not counted
-  bool all = false;
-  bool named = false;  // the caller named its keys; a second asking is never over all
-  std::vector<Key> wanted;
-  std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
-  std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
-  std::optional<Instant> poll_at;            // set while it waits for members or offers
-  std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
-  Instant started;
-  Instant deadline;
-  bool extended = false;  // the deadline was moved for the last asking of a round that waited
-  std::string unusable;   // why an offer did not count towards `min_offers`
-
-  // Set when it is asked.
-  bool asked = false;
-  bool again = false;  // the second asking, of keys that moved
-  bool reminded = false;
-  Instant remind_at;
-  Revision head;  // of the swarm at the asking
-  Hash128 digest;
-  Hlc hlc;
-  std::vector<AskedKey> keys;  // in their order
-  std::uint64_t scope = 0;     // identifies the keys or globs
-  std::uint64_t purges = 0;    // StepContext::purges() at the asking
-  std::vector<AgentId> roster;
-  std::unordered_map<AgentId, std::size_t> places;  // in the roster
-  // Who of the roster may not read every key, where that matters: he has no part in the others.
-  std::map<AgentId, RightsPtr> restricted;
-  // Live members outside the area. They are not asked, but a quorum still counts their votes.
-  std::map<AgentId, RightsPtr> outside;
-  // The agent of each instance in `roster` or `outside`. They count once in quorums and min_offers.
-  std::map<AgentId, AgentId> instances;
-  std::vector<MemberAnswer> answers;  // in the order of the roster
-  std::size_t answered = 0;
-  std::set<AgentId> offering;    // members whose answer is usable; only with `min_offers`
-  bool waited = false;           // members or offers were added after the first answers
-  std::set<AgentId> failed;      // missing members whose handler has failed
-  std::set<AgentId> asked_full;  // members whose delta could not be used
-  std::set<Key> mentioned;       // with `all`: reported even if no answer names them
-  // A key that keeps the round open until it changes, or until this many members have answered.
-  struct Unsettled {
-    Key key;
-    Revision version;  // as of the asking; see asked_version()
-    std::size_t answers = 0;
-  };
-  std::optional<Unsettled> unsettled;
-  std::set<AgentId> late;
-  std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
-  std::deque<KeyReport> reports;                    // of keys that are decided already
-  std::size_t report_bytes = 0;                     // of those that the caller may see
-  std::size_t unlisted = 0;                         // keys for which the report has no room
-  RoundOutcome worst_unlisted = RoundOutcome::kUnchanged;
-  std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
-
-  // Set when it is over.
-  bool over = false;
-  // Null if no answer has a repeatable offer.
-  std::shared_ptr<JoinedOffers> joined;
-  coord::WriteJobs::Progress jobs;  // of its next slice
-  Key through;                      // its keys are settled up to this one
-  bool gave_way = false;            // it left the previous group to other writers
-  std::vector<Key> moved;           // of these; to be asked again
-  struct Left {                     // what a late answer may amend
-    Key key;
-    Revision asked;    // what the key's version was for the decision
-    RecordPtr stood;   // what the decision took in as the present record
-    Revision version;  // of the record that it left, a tombstone too; 0: none
-    Revision head;     // of the swarm then
-    Instant until;     // then a late answer is too late
-    // RoundInput::earlier_offer of each offer, which History has replaced since.
-    std::map<AgentId, RecordPtr> earlier_offers = {};
-  };
-  std::vector<Left> left;
-  std::map<AgentId, MemberAnswer> belated;  // answers that came since
-  std::optional<Error> stopped;             // why the other keys stay as they are
-
-  void enroll(const AgentId& member);
-  // Null if the member is not in the roster or has not answered.
-  [[nodiscard]] const MemberAnswer* answer_of(const AgentId& member) const;
-  // The answers' entries for the keys above `after`.
-  [[nodiscard]] AnswerMerge merge_answers(const Key& after = {}) const;
-  [[nodiscard]] Offer offer_of(const ListedAnswer& entry) const;
-  [[nodiscard]] bool misses(const AgentId& member) const;
-  // True if an answer of this member would still be taken.
-  [[nodiscard]] bool awaits(const AgentId& member) const;
-  [[nodiscard]] const AgentId& voter(const AgentId& member) const;
-  [[nodiscard]] std::size_t voters_offering() const;
-  [[nodiscard]] bool lacks_offers() const { return voters_offering() < min_offers; }
-  // True if the round can only go on when a member joins or makes an offer.
-  [[nodiscard]] bool idles() const {
-    return poll_at && lacks_offers() && answered == roster.size();
-  }
-  [[nodiscard]] bool covers(const Key& key) const;
-  [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
-};
 
 // A round that is over, and what it left.
 struct DecidedRound {
@@ -271,7 +150,7 @@ class Rounds {
   [[nodiscard]] std::vector<RoundId> due_polls(Instant now) const;
   // Open rounds that have waited and now have enough offers.
   [[nodiscard]] std::vector<RoundId> done_waiting() const;
-  // REQUIRES: round.keys, roster and id are set.
+  // REQUIRES: round.asking.keys, roster and id are set.
   void start(Round round);
   // The first answer of a member of the roster. False: no such round, or not in its roster. Of a
   // round that is over it is kept in `belated`.

@@ -21,9 +21,9 @@ BOOST_AUTO_TEST_CASE(of_a_key_only_those_are_kept_who_named_it) {
   Rounds rounds(policies);
   Round round;
   round.id = RoundId(1);
-  round.swarm = SwarmId("s");
-  round.all = true;
-  round.deadline = Instant{1'000};
+  round.request.swarm = SwarmId("s");
+  round.request.all = true;
+  round.request.deadline = Instant{1'000};
   for (const char* member : {"a", "b", "c", "d"}) round.enroll(AgentId(member));
   rounds.start(std::move(round));
   const auto answer = [&](const char* member, const std::vector<Answer>& answers) {

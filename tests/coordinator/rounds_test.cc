@@ -32,11 +32,11 @@ BOOST_AUTO_TEST_CASE(one_swarm_leaves_room_for_the_rounds_of_others) {
   Rounds rounds(policies);
   const auto asked = [&](const char* swarm, std::uint64_t number) {
     Round round;
-    round.swarm = SwarmId(swarm);
-    round.caller_session = SessionId(1);
-    round.call.request = RequestId(number);
-    round.wanted = {Key("k" + std::to_string(number))};
-    round.deadline = Instant{1'000};
+    round.request.swarm = SwarmId(swarm);
+    round.request.caller_session = SessionId(1);
+    round.request.call.request = RequestId(number);
+    round.request.wanted = {Key("k" + std::to_string(number))};
+    round.request.deadline = Instant{1'000};
     return rounds.add(std::move(round), 0).has_value();
   };
   std::uint64_t number = 0;
@@ -45,7 +45,7 @@ BOOST_AUTO_TEST_CASE(one_swarm_leaves_room_for_the_rounds_of_others) {
     }
     while (std::optional<Round> next = rounds.next_to_ask()) {
       next->id = RoundId(++number);
-      next->roster = {AgentId("a")};
+      next->asking.roster = {AgentId("a")};
       rounds.start(*std::move(next));
     }
   }
@@ -53,7 +53,7 @@ BOOST_AUTO_TEST_CASE(one_swarm_leaves_room_for_the_rounds_of_others) {
   BOOST_TEST(asked("other", ++number));
   const std::optional<Round> next = rounds.next_to_ask();
   BOOST_REQUIRE(next.has_value());
-  BOOST_TEST(next->swarm.value() == "other");
+  BOOST_TEST(next->request.swarm.value() == "other");
 }
 
 BOOST_AUTO_TEST_CASE(rounds_of_different_keys_run_side_by_side) {

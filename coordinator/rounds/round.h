@@ -1,0 +1,153 @@
+#pragma once
+
+// The state of one sync round, from its request to its report. rounds.h describes its life cycle.
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "base/time.h"
+#include "coordinator/rounds/answer_list.h"
+#include "coordinator/rounds/joined_offers.h"
+#include "coordinator/rounds/key_answers.h"
+#include "coordinator/state/write_jobs.h"
+#include "protocol/access.h"
+#include "protocol/round_options.h"
+
+namespace waggle {
+
+// Identifies a request for a round, also after its caller has reconnected.
+struct RoundCall {
+  SwarmId swarm;
+  AgentId agent;
+  Incarnation process;
+  RequestId request;
+  friend auto operator<=>(const RoundCall&, const RoundCall&) = default;
+};
+
+struct Round {
+  // What to synchronize, for whom and until when.
+  struct Request : RoundOptions {
+    SwarmId swarm;
+    PeerId caller;
+    SessionId caller_session;
+    RoundCall call;
+    Instant caller_heard;                 // when the request last arrived
+    std::string asker;                    // its rounds are counted together; empty: not counted
+    std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
+    bool all = false;
+    bool named = false;  // the caller named its keys
+    bool again = false;  // it was narrowed to the keys that moved during the first asking
+    std::vector<Key> wanted;
+    std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
+    std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
+    std::optional<Instant> poll_at;            // set while it waits for members or offers
+    Instant started;
+    Instant deadline;
+    bool extended = false;  // the deadline was moved for the last asking of a round that waited
+  };
+
+  // A key that keeps the round open until it changes, or until this many members have answered.
+  struct Unsettled {
+    Key key;
+    Revision version;  // as of the asking; see asked_version()
+    std::size_t answers = 0;
+  };
+  // One state request and its answers.
+  struct Asking {
+    Revision head;
+    Hash128 digest;
+    Hlc hlc;
+    std::vector<AskedKey> keys;  // sorted
+    std::uint64_t scope = 0;     // identifies the keys or globs
+    std::uint64_t purges = 0;    // StepContext::purges() at the asking
+    Instant remind_at;
+    bool reminded = false;
+    std::vector<AgentId> roster;
+    std::unordered_map<AgentId, std::size_t> places;  // in the roster
+    // The members that may read only some of the keys, and take no part in the others.
+    std::map<AgentId, RightsPtr> restricted;
+    // Live members outside the area. They are not asked, but a quorum still counts their votes.
+    std::map<AgentId, RightsPtr> outside;
+    // The agent of each instance in `roster` or `outside`. They count once in quorums and
+    // min_offers.
+    std::map<AgentId, AgentId> instances;
+    std::vector<MemberAnswer> answers;  // in the order of the roster
+    std::size_t answered = 0;
+    std::set<AgentId> offering;    // members whose answer is usable; only with `min_offers`
+    bool waited = false;           // members or offers were added after the first answers
+    std::set<AgentId> failed;      // missing members whose handler has failed
+    std::set<AgentId> asked_full;  // members whose delta could not be used
+    std::set<Key> mentioned;       // with `all`: reported even if no answer names them
+    std::set<AgentId> late;        // members that answered after the reminder
+    std::optional<Unsettled> unsettled;
+  };
+
+  // A decided key that a late answer may amend.
+  struct Left {
+    Key key;
+    Revision asked;    // the key's version for the decision
+    RecordPtr stood;   // the current record in the decision
+    Revision version;  // of the record or tombstone after the decision; 0: none
+    Revision head;     // of the swarm then
+    Instant until;     // the end of the policy's `amend` period
+    // RoundInput::earlier_offer of each offer, which History has replaced since.
+    std::map<AgentId, RecordPtr> earlier_offers = {};
+  };
+  // The progress of deciding the keys of one asking.
+  struct Settling {
+    bool over = false;                     // answers are no longer collected
+    std::shared_ptr<JoinedOffers> joined;  // null if no answer has a repeatable offer
+    coord::WriteJobs::Progress jobs;       // of the next slice
+    Key through;                           // the keys are settled up to this one
+    bool gave_way = false;                 // it left the previous group to other writers
+    std::vector<Key> moved;                // to be asked again
+    std::vector<Left> left;
+    std::map<AgentId, MemberAnswer> belated;  // answers that arrived meanwhile
+    std::optional<Error> stopped;             // why the other keys stay as they are
+  };
+
+  // What all askings contribute to the report.
+  struct Findings {
+    std::string unusable;  // why an offer did not count towards `min_offers`
+    std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
+    std::deque<KeyReport> reports;                    // of keys that are decided already
+    std::size_t report_bytes = 0;                     // of those that the caller may see
+    std::size_t unlisted = 0;                         // keys for which the report has no room
+    RoundOutcome worst_unlisted = RoundOutcome::kUnchanged;
+    std::vector<KeyAnswers> key_answers;  // of the first of them, for the RoundJournal
+  };
+
+  RoundId id;  // each asking has a new one
+  Request request;
+  Asking asking;
+  Settling settling;
+  Findings result;
+
+  void enroll(const AgentId& member);
+  // Null if the member is not in the roster or has not answered.
+  [[nodiscard]] const MemberAnswer* answer_of(const AgentId& member) const;
+  // The answers' entries for the keys above `after`.
+  [[nodiscard]] AnswerMerge merge_answers(const Key& after = {}) const;
+  [[nodiscard]] Offer offer_of(const ListedAnswer& entry) const;
+  [[nodiscard]] bool misses(const AgentId& member) const;
+  // True if an answer of this member would still be taken.
+  [[nodiscard]] bool awaits(const AgentId& member) const;
+  [[nodiscard]] const AgentId& voter(const AgentId& member) const;
+  [[nodiscard]] std::size_t voters_offering() const;
+  [[nodiscard]] bool lacks_offers() const { return voters_offering() < request.min_offers; }
+  // True if the round can only go on when a member joins or makes an offer.
+  [[nodiscard]] bool idles() const {
+    return request.poll_at && lacks_offers() && asking.answered == asking.roster.size();
+  }
+  [[nodiscard]] bool covers(const Key& key) const;
+  [[nodiscard]] bool asks(const AgentId& member, const Key& key) const;
+};
+
+}  // namespace waggle
