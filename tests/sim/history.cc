@@ -507,8 +507,12 @@ Revision History::seen_through(const Deed& deed, const Key& key) const {
 std::function<bool(const Dot&)> History::seen_by(const Deed& deed, const Key& key) const {
   const Context& context = deed.mutation->context;
   const Revision seen = seen_through(deed, key);
-  return [seen, agent = deed.agent, own_through = context.own_through](const Dot& dot) {
-    if (dot.revision <= seen) return true;
+  // The context stops at a patch, so an entry names its writer's later put itself.
+  Writer own_put{deed.agent, deed.mutation->incarnation, {}};
+  for (const Entry& entry : deed.mutation->entries)
+    if (entry.key == key) own_put.seq = entry.base.own_put;
+  return [seen, own_put, agent = deed.agent, own_through = context.own_through](const Dot& dot) {
+    if (dot.revision <= seen || dot.writer == own_put) return true;
     if (dot.writer.agent != agent) return false;
     return std::any_of(own_through.begin(), own_through.end(), [&](const OwnThrough& own) {
       return own.incarnation == dot.writer.incarnation && dot.writer.seq <= own.seq;

@@ -19,6 +19,8 @@
 #include "features/tasks/task.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/writes.h"
+#include "tests/sim/apps/applications.h"
+#include "tests/sim/apps/numbers.h"
 #include "tests/sim/world.h"
 
 namespace waggle::sim {
@@ -164,6 +166,11 @@ void Interpreter::agent_asks(std::size_t n, const Words& words) {
   std::sort(rest.begin(), rest.end());
   if (what == "put") {
     entry(PutOp{ContentType::kText, text});
+  } else if (what == "put-unchanged") {
+    entry(PutOp{ContentType::kText, text}, ExpectUnchanged{});
+  } else if (what == "get") {
+    (void)world().command(n, read_key(key));
+    return;
   } else if (what == "put-json") {
     entry(PutOp{ContentType::kJson, text});
   } else if (what == "propose" || what == "task") {
@@ -184,6 +191,7 @@ void Interpreter::agent_asks(std::size_t n, const Words& words) {
     claim.verb = what == "claim" ? ClaimVerb::kTake : ClaimVerb::kRelease;
     if (what == "claim") claim.ttl_millis = millis(words.at(4));
     if (words.size() > 5) claim.wait_millis = millis(words[5]);
+    if (words.size() > 6) claim.count = static_cast<std::uint32_t>(number(words[6]));
     (void)world().command(n, claim);
     return;
   } else if (what == "delete") {
@@ -334,6 +342,7 @@ void Interpreter::run(const Words& words) {
   const std::string& what = words.at(0);
   if (what == "agents") return make_world(static_cast<std::size_t>(number(words.at(1))));
   if (world().story().told()) world().story().say(fmt::format("> {}", fmt::join(words, " ")));
+  if (what == "check-reads") return world().add_checker(make_causal_reader(world()));
   if (what == "repeat") {
     const Words repeated(words.begin() + 2, words.end());
     for (std::int64_t n = number(words.at(1)); n > 0; --n) run(repeated);

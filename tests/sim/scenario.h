@@ -5,18 +5,19 @@
 // everything is healed and must be quiet and equal.
 //
 //   agents N                        before all else; agents are a1, a2 ...; the coordinator is c
+//   check-reads                     adds the checker `causal`, which also reads by itself
 //   start c | start a1
 //   crash c | crash a1              power fails
 //   kill a1                         the disk keeps all
-//   die-after-storing a1            its next batch is stored and nobody is told; restarts within 2 s
-//   agent a1 put KEY TEXT           delete KEY, incr KEY N, add KEY E..., remove KEY E..., clear,
+//   die-after-storing a1            its next batch is stored and nobody is told; restarts within 2
+//   s agent a1 put KEY TEXT           delete KEY, incr KEY N, add KEY E..., remove KEY E..., clear,
 //            group KEY N KEY N ...  increments of several counters at once
 //            cas KEY TEXT           put, expecting the version that the view shows
 //            offer KEY TEXT         withdraw KEY, sync KEY... | sync all, catch-up
-//            put-json KEY JSON
+//            put-json KEY JSON      put-unchanged KEY TEXT, get KEY
 //            propose ID FIELDS      a proposal, or task ID FIELDS: a document without its braces
 //            vote ID WORD [AGENT]   in its own name, or another's
-//            claim PATTERN TTL [WAIT]   release PATTERN; with `~task/*` the next task
+//            claim PATTERN TTL [WAIT [BATCH]]   release PATTERN; with `~task/*` the next task
 //   client incr KEY N               a client of its own, again until it is answered; client clear
 //   compact [REVISION]
 //   drop FROM->TO NAME [N]          loses the next N (default 1) frames of that name on that way:

@@ -74,7 +74,9 @@ class CausalReader final : public Application {
   [[nodiscard]] Revision revision_named(const Reader& reader, const Delivery& delivery) const {
     if (const auto* done = get_if<ClaimDone>(&delivery)) {
       const bool granted = done->verb == ClaimVerb::kTake && done->result.code == Code::kCommitted;
-      if (granted && reader.is_recent(done->request)) return done->result.revision;
+      // A recent request can get a task that was prefetched before the restore.
+      if (granted && reader.is_recent(done->request) && granted_at_.contains(done->result.token))
+        return done->result.revision;
     } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
       if (const auto at = granted_at_.find(gained->token); at != granted_at_.end())
         return at->second;
