@@ -28,6 +28,7 @@ std::vector<std::unique_ptr<Checker>> all_checkers(Truth& truth) {
   checkers.push_back(std::make_unique<LostChecker>(truth));
   checkers.push_back(std::make_unique<OverruledChecker>(truth));
   checkers.push_back(std::make_unique<RoundChecker>(truth));
+  checkers.push_back(std::make_unique<OfferChecker>(truth));
   checkers.push_back(std::make_unique<EphemeralChecker>(truth));
   checkers.push_back(std::make_unique<ClaimChecker>(truth));
   checkers.push_back(std::make_unique<OrderChecker>(truth));

@@ -11,7 +11,7 @@
 //   views      an agent's own writes are in its view exactly once
 //   outcomes   each write is answered exactly once a process; each answer is true
 //   answers    reads, synchronisations and offers are answered once, and sanely
-//   rounds     a quorum never overwrites what came after it was asked
+//   rounds     a quorum never overwrites what came after it was asked; an offer has one outcome
 //   lost       what is acknowledged stays; what a restore undid is told to whoever was told of it
 //   overruled  whose committed write a rule put aside is told so, once, when it shows
 //   order      what begins after an acknowledgement is committed later; see order_checker.h

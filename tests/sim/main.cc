@@ -30,6 +30,7 @@
 #include <unistd.h>
 
 #include "tests/sim/frame_codec.h"
+#include "tests/sim/offer_script.h"
 #include "tests/sim/random_world.h"
 
 namespace {
@@ -129,7 +130,10 @@ RunResult run(std::uint64_t seed, const Arguments& arguments) {
   Plan plan = Plan::drawn(seed);
   plan.hash_output = arguments.fingerprints;
   plan.partial = plan.partial || arguments.partial;
-  return run_world(plan, std::move(options));
+  RunResult result = run_world(plan, std::move(options));
+  if (auto violation = check_offer_script(seed, arguments.trace))
+    result.findings.push_back({"rounds", *std::move(violation)});
+  return result;
 }
 
 // A seed that ends the process is named all the same: this line is printed after the abort's text.

@@ -1,9 +1,13 @@
 #include "tests/sim/round_checker.h"
 
+#include <algorithm>
 #include <string>
 
 #include <fmt/format.h>
 
+#include "protocol/calls/link.h"
+#include "protocol/calls/rounds.h"
+#include "protocol/calls/writes.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/updates.h"
 
@@ -49,6 +53,70 @@ void RoundChecker::on_send(const Send& send) {
                       update->to.value(), change.key.value(), asked->second.value(),
                       moved.value()));
   }
+}
+
+void OfferChecker::on_command(const AgentSeen& agent, const Command& command) {
+  const auto* offer = get_if<OfferCommand>(&command);
+  if (offer == nullptr) return;
+  Uses* const uses =
+      offer->value ? &uses_[{agent.id, offer->key, content_hash(*offer->value).low}] : nullptr;
+  if (uses != nullptr) ++uses->offered;
+  processes_[agent.id].calls[offer->request] = {offer->key, uses};
+}
+
+void OfferChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
+  if (const auto* queued = get_if<WriteQueued>(&delivery)) {
+    Process& process = processes_[agent.id];
+    if (const auto call = process.calls.extract(queued->request))
+      process.standing[call.mapped().first] = call.mapped().second;
+  } else if (const auto* settled = get_if<OfferSettled>(&delivery)) {
+    Uses* const uses = std::exchange(processes_[agent.id].standing[settled->key], nullptr);
+    if (uses == nullptr)
+      return truth_.found(
+          "rounds", fmt::format("{} gets an outcome for {} without a standing offer", agent.name,
+                                settled->key.value()));
+    truth_.story.count("offers settled");
+    if (settled->fate == OfferFate::kSuperseded && truth_.restores == 0)
+      spend(*uses, agent.id, settled->key);
+  }
+}
+
+void OfferChecker::spend(Uses& uses, const AgentId& agent, const Key& key) {
+  if (++uses.spent > uses.offered)
+    truth_.found("rounds",
+                 fmt::format("an offer of {} for {} was spent twice", agent.value(), key.value()));
+}
+
+void OfferChecker::on_commit(const Batch& batch) {
+  for (const Row& row : batch.rows) {
+    const auto* stored = std::get_if<ReceiptRow>(&row);
+    if (stored == nullptr || !stored->receipt.round) continue;
+    const Receipt& receipt = stored->receipt;
+    // These receipts are also written when a round leaves the offers standing.
+    if (receipt.rule.ends_with("manual") ||
+        (is_quorum_key(receipt.key) && receipt.rule.contains("otherwise")))
+      continue;
+    const RecordPtr made =
+        truth_.chronicle.record_at({truth_.history->epoch(), receipt.version}, receipt.key);
+    if (made && made->metadata.contains("amends") &&
+        made->writer.seq.value() == receipt.round.value())
+      continue;
+    for (const ReceiptInput& input : receipt.inputs)
+      if (!input.committed && !input.ancestor)
+        spend(uses_[{input.agent, receipt.key, input.content.low}], input.agent, receipt.key);
+  }
+}
+
+// The decisions may have been undone.
+void OfferChecker::on_restore() {
+  for (auto& [offer, uses] : uses_) uses.spent = 0;
+}
+
+bool OfferChecker::busy() const {
+  for (const auto& [agent, process] : processes_)
+    for (const auto& [key, uses] : process.standing)
+      if (uses != nullptr && uses->spent == uses->offered) return true;
+  return false;
 }
 
 }  // namespace waggle::sim

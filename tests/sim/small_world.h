@@ -105,6 +105,9 @@ class SmallWorld {
     for (const Leg leg : {Leg::kUp, Leg::kDown, Leg::kBroadcast}) network_.cut(n, leg, offline);
   }
   void post(std::size_t n, Command command) { machines_[n].post(std::move(command)); }
+  void after(std::int64_t millis, std::function<void()> action) {
+    timeline_.after(millis, std::move(action));
+  }
   void run_for(std::int64_t millis) {
     const std::int64_t until = timeline_.now() + millis;
     timeline_.after(millis, [] {});
