@@ -72,7 +72,7 @@ void ValueLoader::deliver(ReadDone read, Millis silence,
   const std::vector<ValueChunk> needed = needed_by(read);
   if (needed.empty()) return step_.deliver(std::move(read));
   read.loaded = true;
-  start({std::move(read), silence, step_.in(silence.count), std::move(on_failure)}, needed);
+  start_load({std::move(read), silence, step_.in(silence.count), std::move(on_failure)}, needed);
 }
 
 void ValueLoader::note_write(const std::vector<Entry>& entries) {
@@ -110,7 +110,7 @@ bool ValueLoader::filter(Delivery& delivery) {
       needed.push_back({task_key(id), stub});
     if (needed.empty()) return true;
     // The work must not begin without these results, so it waits for as long as its claim lasts.
-    start({std::move(delivery), kLongestWait, Instant::never()}, needed);
+    start_load({std::move(delivery), kLongestWait, Instant::never()}, needed);
     return false;
   }
   return true;
@@ -118,7 +118,7 @@ bool ValueLoader::filter(Delivery& delivery) {
 
 // ---- fetching ----------------------------------------------------------------------------------
 
-void ValueLoader::start(Load load, const std::vector<ValueChunk>& needed) {
+void ValueLoader::start_load(Load load, const std::vector<ValueChunk>& needed) {
   for (const ValueChunk& chunk : needed) {
     load.bytes += chunk.stub.size;
     if (const std::string* bytes = cache_.find(chunk.key, chunk.stub))

@@ -61,7 +61,7 @@ class ValueLoader final : public Service, public DeliveryFilter {
   using Loads = std::deque<Load>;
 
   void cache_parts(const Key& key, const Register& value, bool wanted);
-  void start(Load load, const std::vector<ValueChunk>& needed);
+  void start_load(Load load, const std::vector<ValueChunk>& needed);
   [[nodiscard]] Status take(Load& load, const ValueResult& result);
   void complete(Load load);
   void fail(Load load, const Error& error);
