@@ -85,6 +85,7 @@ struct Agent::Parts {
   Reader reader;
   ClaimClient claims;
   Submitter submitter;
+  StandingOffers standing;
   WriteClient writes;
   RefusedWork refused;
   RoundResponder rounds;
@@ -113,9 +114,10 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       reader(step, link, *follower, view, received, values),
       claims(step, link, *follower, replies, outbox),
       submitter(step, link, *follower, claims, outbox),
-      writes(step, link, *follower, received, claims, outbox, submitter),
+      standing(step, link, replica, received),
+      writes(step, link, *follower, received, claims, outbox, submitter, standing),
       refused(step, outbox, stored.aux),
-      rounds(step, link, *follower, view, received, submitter, std::move(stored.aux)),
+      rounds(step, link, *follower, view, received, submitter, standing, std::move(stored.aux)),
       syncs(step, link),
       ephemeral(step, link, ephemeral_keys),
       presence(make_presence_service(step, link)),
@@ -132,6 +134,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
   step.add_component(claims);
   step.add_component(*follower);
   step.add_component(reader);
+  step.add_component(standing);
   step.add_component(rounds);
   step.add_component(syncs);
 }

@@ -40,6 +40,8 @@ class Component {
   virtual void on_ended(const Error& /*error*/) {}
   // A rate limit refused the request, which is 0 for an ephemeral write.
   virtual void on_rate_limited(RequestId /*request*/, Instant /*retry_at*/) {}
+  // Adds to a heartbeat before it is sent.
+  virtual void on_heartbeat(AgentHeartbeat* /*heartbeat*/) {}
 
   // ---- Called by the Follower.
 

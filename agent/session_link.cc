@@ -388,6 +388,7 @@ void SessionLink::send_heartbeat(std::vector<Incarnation> writers) {
   beat.broadcast = broadcast_;
   beat.confirmed = outbox_.confirmed();
   beat.incarnations = std::move(writers);
+  step_.notify(&Component::on_heartbeat, &beat);
   send(make_message(std::move(beat)));
 }
 

@@ -31,7 +31,7 @@ class Step {
   // The first incarnation of this process, which identifies it to the coordinator.
   [[nodiscard]] Incarnation process() const { return process_; }
 
-  // Numbers the application's writes and claim requests in the order in which they were made.
+  // Numbers the application's writes, offers and claim requests in the order made.
   [[nodiscard]] std::uint64_t next_call() { return ++calls_; }
 
   [[nodiscard]] const Now& clocks() const { return now_; }

@@ -164,6 +164,7 @@ void write(wire::AgentHeartbeat::Builder to, const AgentHeartbeat& from) {
   to.setBroadcast(from.broadcast.value());
   write_list(from.confirmed, [&](unsigned size) { return to.initConfirmed(size); }, write);
   write_incarnations(from.incarnations, [&](unsigned size) { return to.initIncarnations(size); });
+  to.setOldestOffer(from.oldest_offer.bits);
 }
 
 AgentHeartbeat read(wire::AgentHeartbeat::Reader from) {
@@ -172,7 +173,8 @@ AgentHeartbeat read(wire::AgentHeartbeat::Reader from) {
           .cursor = read_cursor(from.getCursor()),
           .broadcast = read_broadcast(from.getBroadcast()),
           .confirmed = read_own(from.getConfirmed(), "confirmed"),
-          .incarnations = read_incarnations(from.getIncarnations())};
+          .incarnations = read_incarnations(from.getIncarnations()),
+          .oldest_offer = {from.getOldestOffer()}};
 }
 
 void write(wire::HeartbeatAck::Builder to, const HeartbeatAck& from) {

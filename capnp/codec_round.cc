@@ -36,11 +36,14 @@ void write_answer(wire::Answer::Builder to, const Answer& answer) {
   write_list(hints.clock, [&](unsigned size) { return to.initClock(size); }, write);
   const OfferBasis& basis = answer.offer.basis;
   to.setBaseSource(std::to_underlying(basis.source));
-  if (!basis.absent_at && basis.own == OwnThrough{}) return;
+  if (basis == OfferBasis{basis.source} && answer.offer.serial == Hlc{}) return;
   wire::OfferBasis::Builder more = to.initBasis();
   more.setAbsentAt(basis.absent_at.value());
   more.setIncarnation(basis.own.incarnation.value());
   more.setSeq(basis.own.seq.value());
+  more.setSince(basis.since.bits);
+  more.setSinceHead(basis.since_head.value());
+  more.setSerial(answer.offer.serial.bits);
 }
 
 OfferBasis read_offer_basis(wire::Answer::Reader from) {
@@ -51,6 +54,8 @@ OfferBasis read_offer_basis(wire::Answer::Reader from) {
   const wire::OfferBasis::Reader more = from.getBasis();
   basis.absent_at = read_revision(more.getAbsentAt());
   basis.own = {Incarnation(more.getIncarnation()), Seq(more.getSeq())};
+  basis.since = {more.getSince()};
+  basis.since_head = read_revision(more.getSinceHead());
   return basis;
 }
 
@@ -65,7 +70,8 @@ Answer read_answer(wire::Answer::Reader from) {
         .hints = {read_optional_type(from.getCrdt()),
                   from.getTimestamped() ? std::optional(Hlc{from.getTimestamp()}) : std::nullopt,
                   read_clock(from.getClock())},
-        .basis = read_offer_basis(from)};
+        .basis = read_offer_basis(from),
+        .serial = {from.getBasis().getSerial()}};
   return answer;
 }
 
@@ -76,6 +82,7 @@ void write_offer_outcome(wire::OfferOutcome::Builder to, const OfferOutcome& out
   to.setVersion(outcome.version.value());
   to.setReason(number_of(outcome.reason));
   write_text(to, outcome.text);
+  to.setFate(number_of(outcome.fate));
 }
 
 OfferOutcome read_offer_outcome(wire::OfferOutcome::Reader from) {
@@ -84,7 +91,8 @@ OfferOutcome read_offer_outcome(wire::OfferOutcome::Reader from) {
           .took = from.getTook(),
           .version = read_revision(from.getVersion()),
           .reason = read_enum<Reason>(from.getReason()),
-          .text = read_text(from.getText(), "text")};
+          .text = read_text(from.getText(), "text"),
+          .fate = read_enum<OfferFate>(from.getFate())};
 }
 
 void write_delta(wire::AnswerDelta::Builder to, const AnswerDelta& delta) {
@@ -195,6 +203,7 @@ void write(wire::StateRequest::Builder to, const StateRequest& from) {
   to.setHlc(from.hlc.bits);
   to.setFull(from.full);
   to.setWaits(from.waits);
+  to.setDryRun(from.dry_run);
   to.setAll(from.all);
   to.setSwarm(text_of(from.swarm));
   write_list(from.keys, [&](unsigned size) { return to.initKeys(size); }, write_asked);
@@ -216,7 +225,8 @@ StateRequest read(wire::StateRequest::Reader from) {
       .patterns = read_list(from.getPatterns(), limits::kRoundKeys, "patterns", read_key),
       .hlc = {from.getHlc()},
       .full = from.getFull(),
-      .waits = from.getWaits()};
+      .waits = from.getWaits(),
+      .dry_run = from.getDryRun()};
   check_all(request.all, request.keys.size());
   return request;
 }

@@ -171,23 +171,25 @@ void write_entry(wire::Entry::Builder to, const Entry& entry) {
   to.setOnline(entry.base.online);
   to.setOverrules(entry.base.overrules);
   to.setOfDocument(entry.base.of_document);
+  to.setAfterOffer(entry.base.after_offer.bits);
 }
 
 // Without its checks, which Mutation makes for all entries together.
 Entry read_entry(wire::Entry::Reader from) {
   if (read_ephemeral(from.getValueClass()))
     refuse("mutation: expected durable writes, got an ephemeral one");
-  Entry entry{.key = Key(view_of(from.getKey())),
-              .expect = read_expect(from.getExpect()),
-              .op = read_op(from.getOp()),
-              .metadata = read_metadata(from.getMetadata()),
-              .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
-                                                     from.getSignature(), "signature"))
-                                               : std::nullopt,
-              .saw_absent = from.getSawAbsent(),
-              .seen = read_revision(from.getSeen()),
-              .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()),
-                       from.getOnline(), from.getOverrules(), from.getOfDocument()}};
+  Entry entry{
+      .key = Key(view_of(from.getKey())),
+      .expect = read_expect(from.getExpect()),
+      .op = read_op(from.getOp()),
+      .metadata = read_metadata(from.getMetadata()),
+      .signature = from.hasSignature() ? std::optional(read_array<sizeof(Signature)>(
+                                             from.getSignature(), "signature"))
+                                       : std::nullopt,
+      .saw_absent = from.getSawAbsent(),
+      .seen = read_revision(from.getSeen()),
+      .base = {read_revision(from.getCountedAt()), read_seq(from.getOwnPut()), from.getOnline(),
+               from.getOverrules(), from.getOfDocument(), Hlc{from.getAfterOffer()}}};
   if (from.getExpect().isConditions()) {
     ByteReader in("conditions", view_of(from.getExpect().getConditions()));
     read_conditions(in, entry);

@@ -154,6 +154,9 @@ constexpr EnumRange range_of(Health) {
 constexpr EnumRange range_of(AnswerKind) {
   return {0, 4, "answer kind"};
 }
+constexpr EnumRange range_of(OfferFate) {
+  return {0, 6, "outcome of an offer"};
+}
 constexpr EnumRange range_of(RoundOutcome) {
   return {0, 7, "round outcome"};
 }

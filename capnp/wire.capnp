@@ -224,6 +224,7 @@ struct Entry {
   online @21 :Bool;
   overrules @22 :Bool;
   ofDocument @23 :Bool;
+  afterOffer @24 :UInt64;
 }
 
 struct Mutation {
@@ -346,6 +347,7 @@ struct AgentHeartbeat {
   broadcast @4 :UInt64;
   confirmed @5 :List(OwnThrough);
   incarnations @6 :List(UInt64);
+  oldestOffer @7 :UInt64;
 }
 
 struct HeartbeatAck {
@@ -627,12 +629,16 @@ struct StateRequest {
   hlc @12 :UInt64;
   full @13 :Bool;
   waits @14 :Bool;
+  dryRun @15 :Bool;
 }
 
 struct OfferBasis {
   absentAt @0 :UInt64;
   incarnation @1 :UInt64;
   seq @2 :UInt64;
+  since @3 :UInt64;  # this and the rest only with kFeatureOfferFates
+  sinceHead @4 :UInt64;
+  serial @5 :UInt64;
 }
 
 struct Answer {
@@ -688,6 +694,7 @@ struct OfferOutcome {
   version @3 :UInt64;
   reason @4 :UInt8;  # why no round may take it; with `text`
   text @5 :Text;
+  fate @6 :UInt8;  # OfferFate
 }
 
 struct OfferResult {

@@ -46,6 +46,7 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
   if (!std::exchange(started_, true)) {
     next_sweep_ = now.monotonic + kSweepInterval;
     swarms_->notify(&SwarmService::restore);
+    rounds_->restore();
   }
   if (woke_late_by(kStallThreshold))
     swarms_->notify(&SwarmService::on_stall, now.monotonic - last_step_);

@@ -435,6 +435,7 @@ void Membership::on_heartbeat(Session& session, const AgentHeartbeat& beat) {
          swarm->ledger.writers().retire_others(session.agent, kept, rows, stores_outbox(session)))
       session.retired.insert(gone);
     session.wrote_all = beat.incarnations.empty();
+    rounds_.on_heartbeat(session, beat);
   }
   // A subscriber that lags for two heartbeats in a row has lost its broadcast connection.
   session.beats_behind = beat.broadcast < session.acked_broadcast ? session.beats_behind + 1 : 0;

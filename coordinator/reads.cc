@@ -107,7 +107,7 @@ void Reads::on_delta_request(const Session& session, const DeltaRequest& request
   chunk.floor = state.floor();
   const Revision since = request.cursor.revision;
   chunk.from = since;
-  swarm->publisher.resend_results(session, since);
+  swarm->spent_offers.on_catch_up(session, since);
   if (Violation reason = check_cursor(state, request)) {
     chunk.text = *std::move(reason);
     chunk.reset = true;

@@ -121,7 +121,7 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
           swarm->notify(&SwarmService::on_withdrawn, session, withdraw.request);
       },
       [&](const Bye& bye) {
-        rounds_.withdraw(session, {});
+        rounds_.on_bye(session);
         membership_.on_bye(session, bye);
       },
       [&](const auto&) {

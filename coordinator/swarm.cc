@@ -7,6 +7,9 @@ namespace waggle::coord {
 Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
     : ledger(step, std::move(row), services),
       members(step, ledger),
+      deferred_rows(step, ledger),
+      spent_offers(step, ledger, deferred_rows),
+      early_decisions(step, deferred_rows),
       jobs(step.options()),
       filter(ledger, access),
       older_agents(ledger),
@@ -31,14 +34,15 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       ancestors(step, ledger),
       key_writer(step, ledger, gate, conflicts, trees, ancestors, jobs),
       dry_runs(step, ledger, gate, presence),
-      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values),
+      writes(step, ledger, access, filter, rules, key_writer, dry_runs, jobs, values, spent_offers),
       committer(step, ledger, gate, conflicts),
       lost_agents(step, ledger.id(), members),
       claimants(step, ledger.id(), claims.table()),
       activity(step, ledger, claims.table(), tasks) {
-  services = {&members,  &claims,        &proposals,   &waits,  &tasks,     &retention, &ephemeral,
-              &presence, &subscriptions, &conflicts,   &expiry, &publisher, &journal,   &realtime,
-              &trees,    &ancestors,     &lost_agents, &mail,   &claimants, &values,    &activity};
+  services = {&members,   &claims,   &proposals,     &waits,        &tasks,          &retention,
+              &ephemeral, &presence, &subscriptions, &conflicts,    &expiry,         &publisher,
+              &journal,   &realtime, &trees,         &ancestors,    &lost_agents,    &mail,
+              &claimants, &values,   &activity,      &spent_offers, &early_decisions};
   claims.set_delegate(tasks);
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
@@ -58,6 +62,7 @@ void Swarm::finish_group() {
   publisher.publish(ledger.finish_group());
   notify(&SwarmService::flush);
   members.store();
+  deferred_rows.store();
   // Last, because it describes the state after the updates.
   publisher.send_heartbeat_if_due(ephemeral.keys().at());
 }

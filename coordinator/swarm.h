@@ -11,6 +11,7 @@
 #include "coordinator/admission/older_agents.h"
 #include "coordinator/presence/presence_service.h"
 #include "coordinator/realtime/realtime_service.h"
+#include "coordinator/rounds/early_decisions.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
 #include "coordinator/services/activity.h"
@@ -52,6 +53,9 @@ struct Swarm {
 
   Ledger ledger;
   Members members;
+  DeferredRows deferred_rows;
+  SpentOffers spent_offers;
+  EarlyDecisions early_decisions;
   WriteJobs jobs;
   ReadFilter filter;
   OlderAgents older_agents;

@@ -217,6 +217,7 @@ void AgentExecutor::on(const LinkChanged& link) {
 void AgentExecutor::on(const OfferSettled& settled) {
   Json out = event_json("offer_settled", take_offer_id(settled.key));
   out.set("key", settled.key.value()).set("took", settled.took);
+  if (settled.fate != OfferFate::kUnknown) out.set("outcome", to_text(settled.fate));
   out.set("version", settled.version.value()).set("round", to_hex(settled.round.value()));
   if (settled.reason != Reason::kNone || !settled.text.empty())
     out.set("reason", UnusedOffer{{}, settled.reason, {}}.reason_name()).set("text", settled.text);

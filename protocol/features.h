@@ -36,9 +36,12 @@ inline constexpr std::uint64_t kFeatureDetachedValues = std::uint64_t{1} << 37;
 // Only in a Hello, and not part of kFeatures: the replica takes stubs in place of detached values.
 inline constexpr std::uint64_t kFeatureHoldsStubs = std::uint64_t{1} << 38;
 // Only in a Hello, and not part of kFeatures: the agent reads every StateUpdate::settled_offers.
-inline constexpr std::uint64_t kFeatureBroadcastResults = std::uint64_t{1} << 39;
+// Bit 39 announced tags of another form, and is ignored.
+inline constexpr std::uint64_t kFeatureBroadcastResults = std::uint64_t{1} << 41;
 // Predicted real-time updates; see features/realtime/packets.h.
 inline constexpr std::uint64_t kFeatureRealtimePredictions = std::uint64_t{1} << 40;
+// OfferOutcome::fate, Offer::serial, OfferBasis::since and BaseDetails::after_offer.
+inline constexpr std::uint64_t kFeatureOfferFates = std::uint64_t{1} << 42;
 inline constexpr std::uint64_t kFeatureOfferBases = std::uint64_t{1} << 47;  // Offer::basis
 // Mutation::kind. An agent with it rebuilds the writes behind a refused one before it confirms the
 // refusal, and a coordinator with it postpones those writes until then.
@@ -78,7 +81,7 @@ inline constexpr std::uint64_t kRequiredFeatures =
     kFeatureLocalTime | kFeatureListOptions | kFeatureChainedTakes;
 inline constexpr std::uint64_t kFeatures = kRequiredFeatures | kFeatureIncompleteAnswers |
                                            kFeatureBases | kFeatureSlowLinks |
-                                           kFeatureDetachedValues;
+                                           kFeatureDetachedValues | kFeatureOfferFates;
 
 [[nodiscard]] constexpr bool is_supported_coordinator(std::uint64_t features) {
   return (features & kRequiredFeatures) == kRequiredFeatures;

@@ -63,6 +63,9 @@ struct BaseDetails {
   bool overrules = false;
   // This operation is meant for the JSON in a register, so it must not create a key of its type.
   bool of_document = false;
+  // The id of the writer's last offer or report for the key, if it has not read the key since. This
+  // put or delete supersedes that offer, or else starts from it. Needs kFeatureOfferFates.
+  Hlc after_offer = {};
   friend bool operator==(const BaseDetails&, const BaseDetails&) = default;
 };
 

@@ -1,6 +1,8 @@
 #include "protocol/offer.h"
 
 #include <algorithm>
+#include <array>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -9,6 +11,11 @@
 #include "protocol/shape.h"
 
 namespace waggle {
+
+std::string_view to_text(OfferFate fate) {
+  constexpr std::array kNames{"", "taken", "merged", "lost", "parked", "refused", "superseded"};
+  return kNames.at(std::to_underlying(fate));
+}
 
 bool matches_any(const std::vector<Key>& patterns, const Key& key) {
   return patterns.empty() || std::ranges::any_of(patterns, [&](const Key& pattern) {

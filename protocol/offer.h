@@ -37,22 +37,42 @@ struct OfferBasis {
   // only the deletions up to it do.
   Revision absent_at = {};
   OwnThrough own = {};  // the author's own writes, which may be newer than the version
+  // For a handler's report: the timestamp and the head of the round in which its value last
+  // changed. They need kFeatureOfferFates.
+  Hlc since = {};
+  Revision since_head = {};
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
 };
 
 struct Offer {
   Register value;
   Revision based_on;  // the version of the key that the author knew; 0: it was absent
-  Hlc hlc;            // when the offer was made; also identifies it
+  Hlc hlc;            // when the offer was made
   OfferHints hints = {};
   OfferBasis basis = {};  // needs kFeatureOfferBases
+  Hlc serial = {};        // its id, if that differs from `hlc`; needs kFeatureOfferFates
 
+  // With kFeatureOfferFates, the ids of a process only grow, also when its clock is corrected.
+  [[nodiscard]] Hlc id() const { return serial != Hlc{} ? serial : hlc; }
   // The time that last-write-wins compares.
   [[nodiscard]] Hlc stamp() const { return hints.timestamp.value_or(hlc); }
   // The size counted against limits::kOfferBytes.
   [[nodiscard]] std::size_t bytes() const { return value.bytes.size() + size_of(hints.clock); }
   friend bool operator==(const Offer&, const Offer&) = default;
 };
+
+// What became of an offer. DO NOT CHANGE the numbers.
+enum class OfferFate : std::uint8_t {
+  kUnknown = 0,  // the coordinator lacks kFeatureOfferFates
+  kTaken = 1,    // it is the key's value
+  kMerged = 2,   // the value includes it
+  kLost = 3,     // another value won, as a whole or where their changes overlap
+  kParked = 4,
+  kRefused = 5,
+  kSuperseded = 6,  // by a later write or report, so no round weighed it
+};
+// Empty for kUnknown.
+[[nodiscard]] std::string_view to_text(OfferFate fate);
 
 // An offer that a round could not use. An offer that merely lost to another one was used.
 struct UnusedOffer {

@@ -31,6 +31,7 @@ constexpr std::uint8_t kHasBase = 128;
 constexpr std::uint8_t kBaseOnline = 1;
 constexpr std::uint8_t kBaseOverrules = 2;
 constexpr std::uint8_t kBaseOfDocument = 4;
+constexpr std::uint8_t kBaseAfterOffer = 8;
 
 // A larger buffer is freed instead of being reused.
 constexpr std::size_t kReusedValueBytes = 4096;
@@ -75,7 +76,9 @@ void pack_entry(ByteWriter& out, const Entry& entry) {
   out.number(base.counted_at.value());
   out.number(base.own_put.value());
   out.number(bit_if(base.online, kBaseOnline) | bit_if(base.overrules, kBaseOverrules) |
-             bit_if(base.of_document, kBaseOfDocument));
+             bit_if(base.of_document, kBaseOfDocument) |
+             bit_if(base.after_offer != Hlc{}, kBaseAfterOffer));
+  if (base.after_offer != Hlc{}) out.fixed64(base.after_offer.bits);
 }
 
 void pack_mutation(ByteWriter& out, const Mutation& mutation, const Mutation& last) {
@@ -203,10 +206,12 @@ void MutationReader::read(Entry& entry) {
   if ((flags & kHasBase) == 0) return;
   entry.base.counted_at = Revision(in_.number(limits::kNumberMax));
   entry.base.own_put = Seq(in_.number(limits::kNumberMax));
-  const std::uint64_t base_flags = in_.number(kBaseOnline | kBaseOverrules | kBaseOfDocument);
+  const std::uint64_t base_flags =
+      in_.number(kBaseOnline | kBaseOverrules | kBaseOfDocument | kBaseAfterOffer);
   entry.base.online = (base_flags & kBaseOnline) != 0;
   entry.base.overrules = (base_flags & kBaseOverrules) != 0;
   entry.base.of_document = (base_flags & kBaseOfDocument) != 0;
+  if ((base_flags & kBaseAfterOffer) != 0) entry.base.after_offer = {in_.fixed64()};
 }
 
 void MutationReader::read_op(std::uint8_t form, Op& op) {

@@ -33,7 +33,10 @@ enum class AuxTable : char {
   kReports = 'r',
   kRefusedWork = 'f',
   kUploads = 'u',
-  kCachedValues = 'v'
+  kCachedValues = 'v',
+  kSpentOffers = 'o',
+  kEarlyDecisions = 'e',
+  kRoundReports = 's'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.

@@ -142,12 +142,13 @@ std::optional<RoundDecision> Decider::ask(Strategy strategy) {
       return by_version();
     case Strategy::kMerge:
       if (std::optional<Register> value = add_offers(strategy))
-        return makes(*std::move(value), to_text(q_.policy->merging));
+        return merges(*std::move(value), to_text(q_.policy->merging),
+                      q_.policy->merging.favor != MergeFavor::kNone);
       return merge_overlaps(to_text(q_.policy->merging));
     case Strategy::kCustom: {
       const std::string rule = fmt::format("custom({})", q_.policy->merger);
       std::optional<Register> value = merger() != nullptr ? add_offers(strategy) : std::nullopt;
-      return value ? makes(*std::move(value), rule) : pass(rule);
+      return value ? merges(*std::move(value), rule, /*overlaps=*/false) : pass(rule);
     }
     case Strategy::kCrdt:
       return crdt();
@@ -242,6 +243,31 @@ RoundDecision Decider::makes(Register value, std::string rule) const {
   decision.commit = true;
   decision.outcome = RoundOutcome::kResolved;
   return decision;
+}
+
+RoundDecision Decider::merges(Register value, std::string rule, bool overlaps) const {
+  std::vector<std::size_t> merged;
+  for (std::size_t i = 0; i < q_.answers.size(); ++i)
+    if (q_.answers[i].kind == AnswerKind::kOffer && has_changes_of(value, q_.answers[i], overlaps))
+      merged.push_back(i);
+  RoundDecision decision = makes(std::move(value), std::move(rule));
+  decision.merged = std::move(merged);
+  return decision;
+}
+
+bool Decider::has_changes_of(const Register& value, const RoundInput& input, bool overlaps) const {
+  const Register& offered = input.offer.value;
+  // A repeated offer merges cleanly even if it lost the first time.
+  const bool repeats = input.earlier_offer && *register_in(input.earlier_offer.get()) == offered;
+  if ((!overlaps && !repeats) || value == offered) return true;
+  const RecordPtr base = repeats ? record_at(input.offer.based_on) : base_of(input);
+  const Register* const began = register_in(base.get());
+  const MergeRule& rule = q_.policy->merging;
+  const auto again =
+      began != nullptr ? merge_three_way(*began, value, offered, rule) : std::nullopt;
+  // These two rules would apply a change a second time.
+  return again && again->conflicts.empty() &&
+         (rule.additive_numbers || rule.unite || again->value == value);
 }
 
 std::optional<RoundDecision> Decider::quorum() {
@@ -386,12 +412,15 @@ std::optional<RoundDecision> Decider::merge_overlaps(const std::string& name) {
   std::optional<TimestampMerge> merged = merge_by_timestamp(
       *q_.policy, {register_in(q_.present), {q_.present->stamp(), q_.present->writer.agent}},
       std::move(offers));
-  return merged ? makes(std::move(merged->value), to_text(merged->rule)) : pass(name);
+  return merged ? merges(std::move(merged->value), to_text(merged->rule), /*overlaps=*/true)
+                : pass(name);
 }
 
 RecordPtr Decider::base_of(const RoundInput& input) const {
-  if (input.earlier_offer) return input.earlier_offer;
-  const Revision version = input.offer.based_on;
+  return input.earlier_offer ? input.earlier_offer : record_at(input.offer.based_on);
+}
+
+RecordPtr Decider::record_at(Revision version) const {
   if (q_.present != nullptr && q_.present->version == version)
     return std::make_shared<const Record>(*q_.present);
   return q_.history ? q_.history(version) : nullptr;

@@ -58,6 +58,10 @@ class Decider {
   [[nodiscard]] RoundDecision parked() const;
   [[nodiscard]] RoundDecision takes(std::size_t winner, std::string rule) const;
   [[nodiscard]] RoundDecision makes(Register value, std::string rule) const;
+  // Like makes(), for a merge of all offers. With `overlaps`, it may have dropped some changes.
+  [[nodiscard]] RoundDecision merges(Register value, std::string rule, bool overlaps) const;
+  [[nodiscard]] bool has_changes_of(const Register& value, const RoundInput& input,
+                                    bool overlaps) const;
   [[nodiscard]] std::optional<RoundDecision> quorum();
   // The committed record is an input too: of fww the only one, where it is live.
   [[nodiscard]] std::optional<RoundDecision> by_stamp(bool greatest);
@@ -69,6 +73,7 @@ class Decider {
   bool add_offer(Strategy strategy, const RoundInput& input, std::optional<Register>& value) const;
   [[nodiscard]] std::optional<RoundDecision> merge_overlaps(const std::string& name);
   [[nodiscard]] RecordPtr base_of(const RoundInput& input) const;
+  [[nodiscard]] RecordPtr record_at(Revision version) const;
   [[nodiscard]] const Merger* merger() const;
 
   const RoundQuestion& q_;

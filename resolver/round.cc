@@ -45,7 +45,8 @@ bool moved(const RoundQuestion& q) {
 bool must_ask_again(const RoundQuestion& q) {
   const Strategy first = q.policy->strategy;
   return first != Strategy::kLww && first != Strategy::kFww && first != Strategy::kCrdt &&
-         first != Strategy::kKeep && round_type(q) == ValueType::kRegister && moved(q);
+         first != Strategy::kKeep && first != Strategy::kMerge &&
+         round_type(q) == ValueType::kRegister && moved(q);
 }
 
 // An offer that equals the current value renews its timestamp. Under fww, the first one counts.

@@ -22,7 +22,7 @@
 // An offer that cannot be merged, or that makes the value invalid, does not spoil the other offers.
 //
 // A round never overwrites a commit that it did not ask about. If the key changed since the
-// request, joins, lww and fww take the new value as an input; other strategies report `moved`.
+// request, joins, merge, lww and fww take the new value as an input; others report `moved`.
 
 #include <cstdint>
 #include <functional>
@@ -84,6 +84,7 @@ struct RoundDecision {
   std::vector<std::size_t> repeated = {};  // sorted indexes of answers that the receipt leaves out
   std::string text = {};                   // a remark for the report
   std::vector<std::size_t> disputed = {};  // sorted indexes of the offers that could not be merged
+  std::vector<std::size_t> merged = {};  // sorted indexes of the offers whose changes the value has
 };
 
 // How many more members must answer, at least, before the decision is settled.

@@ -50,7 +50,8 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
-    state/member_entry state/members state/write_jobs
+    state/member_entry state/members state/write_jobs state/deferred_rows
+    rounds/spent_offers rounds/early_decisions
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter
     admission/claim_rights admission/older_agents admission/commit_gate
@@ -72,13 +73,13 @@ COORDINATOR_ORDER = """
     rounds/instance_votes rounds/offer_bases rounds/round rounds/rounds rounds/round_survey
     rounds/round_keys rounds/share_handover rounds/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
-    rounds/recent_reports rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
-    rounds/offer_results
+    rounds/round_request rounds/round_report rounds/scheduler rounds/round_committer
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/task_findings
     inspection/claim_findings inspection/team_findings inspection/wait_survey
     inspection/wait_findings
-    swarm_map rounds/round_service rounds/round_answers rounds/round_conclusion
+    swarm_map rounds/offer_results rounds/stored_report rounds/recent_reports
+    rounds/round_service rounds/round_answers rounds/round_conclusion
     gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()

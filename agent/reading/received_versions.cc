@@ -243,6 +243,7 @@ void ReceivedVersions::note_read(const Key& key) {
 }
 
 void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
+  on_read(key);
   // Until the first state arrives, a read shows the own writes on top of an absent key.
   if (!view_.replica().holds_state() && !is_own_key(key.value()) &&
       !view_.outbox().overlay(key).empty()) {
@@ -310,9 +311,9 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   const Key& key = item.key;
   const Cursor seen{view_.replica().cursor().epoch, std::max(item.at.revision, item.read_at)};
   // A remote application can confirm a read after it has overwritten the key.
-  if (const auto known = keys_.find(key); item.read_at && known != keys_.end() &&
-                                          known->second.reads == 0 &&
-                                          known->second.seen.revision > seen.revision)
+  const auto known = keys_.find(key);
+  if (item.read_at && known != keys_.end() && known->second.reads == 0 &&
+      known->second.seen.revision > seen.revision)
     return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision);
@@ -321,6 +322,9 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   // The replica's copy of the version costs no memory.
   const RecordPtr held = item.absent ? nullptr : view_.replica().find(key);
   const RecordPtr record = held && held->version == item.at.revision ? held : item.record;
+  const bool is_new = known == keys_.end() || known->second.seen.revision < seen.revision;
+  const bool is_echo = record && record->writer.agent == step_.options().agent;
+  if (!is_own_write && (item.read_at || (is_new && !is_echo))) on_read(key);
   Received& received = remember(key, seen, item.absent, record, item.at.revision);
   if (!record && !item.absent && (is_own_write || item.read_at))
     received.version = item.at.revision;

@@ -65,6 +65,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // The revision is given for kVersion and kTakenBack.
   using Listener = std::function<void(const Key&, Reception, Revision)>;
   void set_listener(Listener listener) { listener_ = std::move(listener); }
+  // Is called when the application reads a key, or is handed a version that is new to it.
+  std::function<void(const Key&)> on_read = [](const Key&) {};
 
   void note_read(const ReadCommand& command, const ReadDone& done);
   // Undoes note_read(), for a read that failed afterwards. `scan` is set for a listing.

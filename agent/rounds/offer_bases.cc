@@ -46,18 +46,23 @@ void OfferBases::restore() {
   for (const AuxRow& row : std::exchange(stored_, {})) {
     ByteReader in("report base", row.value);
     const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
-    const Base base{revision(),
-                    {static_cast<OfferBasis::Source>(
-                         in.number(std::to_underlying(OfferBasis::Source::kExplicit))),
-                     revision(),
-                     {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
-                    {in.fixed64(), in.fixed64()}};
+    Base base{revision(),
+              {static_cast<OfferBasis::Source>(
+                   in.number(std::to_underlying(OfferBasis::Source::kExplicit))),
+               revision(),
+               {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
+              {in.fixed64(), in.fixed64()}};
+    // An older version did not store them.
+    base.basis.since = {in.at_end() ? 1 : in.fixed64()};
+    base.basis.since_head =
+        in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
     if (row.table == AuxTable::kReports && !in.failed()) reports_.set(Key(row.key), base);
   }
   reports_.on_change = std::bind_front(&OfferBases::store, this);
 }
 
-// The row is on disk before the coordinator gets the report.
+// The row is written before the report is sent, but not synced. If a power failure loses it, the
+// report counts as changed once more.
 void OfferBases::store(const std::string& key, const Base* base) {
   ByteWriter out;
   if (base != nullptr) {
@@ -68,9 +73,10 @@ void OfferBases::store(const std::string& key, const Base* base) {
     out.number(base->basis.own.seq.value());
     out.fixed64(base->reported.high);
     out.fixed64(base->reported.low);
+    out.fixed64(base->basis.since.bits);
+    out.number(base->basis.since_head.value());
   }
   step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kReports, key, out.take()});
-  step_.require_sync();
 }
 
 OwnThrough OfferBases::last_own_write(const Key& key) const {
@@ -107,19 +113,29 @@ void OfferBases::assign(const OfferCommand& command, Offer& offer) {
   offer.basis = base.basis;
 }
 
-void OfferBases::assign_report(const OfferCommand& command, Revision asked_at, Offer& offer) {
-  const Hash128 reported = content_hash(offer.value);
+OfferBases::Base OfferBases::report_base(const OfferCommand& command, const StateRequest& request) {
+  const Hash128 reported = content_hash(*command.value);
   const Base* const known = reports_.find(command.key);
-  const bool repeated = known != nullptr && known->reported == reported && !command.base;
-  Base base = repeated ? *known : base_of(command);
+  const bool repeated = known != nullptr && known->reported == reported;
+  Base base = repeated && !command.base ? *known : base_of(command);
   // For a key that the application has not read, the start of the round counts as seen, whether the
   // replica is behind it or ahead.
   if (!repeated && base.basis.source == OfferBasis::Source::kReplica) {
-    base.based_on = std::min(base.based_on, asked_at);
-    base.basis.absent_at = asked_at;
+    base.based_on = std::min(base.based_on, request.head);
+    base.basis.absent_at = request.head;
   }
   base.reported = reported;
-  if (!repeated) reports_.set(command.key, base);
+  base.basis.since = repeated ? known->basis.since : request.hlc;
+  base.basis.since_head = repeated ? known->basis.since_head : request.head;
+  // The coordinator's clock was set back.
+  if (base.basis.since > request.hlc) base.basis.since = {request.hlc.bits - 1};
+  if (!repeated || base != *known) reports_.set(command.key, base);
+  return base;
+}
+
+void OfferBases::assign_report(const OfferCommand& command, const StateRequest& request,
+                               Offer& offer) {
+  const Base base = report_base(command, request);
   offer.based_on = base.based_on;
   offer.basis = base.basis;
 }
@@ -150,6 +166,7 @@ void OfferBases::go_back(Revision end) {
 void OfferBases::go_back(Revision end, Revision& based_on, OfferBasis& basis) {
   based_on = std::min(based_on, end);
   basis.absent_at = std::min(basis.absent_at, end);
+  basis.since_head = std::min(basis.since_head, end);
 }
 
 }  // namespace waggle::agent_core

@@ -33,8 +33,11 @@ class OfferBases {
   // Sets `based_on` and `basis` of a new offer.
   void assign(const OfferCommand& command, Offer& offer);
   // The same for a handler's report, which keeps its base for as long as its value is unchanged.
-  // `asked_at` is the head when the round began.
-  void assign_report(const OfferCommand& command, Revision asked_at, Offer& offer);
+  void assign_report(const OfferCommand& command, const StateRequest& request, Offer& offer);
+  // Only OfferBasis::since, for a report that needs no base.
+  [[nodiscard]] Hlc changed_at(const OfferCommand& command, const StateRequest& request) {
+    return report_base(command, request).basis.since;
+  }
   // A round has taken this report. If that created the key, a later deletion outdates the report.
   void note_taken(const Key& key, const Register& reported, Revision version);
   // The application does not know the results of its writes from this one on.
@@ -71,6 +74,7 @@ class OfferBases {
   };
 
   [[nodiscard]] Base base_of(const OfferCommand& command);
+  [[nodiscard]] Base report_base(const OfferCommand& command, const StateRequest& request);
   [[nodiscard]] OwnThrough last_own_write(const Key& key) const;
   void store(const std::string& key, const Base* base);
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/excerpt.h"
 #include "protocol/round_time.h"
 #include "protocol/shape.h"
 
@@ -22,10 +23,6 @@ constexpr Millis kAskAgainAfter{250};
 // An answer costs as much as all of its offers, so changes to a large one are sent less often.
 constexpr std::size_t kOffersAnsweredPerMilli = 200;
 
-std::size_t offer_size(const Key& key, const Offer& offer) {
-  return key.value().size() + offer.bytes();
-}
-
 bool fits_one_message(const std::vector<Answer>& offers) {
   std::size_t bytes = 0;
   for (const Answer& one : offers) bytes += one.offer.bytes();
@@ -34,7 +31,7 @@ bool fits_one_message(const std::vector<Answer>& offers) {
 
 Status check_answer(const std::vector<Answer>& offers) {
   std::size_t bytes = 0;
-  for (const Answer& one : offers) bytes += offer_size(one.key, one.offer);
+  for (const Answer& one : offers) bytes += one.key.value().size() + one.offer.bytes();
   if (offers.size() <= limits::kOffersPerAgent && bytes <= limits::kOfferBytes) return {};
   return failed(Code::kRejected,
                 fmt::format("{} offers of {} bytes exceed the limit of {} offers and {} bytes; "
@@ -51,7 +48,10 @@ Status check_base(const OfferCommand& offer) {
 Status check_reported(const OfferCommand& offer) {
   if (!offer.invalid.empty()) return failed(Code::kRejected, offer.invalid);
   const Status valid = offer.value ? check_offer(offer.key, *offer.value, offer.hints) : Status();
-  return valid ? check_base(offer) : valid;
+  if (valid) return check_base(offer);
+  return failed(Code::kRejected, fmt::format("offer for '{}': {}",
+                                             beginning_of(offer.key.value(), limits::kKeyBytes),
+                                             valid.error().text));
 }
 
 bool asks_for(const StateRequest& request, const Key& key) {
@@ -91,51 +91,21 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
   if (step_.options().role != Role::kMember)
     return failed(Code::kDenied, "only a member can offer a value");
   if (Status valid = check_key(command.key.value()); !valid) return valid;
-  const auto previous = offers_.find(command.key);
   if (!command.value) {
-    if (previous != offers_.end()) withdraw(previous);
+    offers_.remove(command.key);
     return {};
   }
   if (Status valid = check_offer(command.key, *command.value, command.hints); !valid) return valid;
   if (Status valid = check_base(command); !valid) return valid;
-  if (offers_.size() >= limits::kOffersPerAgent && previous == offers_.end())
-    return failed(Code::kOverloaded, "too many offers are pending; withdraw some");
-  Offer offer = make_offer(command);
-  const std::size_t replaced =
-      previous == offers_.end() ? 0 : offer_size(command.key, previous->second);
-  const std::size_t bytes = offer_bytes_ - replaced + offer_size(command.key, offer);
-  if (bytes > limits::kOfferBytes)
-    return failed(Code::kOverloaded,
-                  fmt::format("pending offers would total {} bytes; the limit is {}; run a round "
-                              "or withdraw some",
-                              bytes, limits::kOfferBytes));
-  offer_bytes_ = bytes;
-  offers_[command.key] = std::move(offer);
-  return {};
-}
-
-Offer RoundResponder::make_offer(const OfferCommand& command) {
-  Offer offer{*command.value, {}, timestamp(), command.hints};
+  Offer offer{*command.value, {}, {}, command.hints};
   bases_.assign(command, offer);
-  return offer;
-}
-
-Hlc RoundResponder::timestamp() {
-  // The agent's later writes must be stamped after the offer too.
-  if (latest_ > step_.hlc().last()) step_.hlc() = HlcClock(latest_);
-  return step_.timestamp();
-}
-
-void RoundResponder::withdraw(std::map<Key, Offer>::iterator offer) {
-  offer_bytes_ -= offer_size(offer->first, offer->second);
-  offers_.erase(offer);
+  return offers_.add(command.key, std::move(offer));
 }
 
 // The offers that were made before must not undo what the write has taken in.
 void RoundResponder::on_write_rebased(const Key& key, const OwnThrough& write) {
   bases_.exclude_from_report(key, write);
-  if (const auto offer = offers_.find(key); offer != offers_.end())
-    OfferBases::exclude(write, offer->second.basis);
+  if (auto* held = offers_.find(key)) OfferBases::exclude(write, held->offer.basis);
   for (AskedRound& asked : asked_) {
     if (!asked.reply) continue;
     const auto answer = std::ranges::lower_bound(*asked.reply, key, {}, &Answer::key);
@@ -144,17 +114,10 @@ void RoundResponder::on_write_rebased(const Key& key, const OwnThrough& write) {
   }
 }
 
-void RoundResponder::on_clock_reset() {
-  latest_ = {};
-  for (auto& [key, offer] : offers_) offer.hlc = timestamp();
-}
-
 void RoundResponder::on_welcome(const Welcome& welcome) {
   const Epoch before = std::exchange(epoch_, welcome.epoch);
   if (before && before != epoch_) go_back(link_.end_of(before));
-  // This coordinator's clock may be behind that of the previous one.
-  if (HlcClock::too_far_ahead(latest_, welcome.wall_millis)) latest_ = {};
-  latest_ = std::max(latest_, HlcClock().tick(welcome.wall_millis));
+  delayed_.clear();  // the coordinator asks again
   std::erase_if(waiting_, [&](const WaitingRound& round) {
     return round.request.start != welcome.start || round.request.epoch != welcome.epoch;
   });
@@ -162,7 +125,10 @@ void RoundResponder::on_welcome(const Welcome& welcome) {
 
 void RoundResponder::go_back(Revision end) {
   bases_.go_back(end);
-  for (auto& [key, offer] : offers_) OfferBases::go_back(end, offer.based_on, offer.basis);
+  for (auto& [key, held] : offers_.all())
+    OfferBases::go_back(end, held.offer.based_on, held.offer.basis);
+  // The coordinator may have lost their outcomes.
+  offers_.end_superseded(StandingOffers::State::kOverwritten);
 }
 
 Instant RoundResponder::next_wake() const {
@@ -189,11 +155,18 @@ void RoundResponder::finish() {
     due.push_back(round.request);
     due.back().remaining_millis = (round.ends - step_.now()).count;
   }
-  for (const StateRequest& request : due) {
-    AskedRound* const asked = find_round(request.round);
-    if (asked != nullptr ? asked->reply.has_value() : !step_.options().asks_application)
-      respond(request, asked);
-  }
+  for (const StateRequest& request : due) respond_again(request, /*may_delay=*/true);
+  std::erase_if(delayed_, [this](const DelayedAnswer& answer) {
+    if (!link_.welcomed() || submitter_.awaits_outcome(answer.key, answer.call)) return false;
+    respond_again(answer.request, /*may_delay=*/false);
+    return true;
+  });
+}
+
+void RoundResponder::respond_again(const StateRequest& request, bool may_delay) {
+  AskedRound* const asked = find_round(request.round);
+  if (asked != nullptr ? asked->reply.has_value() : !step_.options().asks_application)
+    respond(request, asked, may_delay);
 }
 
 // The coordinator polls the members that have no offer. Rounds on the same keys run one at a time.
@@ -215,7 +188,7 @@ void RoundResponder::handle(const StateRequest& request) {
       request.start != link_.welcome().start || request.epoch != link_.epoch() ||
       options.role != Role::kMember)
     return step_.count("ignored_state_request");
-  latest_ = std::max(latest_, request.hlc);
+  offers_.observe(request.hlc);
   if (!options.asks_application) return respond(request, nullptr);
   if (AskedRound* const known = find_round(request.round)) {
     const bool polled = request.waits && !request.full && known->replied_at != Instant::never();
@@ -287,6 +260,7 @@ void RoundResponder::reply(const StateReplyCommand& command) {
   asked->settled.assign(asked->reply->size(), false);
   asked->accepted = 0;
   asked->reply_bytes = memory_of(*asked->reply);
+  replace_reported_offers(*asked);
   handle(asked->request);
   forget_old_replies();
 }
@@ -305,8 +279,10 @@ std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
     const ValueType type = held && held->live() ? type_of(*held->value)
                                                 : one->hints.crdt.value_or(ValueType::kRegister);
     if (type == ValueType::kRegister) {
-      bases_.assign_report(*one, request.head, offer);
+      bases_.assign_report(*one, request, offer);
+      if (offer.basis.since == request.hlc) offers_.note_report(one->key);
     } else {
+      if (type == ValueType::kMap) offer.basis.since = bases_.changed_at(*one, request);
       // A join ignores the base version, so another agent's change does not make this offer new.
       const Answer* const before = previous ? find_answer(previous->entries, one->key) : nullptr;
       offer.based_on = before != nullptr && before->offer.value == offer.value
@@ -327,29 +303,75 @@ void RoundResponder::forget_old_replies() {
   }
 }
 
+// A replaced offer ends with the report's outcome, or when the handler stops reporting its key.
+void RoundResponder::replace_reported_offers(const AskedRound& asked) {
+  using State = StandingOffers::State;
+  if (asked.request.dry_run || !asked.reply || !link_.supports(kFeatureOfferFates)) return;
+  const std::vector<Answer>& reply = *asked.reply;
+  for (const auto& [key, held] : standing_for(asked.request, nullptr))
+    if (held->offer.hlc <= asked.request.hlc && find_answer(reply, *key) != nullptr)
+      held->state = State::kReported;
+  offers_.end_superseded(State::kReported, [&](const Key& key) {
+    return asks_for(asked.request, key) && find_answer(reply, key) == nullptr;
+  });
+}
+
 // The application's reply takes precedence over an offer made in advance.
-std::vector<Answer> RoundResponder::offers_for(const StateRequest& request,
-                                               const AskedRound* asked) const {
-  std::vector<Answer> offers = asked != nullptr ? *asked->reply : std::vector<Answer>();
-  const auto replied = std::ssize(offers);
-  const auto add = [&](const Key& key, const Offer& offer) {
-    if (asked == nullptr || find_answer(*asked->reply, key) == nullptr)
-      offers.push_back({key, AnswerKind::kOffer, offer});
+RoundResponder::OfferList RoundResponder::standing_for(const StateRequest& request,
+                                                       const AskedRound* asked) {
+  OfferList standing;
+  const auto add = [&](const Key& key, StandingOffers::Held* held) {
+    if (held != nullptr && held->state == StandingOffers::State::kStanding &&
+        (asked == nullptr || find_answer(*asked->reply, key) == nullptr))
+      standing.emplace_back(&key, held);
   };
-  if (request.all) {
-    for (const auto& [key, offer] : offers_)
-      if (asks_for(request, key)) add(key, offer);
-  } else {
-    for (const AskedKey& one : request.keys)
-      if (const auto offer = offers_.find(one.key); offer != offers_.end())
-        add(one.key, offer->second);
+  for (const AskedKey& one : request.keys) add(one.key, offers_.find(one.key));
+  if (request.all)
+    for (auto& [key, held] : offers_.all())
+      if (asks_for(request, key)) add(key, &held);
+  return standing;
+}
+
+// Sending the writes first is not enough: they may be postponed, and would then undo the offer.
+bool RoundResponder::delay(const StateRequest& request, const OfferList& standing) {
+  const OfferList::value_type* last = nullptr;
+  for (const auto& one : standing)
+    if ((last == nullptr || one.second->call > last->second->call) &&
+        submitter_.awaits_outcome(*one.first, one.second->call))
+      last = &one;
+  if (last == nullptr) return false;
+  if (std::ranges::any_of(delayed_,
+                          [&](const auto& one) { return one.request.round == request.round; }))
+    return true;
+  if (delayed_.size() == limits::kOpenRounds) delayed_.pop_front();
+  delayed_.push_back({request, *last->first, last->second->call});
+  return true;
+}
+
+std::vector<Answer> RoundResponder::offers_for(const OfferList& standing, const AskedRound* asked) {
+  std::vector<Answer> offers = asked != nullptr ? *asked->reply : std::vector<Answer>();
+  for (const auto& [key, held] : standing) {
+    // It was made while the answer was delayed, and waits for the next round.
+    if (submitter_.awaits_outcome(*key, held->call)) continue;
+    held->sent = true;
+    offers.push_back({*key, AnswerKind::kOffer, held->offer});
   }
-  if (std::ssize(offers) > replied) std::ranges::sort(offers, {}, &Answer::key);
+  if (!standing.empty()) std::ranges::sort(offers, {}, &Answer::key);
+  // An older coordinator would compute another digest.
+  if (!link_.supports(kFeatureOfferFates))
+    for (Answer& one : offers) {
+      one.offer.serial = one.offer.basis.since = {};
+      one.offer.basis.since_head = {};
+    }
   return offers;
 }
 
-void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
-  std::vector<Answer> answers = offers_for(request, asked);
+void RoundResponder::respond(const StateRequest& request, AskedRound* asked, bool may_delay) {
+  // Pending writes of its keys go first, so that the round sees them as commits.
+  submitter_.submit();
+  const OfferList standing = standing_for(request, asked);
+  if (may_delay && delay(request, standing)) return follower_.sync_soon();
+  std::vector<Answer> answers = offers_for(standing, asked);
   // Sending only a part would let the round report success.
   if (const Status fits = check_answer(answers); !fits) {
     step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
@@ -359,8 +381,6 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
   // Only the replies of a handler tend to repeat.
   const bool as_delta = asked != nullptr || !fits_one_message(answers);
 
-  // Pending writes of its keys go first, so that the round sees them as commits.
-  submitter_.submit();
   const auto is_written = [this](const Key& key) { return submitter_.awaits_outcome(key); };
   const bool behind_writes = std::ranges::any_of(request.keys, is_written, &AskedKey::key) ||
                              std::ranges::any_of(answers, is_written, &Answer::key);
@@ -395,22 +415,21 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked) {
 
 OfferResult RoundResponder::result_in(const StateUpdate& update) {
   OfferResult result{link_.session(), update.round, {}};
-  if (update.settled_offers.empty() || !link_.welcomed() || update.start != link_.welcome().start)
-    return result;
-  const auto look_for = [&](const Key& key, Hlc hlc) {
-    for (const bool took : {false, true})
-      if (OfferOutcome outcome{key, hlc, took, update.to}; std::ranges::binary_search(
-              update.settled_offers, offer_tag(step_.options().agent, outcome)))
-        result.outcomes.push_back(std::move(outcome));
-  };
-  const AskedRound* const asked = find_round(update.round);
+  const std::vector<std::uint64_t>& tags = update.settled_offers;
+  if (tags.empty() || !link_.welcomed() || update.start != link_.welcome().start) return result;
   for (const Change& change : update.changes) {
-    if (asked != nullptr && asked->reply && find_answer(*asked->reply, change.key) != nullptr) {
-      look_for(change.key, {});
-      look_for(change.key, asked->request.hlc);
-    } else if (const auto offer = offers_.find(change.key); offer != offers_.end()) {
-      look_for(change.key, offer->second.hlc);
-    }
+    const StandingOffers::Held* const held = offers_.find(change.key);
+    if (held == nullptr || !held->sent) continue;
+    const std::uint64_t wanted = offer_tag(step_.options().agent, change.key, held->offer.id());
+    const auto tag = std::ranges::lower_bound(tags, wanted);
+    if (tag == tags.end()) continue;
+    if (const std::uint64_t fate = (*tag - wanted) >> 1;
+        fate <= std::to_underlying(OfferFate::kSuperseded))
+      result.outcomes.push_back({.key = change.key,
+                                 .hlc = held->offer.id(),
+                                 .took = (*tag & 1) != 0,
+                                 .version = update.to,
+                                 .fate = static_cast<OfferFate>(fate)});
   }
   return result;
 }
@@ -429,7 +448,8 @@ void RoundResponder::handle(const OfferResult& result) {
     for (const MergedOffers& run : result.merged) {
       const std::size_t end = std::min(std::size_t{run.first} + run.count, entries.size());
       for (std::size_t i = run.first; i < end; ++i)
-        settle(result.round, asked, {entries[i].key, {}, true, run.version});
+        settle(result.round, asked,
+               {entries[i].key, {}, true, run.version, {}, {}, OfferFate::kMerged});
     }
   }
   // The round is done with this reply, so its memory can go.
@@ -441,8 +461,10 @@ void RoundResponder::handle(const OfferResult& result) {
 }
 
 void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome& outcome) {
-  const auto offered = offers_.find(outcome.key);
-  const bool pending = offered != offers_.end() && offered->second.hlc == outcome.hlc;
+  const StandingOffers::Held* const held = offers_.find(outcome.key);
+  const bool pending =
+      held != nullptr &&
+      outcome.hlc == (link_.supports(kFeatureOfferFates) ? held->offer.id() : held->offer.hlc);
   const Answer* const reply =
       asked != nullptr && asked->reply ? find_answer(*asked->reply, outcome.key) : nullptr;
   bool replied = false;
@@ -458,9 +480,9 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
   if (replied && outcome.took && hlc == asked->request.hlc)
     bases_.note_taken(outcome.key, reply->offer.value, outcome.version);
-  if (offered != offers_.end() && offered->second.hlc <= hlc) withdraw(offered);
+  if (pending || (held != nullptr && held->offer.hlc <= hlc)) offers_.remove(outcome.key);
   step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,
-                             outcome.text});
+                             outcome.text, outcome.fate});
 }
 
 }  // namespace waggle::agent_core

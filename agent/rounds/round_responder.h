@@ -1,16 +1,16 @@
 #pragma once
 
-// Keeps an agent's offers and answers the state requests of sync rounds.
+// Answers the state requests of sync rounds with the agent's offers and its handler's reports.
 
 #include <cstddef>
 #include <deque>
-#include <map>
 #include <optional>
 #include <vector>
 
 #include "agent/following/follower.h"
 #include "agent/rounds/answer_sender.h"
 #include "agent/rounds/offer_bases.h"
+#include "agent/rounds/standing_offers.h"
 #include "agent/writing/submitter.h"
 
 namespace waggle::agent_core {
@@ -18,11 +18,13 @@ namespace waggle::agent_core {
 class RoundResponder final : public Component {
  public:
   RoundResponder(Step& step, SessionLink& link, Follower& follower, const View& view,
-                 const ReceivedVersions& received, Submitter& submitter, std::vector<AuxRow> stored)
+                 const ReceivedVersions& received, Submitter& submitter, StandingOffers& offers,
+                 std::vector<AuxRow> stored)
       : step_(step),
         link_(link),
         follower_(follower),
         submitter_(submitter),
+        offers_(offers),
         sender_(link),
         bases_(step, link, follower, view, received, std::move(stored)),
         epoch_(follower.replica().cursor().epoch) {}
@@ -41,7 +43,6 @@ class RoundResponder final : public Component {
   void on_welcome(const Welcome& welcome) override;
   void on_rolled_back(Revision head) override { go_back(head); }
   void on_write_rebased(const Key& key, const OwnThrough& write) override;
-  void on_clock_reset() override;
 
  private:
   // A round that was passed to the application.
@@ -71,39 +72,46 @@ class RoundResponder final : public Component {
     bool outdated = false;  // an offer has changed since the last answer
   };
 
+  // An answer that waits until the writes before one of its offers have their outcomes.
+  struct DelayedAnswer {
+    StateRequest request;
+    Key key;
+    std::uint64_t call = 0;  // of the latest such offer
+  };
+  using OfferList = std::vector<std::pair<const Key*, StandingOffers::Held*>>;
+
   [[nodiscard]] Status change_offer(const OfferCommand& command);
-  [[nodiscard]] Offer make_offer(const OfferCommand& command);
-  // A timestamp after `latest_`, however slow the agent's clock is.
-  [[nodiscard]] Hlc timestamp();
   void go_back(Revision end);
   // If the handler has failed to answer, tells the coordinator not to wait.
   void report_failure(const AskedRound& asked);
   void send_failure(RoundId round);
   void ask_application(AskedRound& asked, const StateRequest& request);
   void note_answered(const StateRequest& request, std::size_t offers);
-  void withdraw(std::map<Key, Offer>::iterator offer);
   [[nodiscard]] AskedRound* find_round(RoundId round);
   [[nodiscard]] std::vector<Answer> make_reply(const StateRequest& request,
                                                std::vector<const OfferCommand*> offers);
   void forget_old_replies();
+  void replace_reported_offers(const AskedRound& asked);
   // `asked` is null if the application is not asked.
-  void respond(const StateRequest& request, AskedRound* asked);
-  [[nodiscard]] std::vector<Answer> offers_for(const StateRequest& request,
-                                               const AskedRound* asked) const;
+  void respond(const StateRequest& request, AskedRound* asked, bool may_delay = true);
+  void respond_again(const StateRequest& request, bool may_delay);
+  [[nodiscard]] OfferList standing_for(const StateRequest& request, const AskedRound* asked);
+  // Returns true if the answer has to wait.
+  [[nodiscard]] bool delay(const StateRequest& request, const OfferList& standing);
+  [[nodiscard]] std::vector<Answer> offers_for(const OfferList& standing, const AskedRound* asked);
   void settle(RoundId round, AskedRound* asked, const OfferOutcome& outcome);
 
   Step& step_;
   SessionLink& link_;
   Follower& follower_;
   Submitter& submitter_;
+  StandingOffers& offers_;
   AnswerSender sender_;
   OfferBases bases_;
-  Epoch epoch_;  // to which the bases refer
-  Hlc latest_;   // the coordinator's time at the last welcome or round
-  std::map<Key, Offer> offers_;
-  std::size_t offer_bytes_ = 0;
+  Epoch epoch_;                   // to which the bases refer
   std::deque<AskedRound> asked_;  // at most limits::kOpenRounds, oldest first
   std::deque<WaitingRound> waiting_;
+  std::deque<DelayedAnswer> delayed_;  // at most limits::kOpenRounds
 };
 
 }  // namespace waggle::agent_core

@@ -50,6 +50,11 @@ void SyncClient::send(OpenSync& sync) {
   link_.send(make_message(std::move(request)));
 }
 
+void SyncClient::fail(const OpenSync& sync, Error error) {
+  if (sync.sent_in && !sync.command.dry_run) error.text += "; the round may have committed";
+  step_.fail(sync.command.request, std::move(error));
+}
+
 bool SyncClient::close(RequestId request) {
   const auto found =
       std::ranges::find(open_, request, [](const OpenSync& sync) { return sync.command.request; });
@@ -71,7 +76,7 @@ void SyncClient::on_attached(const Attached& /*attached*/) {
 }
 
 void SyncClient::on_ended(const Error& error) {
-  for (const OpenSync& sync : std::exchange(open_, {})) step_.fail(sync.command.request, error);
+  for (const OpenSync& sync : std::exchange(open_, {})) fail(sync, error);
 }
 
 void SyncClient::on_rate_limited(RequestId request, Instant retry_at) {
@@ -89,8 +94,7 @@ void SyncClient::tick() {
   std::erase_if(open_, [this](OpenSync& sync) {
     if (sync.command.timeout_millis == 0) sync.deadline = step_.after_transfers(sync.deadline);
     if (step_.now() >= sync.deadline) {
-      step_.fail(sync.command.request,
-                 {Code::kTimeout, "the sync request timed out waiting for the coordinator"});
+      fail(sync, {Code::kTimeout, "the sync request timed out waiting for the coordinator"});
       return true;
     }
     if (step_.now() >= sync.resend_at) send(sync);

@@ -34,6 +34,7 @@ class SyncClient final : public Component {
   };
 
   [[nodiscard]] Status check(const SyncCommand& command) const;
+  void fail(const OpenSync& sync, Error error);
   void send(OpenSync& sync);
   // False if the request is not open.
   bool close(RequestId request);

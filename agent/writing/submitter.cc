@@ -151,9 +151,11 @@ void Submitter::submit() {
   if (resend_at_ == Instant::never()) resend_at_ = step_.in_about(resend_millis_);
 }
 
-bool Submitter::awaits_outcome(const Key& key) const {
+bool Submitter::awaits_outcome(const Key& key, std::uint64_t before_call) const {
   return outbox_.unanswered() > 0 &&
-         !std::ranges::all_of(outbox_.writes_of(key), &Pending::answered);
+         std::ranges::any_of(outbox_.writes_of(key), [&](const Pending* write) {
+           return !write->answered && write->call < before_call;
+         });
 }
 
 // A gap is only reported in answer to a later write, so this repeats the last one sent. Otherwise
@@ -196,6 +198,7 @@ Mutation Submitter::outgoing(const Pending& pending) {
   for (Entry& entry : mutation.entries) {
     if (pending.made_in != link_.session()) entry.base.online = false;
     if (!link_.supports(kFeatureBases)) entry.base = {};
+    if (!link_.supports(kFeatureOfferFates)) entry.base.after_offer = {};
   }
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has

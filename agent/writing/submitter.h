@@ -34,7 +34,7 @@ class Submitter final : public Component {
   // Sends what the window allows now.
   void submit();
   // True if a write of the key has not been answered.
-  [[nodiscard]] bool awaits_outcome(const Key& key) const;
+  [[nodiscard]] bool awaits_outcome(const Key& key, std::uint64_t before_call = UINT64_MAX) const;
   // The revision that the replica must reach before the application learns these outcomes. A plain
   // commit needs none, because the view already shows its effect.
   [[nodiscard]] Revision revision_needed(const SubmitResult& result) const;

@@ -70,6 +70,9 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   if (!valid) return std::unexpected(std::move(valid.error()));
   if (!options.derived) valid = submitter_.rebuilder().doubts().check(mutation);
   if (!valid) return std::unexpected(std::move(valid.error()));
+  for (Entry& entry : mutation.entries)
+    if (overwrites(entry.op) && !options.derived)
+      entry.base.after_offer = offers_.supersede(entry.key);
   mutation.hlc = step_.timestamp();
   mutation.kind = options.kind;
   Intent intent = options.intent;

@@ -10,6 +10,7 @@
 #include "agent/claims/claim_client.h"
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
+#include "agent/rounds/standing_offers.h"
 #include "agent/writing/outbox.h"
 #include "agent/writing/submitter.h"
 
@@ -29,14 +30,15 @@ struct WriteOptions {
 class WriteClient final : public Component {
  public:
   WriteClient(Step& step, const SessionLink& link, Follower& follower, ReceivedVersions& received,
-              ClaimClient& claims, Outbox& outbox, Submitter& submitter)
+              ClaimClient& claims, Outbox& outbox, Submitter& submitter, StandingOffers& offers)
       : step_(step),
         link_(link),
         follower_(follower),
         received_(received),
         claims_(claims),
         outbox_(outbox),
-        submitter_(submitter) {
+        submitter_(submitter),
+        offers_(offers) {
     submitter.connect(received);
   }
 
@@ -77,6 +79,7 @@ class WriteClient final : public Component {
   ClaimClient& claims_;
   Outbox& outbox_;
   Submitter& submitter_;
+  StandingOffers& offers_;
   bool any_awaits_claim_ = false;
 };
 

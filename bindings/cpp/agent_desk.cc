@@ -79,7 +79,8 @@ OfferSettlement to_settlement(const OfferSettled& settled) {
                         .round = settled.round.value(),
                         .took = settled.took,
                         .version = settled.version.value(),
-                        .text = settled.text};
+                        .text = settled.text,
+                        .outcome = std::string(to_text(settled.fate))};
   if (settled.reason != Reason::kNone) offer.reason = to_text(settled.reason);
   return offer;
 }

@@ -61,6 +61,7 @@ struct MemberAnswer {
   AnswerListPtr list = {};              // null: the member has not answered
   bool usable = false;                  // with `min_offers`: it has an offer that counts
   bool incomplete = false;              // see StateResponse
+  Incarnation process = {};
 };
 
 // One member's entry for a key.

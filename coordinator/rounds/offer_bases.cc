@@ -96,11 +96,79 @@ void rank_equal_reports(const std::vector<Word>& words, Hlc round_time, RoundQue
   }
 }
 
+// True if the round compares the offers by their bases first, and only then by their timestamps.
+bool orders_by_base(const RoundQuestion& question) {
+  const Policy& policy = *question.policy;
+  if (policy.strategy != Strategy::kMerge && policy.strategy != Strategy::kVector) return false;
+  if (question.present != nullptr && question.present->live())
+    return register_in(question.present) != nullptr;
+  const auto is_typed = [](std::optional<ValueType> type) {
+    return type && type != ValueType::kRegister;
+  };
+  return !is_typed(policy.type) &&
+         std::ranges::none_of(question.answers, [&](const RoundInput& input) {
+           return is_typed(input.offer.hints.crdt);
+         });
+}
+
+// Unless bases come first, every report is later than the writes before the round, and `since` only
+// breaks the tie. The round's timestamp leaves a tick free for each member.
+void stamp_reports(Hlc round_time, bool by_base, std::vector<RoundInput>& answers) {
+  std::vector<Hlc> changes;
+  for (const RoundInput& input : answers)
+    if (input.offer.basis.since != Hlc{}) changes.push_back(input.offer.basis.since);
+  if (changes.empty()) return;
+  std::ranges::sort(changes);
+  for (RoundInput& input : answers) {
+    const Hlc since = input.offer.basis.since;
+    if (since == Hlc{}) continue;
+    const auto later =
+        static_cast<std::uint64_t>(changes.end() - std::ranges::upper_bound(changes, since));
+    input.offer.hlc = by_base ? std::min(since, round_time) : Hlc{round_time.bits - later};
+  }
+}
+
+// True for a report that has not changed since before that revision.
+bool is_repeated_across(const Offer& offer, Revision revision, Hlc round_time) {
+  return offer.basis.since != Hlc{} && offer.basis.since < round_time &&
+         offer.basis.since_head < revision;
+}
+
+// True if a fallback could let the offer replace the current record, which its author has not seen.
+// Without a fallback, the round refuses an offer that has a base.
+bool may_overwrite(const RoundInput& input, const RoundQuestion& question) {
+  const Policy& policy = *question.policy;
+  const Offer& offer = input.offer;
+  const Register* const current = register_in(question.present);
+  if (current == nullptr)
+    return policy.otherwise != Strategy::kKeep || !offer.based_on || !offer.hints.clock.empty();
+  if (policy.otherwise == Strategy::kKeep || *current == offer.value) return false;
+  if (policy.strategy == Strategy::kVector) {
+    const MergeStatePtr& state = question.present->merge_state;
+    return offer.hints.clock.empty() || !state || state->clock.empty();
+  }
+  // These two fallbacks join whole values. The others decide only the changes that overlap.
+  const RecordPtr ancestor =
+      input.earlier_offer ? input.earlier_offer : question.history(offer.based_on);
+  return !ancestor || ((policy.uses(Strategy::kCrdt) || policy.uses(Strategy::kCustom)) &&
+                       *register_in(ancestor.get()) == offer.value);
+}
+
 }  // namespace
 
 void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, RoundQuestion& question) {
-  if (question.present == nullptr) return;
+                         const History& history, Revision floor, RoundQuestion& question) {
+  const bool by_base = orders_by_base(question);
+  stamp_reports(round_time, by_base, question.answers);
+  const auto leave_out_if_outdated = [&](RoundInput& input, Revision written) {
+    if (by_base && is_repeated_across(input.offer, written, round_time) &&
+        may_overwrite(input, question))
+      input.kind = AnswerKind::kBehind;
+  };
+  if (question.present == nullptr) {
+    for (RoundInput& input : question.answers) leave_out_if_outdated(input, floor);
+    return;
+  }
   const Record& present = *question.present;
   const bool is_register = register_in(&present) != nullptr;
   // The other types join without regard to versions and timestamps.
@@ -121,7 +189,10 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
     // An agent that lacked the record does not know which version its base stands for.
     if (!current && !present.live() && input.offer.basis.source == Source::kReplica)
       input.offer.based_on = author.seen;
-    if (!current) continue;
+    if (!current) {
+      leave_out_if_outdated(input, present.version);
+      continue;
+    }
     if (!newest)
       newest = std::max(present.hlc, present.live() ? newest_field(*present.value) : Hlc{});
     input.offer.hlc = std::max(input.offer.hlc, Hlc{newest->bits + 1});

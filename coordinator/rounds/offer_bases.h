@@ -16,7 +16,9 @@ namespace waggle {
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
 //  - An offer that knew the current version gets a later timestamp than that version has.
 //  - `earlier_offer` is set if a merge starts from the author's previous offer.
+//  - Reports are stamped by when they last changed, and an outdated one becomes kBehind. `floor`
+//    is the revision up to which deletions are forgotten.
 void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, RoundQuestion& question);
+                         const History& history, Revision floor, RoundQuestion& question);
 
 }  // namespace waggle

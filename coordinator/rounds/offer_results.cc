@@ -2,37 +2,73 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
-
-#include "base/limits.h"
 
 namespace waggle::coord {
 
-void send_offer_result(StepContext& step, const Session& session, OfferResult result) {
-  std::vector<OfferOutcome>& outcomes = result.outcomes;
-  auto first = outcomes.begin();
-  for (constexpr auto kPart = std::ptrdiff_t{limits::kMessageOffers};
-       outcomes.end() - first > kPart; first += kPart) {
-    OfferResult part{session.id, result.round, {}};
-    std::move(first, first + kPart, std::back_inserter(part.outcomes));
-    step.send(session.peer, make_message(std::move(part)));
+OfferOutcome compare_offer(const Answer& answer, const Record* record) {
+  const Register* const value = register_in(record);
+  const bool took = value != nullptr && *value == answer.offer.value;
+  return {.key = answer.key,
+          .hlc = answer.offer.id(),
+          .took = took,
+          .version = record != nullptr && record->live() ? record->version : Revision{},
+          .fate = took ? OfferFate::kTaken : OfferFate::kLost};
+}
+
+std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& named,
+                                                     std::size_t index, const Record* record,
+                                                     const UnusedOffer* unused) const {
+  const auto& [member, entry] = named.words[index];
+  if (!named.decided || !entry->is_offer()) return std::nullopt;
+  const Offer& offer = entry->answer->offer;
+  const auto is_in = [index](const auto& indexes) {
+    return std::ranges::binary_search(indexes, index);
+  };
+  OfferOutcome outcome = compare_offer(*entry->answer, record);
+  if (is_in(named.left_out)) {
+    if (!entry->stamped_by_round) return std::nullopt;
+    outcome.fate = OfferFate::kSuperseded;
+  } else if (unused != nullptr) {
+    outcome = {named.key,    offer.id(),         false, outcome.version, unused->reason,
+               unused->text, OfferFate::kRefused};
+  } else if (is_in(named.parked)) {
+    // It keeps standing if the conflict had no room for it.
+    if (!swarm_.conflicts.inbox().holds(named.key, round_.asking.roster[member], offer.value))
+      return std::nullopt;
+    outcome.fate = OfferFate::kParked;
+  } else if (!outcome.took) {
+    const Register* const value = register_in(record);
+    outcome.took =
+        settlement_.joined.contains(named.key) &&
+        (value == nullptr || (!offer.hints.crdt && joins_by_structure(*value, offer.value)));
+    if (outcome.took || is_in(named.merged)) outcome.fate = OfferFate::kMerged;
   }
-  outcomes.erase(outcomes.begin(), first);
-  result.session = session.id;
-  if (!outcomes.empty() || !result.merged.empty())
-    step.send(session.peer, make_message(std::move(result)));
+  return outcome;
 }
 
 RecordPtr OfferResults::add(const Settlement::Named& named) {
-  RecordPtr record = settlement_.includes_offers(named) ? ledger_.find(named.key) : nullptr;
-  if (!record || !record->live() || type_of(*record->value) == ValueType::kRegister) {
-    omit();
-    for (const Word& word : named.words)
-      if (word.entry->is_offer()) add_outcome(word);
+  RecordPtr record = swarm_.ledger.find(named.key);
+  if (!settlement_.includes_offers(named) || !record || !record->live() ||
+      type_of(*record->value) == ValueType::kRegister) {
+    range_open_ = false;
+    std::unordered_map<std::string_view, const UnusedOffer*> unused;
+    if (const auto of_key = settlement_.unused.find(named.key); of_key != settlement_.unused.end())
+      for (const UnusedOffer& offer : of_key->second) unused.emplace(offer.agent.value(), &offer);
+    for (std::size_t i = 0; i < named.words.size(); ++i) {
+      const std::size_t member = named.words[i].member;
+      if (auto outcome =
+              outcome_of(named, i, record.get(),
+                         unused.empty() ? nullptr : unused[round_.asking.roster[member].value()]))
+        results_[member].outcomes.push_back(*std::move(outcome));
+    }
     return nullptr;
   }
-  if (std::exchange(range_open_, true) && ranges_.back().version == record->version)
+  // An amendment skips keys of the round.
+  if (std::exchange(range_open_, kind_ == Kind::kSlice) &&
+      ranges_.back().version == record->version)
     ranges_.back().last = &named.key;
   else
     ranges_.push_back({&named.key, &named.key, record->version});
@@ -72,29 +108,29 @@ void OfferResults::add_merged(std::size_t member) {
       if (has_positions && entry->stamped_by_round)
         add_run(1, range->version);
       else if (entry->is_offer())
-        result.outcomes.push_back({entry->key(), entry->answer->offer.hlc, true, range->version});
+        result.outcomes.push_back({entry->key(),
+                                   entry->answer->offer.id(),
+                                   true,
+                                   range->version,
+                                   {},
+                                   {},
+                                   OfferFate::kMerged});
     }
   }
 }
 
-void OfferResults::add_parked(const Settlement::Named& named, const Settlement::Weighed& weighed,
-                              const ConflictInbox& inbox) {
-  omit();
-  for (std::size_t i = 0; i < named.words.size(); ++i) {
-    const Word& word = named.words[i];
-    if (word.entry->is_offer() &&
-        (!weighed.parks(i) || inbox.holds(named.key, round_.asking.roster[word.member],
-                                          word.entry->answer->offer.value)))
-      add_outcome(word);
-  }
+// Every agent receives all tags, so more of them would cost more than the messages that they save.
+// In a round that has waited, a result also ends the wait of an agent that has replaced its offer.
+bool OfferResults::fits_broadcast() const {
+  constexpr std::size_t kTagsMax = 128;
+  std::size_t tags = 0;
+  for (const Settlement::Named& named : settlement_.named) tags += named.words.size();
+  return kind_ == Kind::kSlice && !settlement_.puts.empty() && round_.request.min_offers == 0 &&
+         std::max(tags, results_.size()) <= kTagsMax;
 }
 
-void OfferResults::add_outcome(const Word& word) {
-  results_[word.member].outcomes.push_back(committer_.offer_outcome(
-      settlement_, round_.asking.roster[word.member], *word.entry->answer));
-}
-
-void OfferResults::send(StepContext& step, Publisher* publisher) {
+void OfferResults::send(StepContext& step) {
+  const bool may_broadcast = fits_broadcast();
   for (std::size_t member = 0; member < results_.size(); ++member) {
     OfferResult& result = results_[member];
     const auto others = std::ssize(result.outcomes);
@@ -102,17 +138,23 @@ void OfferResults::send(StepContext& step, Publisher* publisher) {
     if (result.outcomes.empty() && result.merged.empty()) continue;
     std::ranges::inplace_merge(result.outcomes, result.outcomes.begin() + others, {},
                                &OfferOutcome::key);
-    // The agent may have a new session since it answered.
-    const Session* session =
-        step.sessions().holder(round_.request.swarm, round_.asking.roster[member]);
-    if (session == nullptr) continue;
+    const SpentOffers::Process process = round_.process_of(member);
+    if (kind_ == Kind::kAmendment)
+      std::erase_if(result.outcomes, [&](const OfferOutcome& outcome) {
+        const auto* last = swarm_.spent_offers.last(process, outcome.key);
+        return outcome.hlc != Hlc{} && last != nullptr && last->outcome.hlc >= outcome.hlc;
+      });
+    // The agent may have a new session since it answered. The caller's result precedes its report.
+    const Session* const session = step.sessions().holder(round_.request.swarm, process.second);
+    const bool is_connected = session != nullptr && session->process == process.first;
+    const bool broadcast = is_connected && may_broadcast &&
+                           session->id != round_.request.caller_session &&
+                           swarm_.publisher.include_result(*session, result);
+    for (const OfferOutcome& outcome : result.outcomes)
+      swarm_.spent_offers.add(process, {round_.id, outcome, broadcast});
+    if (!is_connected || broadcast) continue;
     result.round = round_.id;
     if (!result.merged.empty()) result.digest = round_.asking.answers[member].list->digest;
-    // The caller's result must precede its report. In a round that has waited, a result also tells
-    // an agent that the round is over after it has replaced its offer.
-    if (publisher != nullptr && session->id != round_.request.caller_session &&
-        round_.request.min_offers == 0 && publisher->include_result(*session, result))
-      continue;
     send_offer_result(step, *session, std::move(result));
   }
 }

@@ -1,37 +1,33 @@
 #pragma once
 
-// Tells the members of a round what became of their offers.
+// Gives the offers of a round their outcomes, records them as spent, and notifies their agents.
 
+#include <optional>
 #include <vector>
 
-#include "coordinator/rounds/round_committer.h"
-#include "coordinator/services/publisher.h"
+#include "coordinator/swarm.h"
 
 namespace waggle::coord {
 
-// Sends as many messages as the outcomes need, and none for an empty result.
-void send_offer_result(StepContext& step, const Session& session, OfferResult result);
+// The outcome of an offer by the key's record alone, which may be null: taken or lost.
+[[nodiscard]] OfferOutcome compare_offer(const Answer& answer, const Record* record);
 
-// Collects the results of a settlement that has been committed. Add keys in ascending order, and
-// call omit() wherever keys of the round are left out.
+// For a settlement that has been committed. Add its keys in ascending order.
 class OfferResults {
  public:
-  OfferResults(const Ledger& ledger, const RoundCommitter& committer, const Round& round,
-               const Settlement& settlement)
-      : ledger_(ledger),
-        committer_(committer),
+  // In an amendment, most offers are spent already, and may have been followed by others.
+  enum class Kind : std::uint8_t { kSlice, kAmendment };
+
+  OfferResults(Swarm& swarm, const Round& round, const Settlement& settlement, Kind kind)
+      : swarm_(swarm),
         round_(round),
         settlement_(settlement),
+        kind_(kind),
         results_(round.asking.roster.size()) {}
 
   // Returns the key's record if it has a mergeable type and includes all of its offers.
   RecordPtr add(const Settlement::Named& named);
-  // Answers only the offers that were merged, or are sides of the key's conflict.
-  void add_parked(const Settlement::Named& named, const Settlement::Weighed& weighed,
-                  const ConflictInbox& inbox);
-  void omit() { range_open_ = false; }
-  // With a publisher, results may travel in the update of the last commit.
-  void send(StepContext& step, Publisher* publisher = nullptr);
+  void send(StepContext& step);
 
  private:
   // Consecutive keys of the round that include all of their offers and have the same version.
@@ -41,14 +37,18 @@ class OfferResults {
     Revision version;
   };
 
-  void add_outcome(const Word& word);
+  // Empty if the offer gets no outcome from this round.
+  [[nodiscard]] std::optional<OfferOutcome> outcome_of(const Settlement::Named& named,
+                                                       std::size_t index, const Record* record,
+                                                       const UnusedOffer* unused) const;
+  [[nodiscard]] bool fits_broadcast() const;
   // Adds the member's offers for the keys of `ranges_`.
   void add_merged(std::size_t member);
 
-  const Ledger& ledger_;
-  const RoundCommitter& committer_;
+  Swarm& swarm_;
   const Round& round_;
   const Settlement& settlement_;
+  const Kind kind_;
   std::vector<OfferResult> results_;  // in the order of the roster
   std::vector<MergedRange> ranges_;
   bool range_open_ = false;  // the last range ends with the previous key

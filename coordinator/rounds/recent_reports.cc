@@ -1,64 +1,160 @@
 #include "coordinator/rounds/recent_reports.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
+#include <vector>
+
+#include "coordinator/rounds/round_report.h"
+#include "coordinator/rounds/stored_report.h"
+#include "protocol/round_time.h"
 
 namespace waggle::coord {
 namespace {
 
 // A request that is repeated this soon in the same session has crossed with its report.
 constexpr Millis kCrossing{5'000};
-constexpr Millis kReportKept{60'000};
 constexpr std::size_t kKeptReportBytes = std::size_t{32} << 20;
+constexpr std::size_t kReportOverheadBytes = 1'024;
+
+// The longest time for which the caller repeats its request.
+Millis report_lifetime(const Round::Request& request) {
+  return Millis{report_wait_millis(0, (request.deadline - request.started).count)};
+}
+
+bool is_same_caller(const RoundCall& a, const RoundCall& b) {
+  return a.process == b.process && a.agent == b.agent && a.swarm == b.swarm;
+}
+
+std::string report_row_key(const RoundCall& call) {
+  ByteWriter key;
+  key.string(call.agent.value());
+  key.fixed64(call.process.value());
+  key.fixed64(call.request.value());
+  return key.take();
+}
 
 }  // namespace
 
-void RecentReports::add(const Round& round, const MessagePtr& report, RightsPtr rights) {
-  constexpr std::size_t kOverheadBytes = 1'024;
-  constexpr std::size_t kMemberBytes = 64;
-  Sent& sent = sent_[round.request.call];
-  bytes_ -= sent.bytes;
-  sent = {step_.now(), round.request.caller_session, std::move(rights), nullptr};
-  const std::size_t bytes =
-      kOverheadBytes + 2 * round.result.report_bytes + kMemberBytes * round.asking.roster.size();
-  // A dry run can simply run again.
-  if (round.request.dry_run || bytes_ + bytes > kKeptReportBytes) return;
-  sent.report = report;
-  bytes_ += sent.bytes = bytes;
+void RecentReports::note_commit(const Round& round) {
+  if (round.request.schedule) return;
+  const Sent sent{
+      .at = step_.now(), .lifetime = report_lifetime(round.request), .committed = round.id};
+  store(round.request.call, sent);
+  insert(round.request.call, sent);
 }
 
-bool RecentReports::answer(const Session& session, const RoundCall& call) {
+void RecentReports::add(const Round& round, const MessagePtr& report) {
+  constexpr std::size_t kMemberBytes = 64;
+  Sent sent{step_.now(), kCrossing, round.request.caller_session};
+  // A dry run can simply run again.
+  if (!round.request.dry_run) {
+    sent.lifetime = report_lifetime(round.request);
+    sent.report = report;
+    sent.bytes = 2 * round.result.report_bytes + kMemberBytes * round.asking.roster.size();
+  }
+  if (round.result.committed || round.result.weighed) store(round.request.call, sent);
+  insert(round.request.call, std::move(sent));
+}
+
+void RecentReports::insert(const RoundCall& call, Sent sent) {
+  sent.bytes += kReportOverheadBytes;
+  bytes_ += sent.bytes;
+  bytes_ -= std::exchange(sent_[call], std::move(sent)).bytes;
+  if (bytes_ > kKeptReportBytes) make_room();
+}
+
+// A report is least needed if its caller has had many others since. A quarter goes at a time, so
+// that the scan is rare.
+void RecentReports::make_room() {
+  std::vector<ByCall::iterator> entries;
+  for (auto entry = sent_.begin(); entry != sent_.end(); ++entry) entries.push_back(entry);
+  std::multimap<std::pair<std::ptrdiff_t, Instant>, ByCall::iterator> by_need;
+  for (auto first = entries.begin(); first != entries.end();) {
+    const auto last = std::find_if(first, entries.end(), [&](const auto& one) {
+      return !is_same_caller(one->first, (*first)->first);
+    });
+    std::ranges::stable_sort(first, last, {}, [](const auto& one) { return one->second.at; });
+    for (; first != last; ++first)
+      by_need.emplace(std::pair(first - last, (*first)->second.at), *first);
+  }
+  for (auto next = by_need.begin(); bytes_ > kKeptReportBytes / 4 * 3; ++next) erase(next->second);
+}
+
+RecentReports::ByCall::iterator RecentReports::erase(ByCall::iterator entry) {
+  if (Swarm* swarm = swarms_.find(entry->first.swarm))
+    swarm->deferred_rows.erase(AuxTable::kRoundReports, report_row_key(entry->first));
+  bytes_ -= entry->second.bytes;
+  return sent_.erase(entry);
+}
+
+void RecentReports::store(const RoundCall& call, const Sent& sent) {
+  ByteWriter out;
+  out.number(static_cast<std::uint64_t>(sent.lifetime.count));
+  out.fixed64(sent.committed.value());
+  out.string(sent.report ? encode_report(get_as<SyncReport>(*sent.report)) : std::string());
+  if (Swarm* swarm = swarms_.find(call.swarm))
+    swarm->deferred_rows.put(AuxTable::kRoundReports, report_row_key(call), out.take());
+}
+
+void RecentReports::restore() {
+  for (const auto& [id, swarm] : swarms_)
+    for (const AuxRow& row : swarm->deferred_rows.restore(AuxTable::kRoundReports)) {
+      ByteReader key("round call", row.key);
+      const RoundCall call{id, AgentId(key.string(limits::kIdBytes)), Incarnation(key.fixed64()),
+                           RequestId(key.fixed64())};
+      ByteReader in("round report", row.value);
+      Sent sent{.at = step_.now(),
+                .lifetime = Millis{static_cast<std::int64_t>(in.number(2 * kRoundMillisMax))},
+                .committed = RoundId(in.fixed64()),
+                .bytes = 8 * row.value.size()};
+      const std::string_view report = in.string(in.remaining());
+      sent.report = decode_report(report);
+      if (key.finish() && !in.failed() && (sent.report || report.empty())) {
+        insert(call, std::move(sent));
+      } else {
+        step_.count("unreadable_round_rows");
+        swarm->deferred_rows.erase(row.table, row.key);
+      }
+    }
+}
+
+bool RecentReports::answer(const Session& session, const RoundCall& call, bool named) {
   const auto found = sent_.find(call);
   if (found == sent_.end()) return false;
   const Sent& sent = found->second;
   if (sent.session == session.id && step_.now() < sent.at + kCrossing) return true;
-  if (!sent.report || (sent.rights != nullptr && *sent.rights != *session.rights)) return false;
+  if (!sent.report) return false;
   SyncReport report = get_as<SyncReport>(*sent.report);
   report.session = session.id;
+  report.request = call.request;
+  // The caller's rights may have changed.
+  if (const Swarm* swarm = swarms_.find(call.swarm))
+    redact_key_reports(report.keys, swarm->filter.visible_to(*session.rights), named);
   step_.send(session.peer, make_message(std::move(report)));
   return true;
 }
 
+RoundId RecentReports::interrupted(const RoundCall& call) const {
+  const auto found = sent_.find(call);
+  return found != sent_.end() ? found->second.committed : RoundId();
+}
+
 void RecentReports::forget(RoundCall caller) {
   caller.request = {};
-  for (auto next = sent_.lower_bound(caller); next != sent_.end(); next = sent_.erase(next)) {
-    caller.request = next->first.request;
-    if (next->first != caller) break;
-    bytes_ -= next->second.bytes;
-  }
+  for (auto next = sent_.lower_bound(caller);
+       next != sent_.end() && is_same_caller(next->first, caller);)
+    next = erase(next);
 }
 
 void RecentReports::sweep() {
-  std::erase_if(sent_, [this](const auto& entry) {
-    const Sent& sent = entry.second;
-    const bool expired = step_.now() >= sent.at + (sent.report ? kReportKept : kCrossing);
-    if (expired) bytes_ -= sent.bytes;
-    return expired;
-  });
+  for (auto next = sent_.begin(); next != sent_.end();)
+    next = step_.now() >= next->second.at + next->second.lifetime ? erase(next) : std::next(next);
 }
 
 void RecentReports::on_purge() {
-  for (auto& [call, sent] : sent_) sent = {sent.at, sent.session, nullptr, nullptr};
-  bytes_ = 0;
+  for (auto& [call, sent] : sent_)
+    if (sent.report) sent.report = decode_report(encode_report(get_as<SyncReport>(*sent.report)));
 }
 
 }  // namespace waggle::coord

@@ -1,24 +1,30 @@
 #pragma once
 
 // The reports of recent rounds. A caller that repeats its request gets the same report, because
-// another round would find the offers consumed.
+// another round would find the offers spent. A short form is stored with the round's commit, so
+// this also holds after a restart.
 
 #include <cstddef>
 #include <map>
+#include <string>
 
-#include "coordinator/rounds/rounds.h"
-#include "coordinator/state/step_context.h"
+#include "coordinator/rounds/round.h"
+#include "coordinator/swarm_map.h"
 
 namespace waggle::coord {
 
 class RecentReports {
  public:
-  explicit RecentReports(StepContext& step) : step_(step) {}
+  RecentReports(StepContext& step, SwarmMap& swarms) : step_(step), swarms_(swarms) {}
 
-  // `rights` are those for which the report was redacted; null if they are the public ones.
-  void add(const Round& round, const MessagePtr& report, RightsPtr rights);
-  // Returns false if the call needs a new round.
-  [[nodiscard]] bool answer(const Session& session, const RoundCall& call);
+  void restore();
+  // The round has made its first commit.
+  void note_commit(const Round& round);
+  void add(const Round& round, const MessagePtr& report);
+  // Returns false if the call needs a new round. For `named`, see redact_key_reports().
+  [[nodiscard]] bool answer(const Session& session, const RoundCall& call, bool named);
+  // The call's round, if a restart has ended it between its first commit and its report.
+  [[nodiscard]] RoundId interrupted(const RoundCall& call) const;
   // Forgets the reports for the process of this call.
   void forget(RoundCall caller);
   void sweep();
@@ -28,14 +34,22 @@ class RecentReports {
  private:
   struct Sent {
     Instant at;
-    SessionId session;
-    RightsPtr rights;
-    MessagePtr report;  // null if there was no room for it
+    Millis lifetime;
+    SessionId session = {};
+    MessagePtr report = {};  // null for a dry run, and until the round has ended
+    RoundId committed = {};
     std::size_t bytes = 0;
   };
+  using ByCall = std::map<RoundCall, Sent>;
+
+  void insert(const RoundCall& call, Sent sent);
+  void store(const RoundCall& call, const Sent& sent);
+  ByCall::iterator erase(ByCall::iterator entry);
+  void make_room();
 
   StepContext& step_;
-  std::map<RoundCall, Sent> sent_;
+  SwarmMap& swarms_;
+  ByCall sent_;
   std::size_t bytes_ = 0;
 };
 

@@ -16,6 +16,7 @@
 #include "coordinator/rounds/answer_list.h"
 #include "coordinator/rounds/joined_offers.h"
 #include "coordinator/rounds/key_answers.h"
+#include "coordinator/rounds/spent_offers.h"
 #include "coordinator/state/write_jobs.h"
 #include "protocol/access.h"
 #include "protocol/round_options.h"
@@ -103,6 +104,7 @@ struct Round {
   // The progress of deciding the keys of one asking.
   struct Settling {
     bool over = false;                     // answers are no longer collected
+    bool early = false;                    // that was before the deadline
     std::shared_ptr<JoinedOffers> joined;  // null if no answer has a repeatable offer
     coord::WriteJobs::Progress jobs;       // of the next slice
     Key through;                           // the keys are settled up to this one
@@ -115,7 +117,10 @@ struct Round {
 
   // What all askings contribute to the report.
   struct Findings {
-    std::string unusable;  // why an offer did not count towards `min_offers`
+    bool committed = false;  // a value has changed
+    bool weighed = false;    // a receipt was written
+    RoundId interrupted;     // the same call's round, which committed something before a restart
+    std::string unusable;    // why an offer did not count towards `min_offers`
     std::map<Key, std::vector<UnusedOffer>> refused;  // offers that broke a write rule
     std::deque<KeyReport> reports;                    // of keys that are decided already
     std::size_t report_bytes = 0;                     // of those that the caller may see
@@ -136,6 +141,9 @@ struct Round {
   // The answers' entries for the keys above `after`.
   [[nodiscard]] AnswerMerge merge_answers(const Key& after = {}) const;
   [[nodiscard]] Offer offer_of(const ListedAnswer& entry) const;
+  [[nodiscard]] coord::SpentOffers::Process process_of(std::size_t member) const {
+    return {asking.answers[member].process, asking.roster[member]};
+  }
   [[nodiscard]] bool misses(const AgentId& member) const;
   // True if an answer of this member would still be taken.
   [[nodiscard]] bool awaits(const AgentId& member) const;

@@ -73,15 +73,21 @@ Settlement Rounds::amend(const DecidedRound& decided, const SettleContext& conte
     settle_key(survey, {left.key, left.asked, base, state.head().next(), named, &left}, context,
                again);
     std::optional<Settlement::Put> put = chosen(again, base);
-    if (!put || (present && present->live() && content_hash(put->value) == present->content))
-      continue;
-    put->amends = left.version;
-    if (!again.weighed.front().stood) again.weighed.front().stood = base;
+    // A late offer that changes nothing is spent too, unless it leaves the key without a choice.
+    const bool changes =
+        put && !(present && present->live() && content_hash(put->value) == present->content);
+    if (!changes && (!named.decided || (!put && again.joined.empty()))) continue;
+    named.decided = true;
     settlement.unused.merge(again.unused);
     settlement.joined.merge(again.joined);
     settlement.named.push_back(std::move(named));
+    for (Settlement::Weighed& weighed : again.weighed) {
+      if (!weighed.stood) weighed.stood = base;
+      settlement.weighed.push_back(std::move(weighed));
+    }
+    if (!changes) continue;
+    put->amends = left.version;
     settlement.puts.push_back(*std::move(put));
-    settlement.weighed.push_back(std::move(again.weighed.front()));
   }
   return settlement;
 }

@@ -8,6 +8,7 @@
 #include "coordinator/rounds/offer_results.h"
 #include "coordinator/rounds/round_service.h"
 #include "protocol/revision_bump.h"
+#include "protocol/shape.h"
 
 namespace waggle::coord {
 namespace {
@@ -26,10 +27,30 @@ void forget_refusals(Round& round, const AgentId& agent, const AnswerIntake::Tak
   for (const OfferOutcome& refusal : taken.refusals) forget(refusal.key);
 }
 
+// Returns true, and adds its outcome, if a round has decided the key since the offer was made.
+bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId round,
+                  const Answer& answer, const std::optional<OfferOutcome>& refusal,
+                  OutcomesByRound& outcomes) {
+  if (answer.kind != AnswerKind::kOffer) return false;
+  const Hlc id = answer.offer.id();
+  const auto* last = id != Hlc{} ? swarm.spent_offers.last(process, answer.key) : nullptr;
+  if (last != nullptr && last->covers(id)) {
+    outcomes[last->round].push_back(last->outcome);
+    return true;
+  }
+  auto late = swarm.early_decisions.outcome_of(process.second, round, answer);
+  if (!late) return false;
+  if (refusal) late->outcome = *refusal;
+  outcomes[late->round].push_back(late->outcome);
+  // The agent may have replaced this offer by one that is spent too.
+  if (last == nullptr || last->outcome.hlc < id) swarm.spent_offers.add(process, *std::move(late));
+  return true;
+}
+
 }  // namespace
 
 void RoundService::on_state_response(const Session& session, const StateResponse& response) {
-  const Swarm* const swarm = swarms_.find(session.swarm);
+  Swarm* const swarm = swarms_.find(session.swarm);
   if (swarm == nullptr) return;
   Round* asked = rounds_.find_recent(response.round);
   if (asked != nullptr && asked->request.swarm != session.swarm) asked = nullptr;
@@ -41,13 +62,21 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   const bool needed =
       asked != nullptr && (asked->awaits(session.agent) || asked->misses(session.agent));
   // Rebuilding an answer can cost far more than its delta, so only a round may cause that work.
-  if (response.delta && !needed) return step_.count("ignored_round_answers");
+  const bool is_late = swarm->early_decisions.misses(session.agent, response.round);
+  if (response.delta && !needed && !is_late) return step_.count("ignored_round_answers");
   if (intake_.full()) joined_.clear();
-  AnswerIntake::Taken taken =
-      intake_.take(session, response, asked != nullptr ? asked->asking.scope : 0,
-                   [&](const Answer& answer, std::uint64_t& new_keys) {
-                     return screen(*swarm, session, asked, answer, new_keys);
-                   });
+  const SpentOffers::Process process{session.process, session.agent};
+  OutcomesByRound outcomes;
+  AnswerIntake::Taken taken = intake_.take(
+      session, response, asked != nullptr ? asked->asking.scope : 0,
+      [&](const Answer& answer, std::uint64_t& new_keys) {
+        Screening screening = screen(*swarm, session, asked, answer, new_keys);
+        if (screening.ignored && !screening.refusal) return screening;
+        return settle_spent(*swarm, process, response.round, answer, screening.refusal, outcomes)
+                   ? Screening{.ignored = true}
+                   : screening;
+      });
+  send_offer_results(step_, session, std::move(outcomes));
   step_.count("answer_entries_received", response.answers.size());
   Round* const round = asked != nullptr ? rounds_.find(response.round) : nullptr;
   const bool counts = round != nullptr && round->awaits(session.agent);
@@ -66,10 +95,12 @@ void RoundService::on_state_response(const Session& session, const StateResponse
       round->asking.mentioned.insert(refusal.key);
     }
   }
-  if (round == nullptr || !round->request.dry_run)
-    report_refusals(session, response.round, std::move(taken.refusals));
+  if (needed && !asked->request.dry_run)
+    spend_refused(*swarm, session, response.round, std::move(taken.refusals));
+  if (is_late) swarm->early_decisions.on_answer(session.agent, response.round);
   MemberAnswer answer{response.rest, std::move(taken.list)};
   answer.incomplete = response.incomplete;
+  answer.process = session.process;
   // An offer needs a key and a value, so it cannot be the default answer.
   if (answer.rest == AnswerKind::kOffer) {
     step_.count("offers_refused");
@@ -101,17 +132,22 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
     refusal =
         WriteRefusal{Code::kStale, Reason::kBaseLost, lost_revision_text(answer.offer.based_on)};
   if (!refusal) {
-    // Only the quota and an oversized value depend on the state.
+    // For a report, only the quota and an oversized value depend on the state.
     const AgentLimits& limits = step_.options().limits;
-    screening.lasting = limits.keys == 0 && answer.offer.value.bytes.size() <= limits.value_bytes;
+    screening.lasting = answer.offer.hlc == Hlc{} && limits.keys == 0 &&
+                        answer.offer.value.bytes.size() <= limits.value_bytes;
     return screening;
   }
   step_.count("offers_refused");
   const RecordPtr current = swarm.ledger.find(answer.key);
   // The outcome must not reveal anything about an unreadable key.
-  screening.refusal = swarm.filter.may_read(*session.rights, answer.key, current.get())
-                          ? swarm.committer.offer_outcome(answer)
-                          : OfferOutcome{answer.key, answer.offer.hlc, false, {}};
+  const bool is_visible = swarm.filter.may_read(*session.rights, answer.key, current.get());
+  screening.refusal = compare_offer(answer, is_visible ? current.get() : nullptr);
+  screening.refusal->fate = OfferFate::kRefused;
+  // An agent whose clock is ahead keeps its offer: a later round may use it.
+  if (answer.offer.hlc.millis() > step_.clock().last().millis() &&
+      HlcClock::too_far_ahead(answer.offer.hlc, step_.wall_millis()))
+    screening.refusal->fate = OfferFate::kUnknown;
   screening.refusal->reason = refusal->reason;
   screening.refusal->text = std::move(refusal->text);
   return screening;
@@ -127,14 +163,46 @@ void RoundService::on_unusable_answer(const Session& session, Round& round,
   step_.send(session.peer, make_message(state_request(round, session.agent)));
 }
 
-void RoundService::report_refusals(const Session& session, RoundId id,
-                                   std::vector<OfferOutcome> refusals) {
-  // An agent whose clock is ahead keeps its offer: a later round may use it.
-  std::erase_if(refusals, [&](const OfferOutcome& refusal) {
-    return refusal.hlc.millis() > step_.clock().last().millis() &&
-           HlcClock::too_far_ahead(refusal.hlc, step_.wall_millis());
-  });
+void RoundService::spend_refused(Swarm& swarm, const Session& session, RoundId id,
+                                 std::vector<OfferOutcome> refusals) {
+  std::erase_if(refusals, [](const OfferOutcome& one) { return one.fate != OfferFate::kRefused; });
+  for (const OfferOutcome& refusal : refusals)
+    if (check_key(refusal.key.value()))
+      swarm.spent_offers.add({session.process, session.agent}, {id, refusal});
   send_offer_result(step_, session, {session.id, id, std::move(refusals)});
+}
+
+void RoundService::on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat) {
+  Swarm* const swarm = swarms_.find(member.swarm);
+  if (swarm == nullptr) return;
+  swarm->spent_offers.on_heartbeat(
+      member, heartbeat, [&](const Key& key) { return rounds_.may_weigh(member.swarm, key); });
+  for (const auto* decision : swarm->early_decisions.on_heartbeat(member.agent, heartbeat)) {
+    Round again;
+    again.id = decision->round;
+    again.request.swarm = member.swarm;
+    again.request.deadline = step_.now() + Millis{step_.options().round_timeout_millis};
+    again.asking.head = swarm->ledger.head();
+    again.asking.hlc = decision->asked;
+    again.asking.restricted.emplace(member.agent, member.rights);
+    again.asking.asked_full.insert(member.agent);
+    for (const AskedKey& key : decision->keys)
+      again.asking.keys.push_back(asked_key(*swarm, key.key));
+    if (StateRequest request = state_request(again, member.agent); !request.keys.empty())
+      step_.send(member.peer, make_message(std::move(request)));
+  }
+}
+
+void RoundService::on_belated_answer(RoundId round, Swarm& swarm, const AgentId& agent,
+                                     MemberAnswer answer) {
+  OutcomesByRound outcomes;
+  for (const ListedAnswer& entry : answer.list->entries)
+    settle_spent(swarm, {answer.process, agent}, round, *entry.answer, {}, outcomes);
+  swarm.early_decisions.on_answer(agent, round);
+  if (const Session* session = swarm.members.session_of(agent);
+      session != nullptr && session->process == answer.process)
+    send_offer_results(step_, *session, std::move(outcomes));
+  on_late_answer(round, swarm.ledger.id(), agent, std::move(answer));
 }
 
 void RoundService::on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,

@@ -89,7 +89,8 @@ Permit RoundCommitter::admit(Settlement& settlement) const {
   settlement.refused = !rejected.empty();
   withhold(settlement, rejected, RoundOutcome::kRejected);
   withhold(settlement, claimed, RoundOutcome::kMoved);
-  settlement.undecided.insert(settlement.undecided.end(), claimed.begin(), claimed.end());
+  for (Settlement::Named& named : settlement.named)
+    if (claimed.contains(named.key)) named.decided = false;
   if (!claimed.empty()) step_.count("round_keys_claimed", claimed.size());
   return permit;
 }
@@ -143,7 +144,7 @@ std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& set
         record->choice = choice_over(current.get(), receipt.rule);
         ledger_.write_receipt(std::move(receipt), current.get(), *record);
       }
-      (void)step_.clock().observe(put.hlc, step_.wall_millis());
+      step_.advance_clock(put.hlc);
       versions[put.key] = revision;
       changes.push_back({put.key, std::move(record)});
     }
@@ -218,42 +219,21 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
   return receipt;
 }
 
-OfferOutcome RoundCommitter::offer_outcome(const Answer& answer) const {
-  const RecordPtr record = ledger_.find(answer.key);
-  const bool live = record && record->live();
-  const Register* value = live ? std::get_if<Register>(&*record->value) : nullptr;
-  return {answer.key, answer.offer.hlc, value != nullptr && *value == answer.offer.value,
-          live ? record->version : Revision{}};
-}
-
-OfferOutcome RoundCommitter::offer_outcome(const Settlement& settlement, const AgentId& agent,
-                                           const Answer& answer) const {
-  OfferOutcome outcome = offer_outcome(answer);
-  if (const auto of_key = settlement.unused.find(answer.key); of_key != settlement.unused.end()) {
-    const auto unused = std::ranges::find(of_key->second, agent, &UnusedOffer::agent);
-    if (unused != of_key->second.end())
-      return {answer.key, answer.offer.hlc, false, outcome.version, unused->reason, unused->text};
-  }
-  if (!outcome.took && settlement.joined.contains(answer.key)) {
-    const std::optional<Register> value = register_of(ledger_.find(answer.key).get());
-    outcome.took =
-        !value || (!answer.offer.hints.crdt && joins_by_structure(*value, answer.offer.value));
-  }
-  return outcome;
-}
-
 void RoundCommitter::record_unchanged(RoundId round, const Settlement::Weighed& weighed,
                                       const Record& current) {
   auto updated = std::make_shared<Record>(current);
   updated->merge_state = weighed.merge_state;
   // A later round must be stamped after a timestamp that this one has renewed.
-  (void)step_.clock().observe(updated->stamp(), step_.wall_millis());
+  step_.advance_clock(updated->stamp());
   ledger_.append_receipt(receipt_of(round, weighed, &current), updated);
 }
 
 void RoundCommitter::remember_offers(const Settlement& settlement,
                                      const Settlement::Weighed& weighed) {
   if (!weighed.merges || ledger_.history_depth(weighed.key) == 0) return;
+  if (!std::ranges::lower_bound(settlement.named, weighed.key, {}, &Settlement::Named::key)
+           ->decided)
+    return;
   const RecordPtr current = ledger_.find(weighed.key);
   if (!current || !current->live() || type_of(*current->value) != ValueType::kRegister) return;
   const auto unused = settlement.unused.find(weighed.key);

@@ -32,11 +32,6 @@ class RoundCommitter {
   // Lists every input of the decision. Agents without an offer add to the current value's weight.
   [[nodiscard]] Receipt receipt_of(RoundId round, const Settlement::Weighed& weighed,
                                    const Record* current) const;
-  // An offer was accepted if it equals the key's current value.
-  [[nodiscard]] OfferOutcome offer_outcome(const Answer& answer) const;
-  // The same, but an offer that was merged into the value also counts as accepted.
-  [[nodiscard]] OfferOutcome offer_outcome(const Settlement& settlement, const AgentId& agent,
-                                           const Answer& answer) const;
   // Stores the receipt and merge state of a decision that kept the current value.
   void record_unchanged(RoundId round, const Settlement::Weighed& weighed, const Record& current);
   // Keeps the offers that a merge policy has used, as the ancestors of their authors' next ones.

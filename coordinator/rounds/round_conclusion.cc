@@ -39,15 +39,21 @@ std::uint32_t members_offering(const Round& round, const std::vector<Key>& keys)
 // skipped; they are not skipped when the slice is settled again.
 bool reopen_skipped_offers(Round& round, const Settlement& settlement) {
   bool any = false;
-  const auto reopen = [&](const Key& key) {
-    const auto named = std::ranges::lower_bound(settlement.named, key, {}, &Settlement::Named::key);
-    if (named->skipped.total() == 0) return;
-    round.settling.joined->reopen(key);
+  for (const Settlement::Named& named : settlement.named) {
+    if (named.skipped.total() == 0 || settlement.includes_offers(named)) continue;
+    round.settling.joined->reopen(named.key);
     any = true;
-  };
-  for (const auto& [key, offers] : settlement.unused) reopen(key);
-  for (const Key& key : settlement.undecided) reopen(key);
+  }
   return any;
+}
+
+// Reports the keys that the interrupted round has committed as this one's.
+void credit_interrupted(const Ledger& ledger, RoundId interrupted, Settlement& settlement) {
+  for (KeyReport& report : settlement.reports)
+    if (const RecordPtr record = ledger.find(report.key);
+        report.outcome == RoundOutcome::kUnchanged && record &&
+        record->writer.seq.value() == interrupted.value())
+      report.outcome = RoundOutcome::kResolved;
 }
 
 }  // namespace
@@ -56,13 +62,12 @@ void RoundService::amend_round(DecidedRound& decided) {
   Swarm& swarm = *swarms_.find(decided.round.request.swarm);
   const bool room = !swarm.ledger.full();
   Settlement settlement = rounds_.amend(
-      decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members}, step_.now());
+      decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members, &swarm.spent_offers},
+      step_.now());
   const Permit permit = swarm.committer.admit(settlement);
-  if (settlement.puts.empty() || !step_.writable() || !room) {
-    step_.count("late_round_answers");
-    return;
-  }
-  step_.count("rounds_amended");
+  const bool is_possible = step_.writable() && room;
+  step_.count(is_possible && !settlement.puts.empty() ? "rounds_amended" : "late_round_answers");
+  if (!is_possible) return;
   const std::map<Key, Revision> versions =
       swarm.committer.commit(decided.round.id, settlement, permit);
   for (Round::Left& left : decided.keys)
@@ -74,11 +79,8 @@ void RoundService::amend_round(DecidedRound& decided) {
       left.earlier_offers.try_emplace(input.agent, input.earlier_offer);
     swarm.committer.remember_offers(settlement, weighed);
   }
-  OfferResults results(swarm.ledger, swarm.committer, decided.round, settlement);
-  for (const Settlement::Named& named : settlement.named) {
-    if (versions.contains(named.key)) results.add(named);
-    results.omit();
-  }
+  OfferResults results(swarm, decided.round, settlement, OfferResults::Kind::kAmendment);
+  for (const Settlement::Named& named : settlement.named) results.add(named);
   results.send(step_);
 }
 
@@ -90,16 +92,18 @@ bool RoundService::lost_offering_member(const Round& round) const {
 
 void RoundService::report_too_few_offers(Round& round) {
   step_.count("rounds_short_of_offers");
-  std::string text = fmt::format(
-      "too few offers: {} of the required {} members offered within {} ms; {}",
-      round.voters_offering(), round.request.min_offers,
-      (round.request.deadline - round.request.started).count,
-      round.result.reports.empty() ? "nothing was committed, and the offers remain"
-                                   : "the keys that changed meanwhile were not settled");
+  std::string text =
+      fmt::format("too few offers: {} of the required {} members offered within {} ms; {}",
+                  round.voters_offering(), round.request.min_offers,
+                  (round.request.deadline - round.request.started).count,
+                  round.result.reports.empty() && !round.result.committed
+                      ? "nothing was committed, and the offers remain"
+                      : "the keys that were still open were not settled");
   if (!round.result.refused.empty())
-    text += "; an offer was refused: " + round.result.refused.begin()->second.front().text;
+    text += fmt::format("{}was refused: {}", kOfferProblemText,
+                        round.result.refused.begin()->second.front().text);
   else if (!round.result.unusable.empty())
-    text += "; an offer could not be used: " + round.result.unusable;
+    text += fmt::format("{}could not be used: {}", kOfferProblemText, round.result.unusable);
   report(round, RoundOutcome::kNoQuorum, Code::kCommitted, std::move(text));
 }
 
@@ -137,11 +141,11 @@ void RoundService::conclude(RoundId id) {
   if (gives_way(*rounds_.find(id)) || !settle_slice(*rounds_.find(id))) return;
   Round round = rounds_.take(id);
   keep_joined_offers(round);
-  const SwarmId swarm = round.request.swarm;
+  Swarm& swarm = *swarms_.find(round.request.swarm);
   std::map<AgentId, MemberAnswer> belated = std::exchange(round.settling.belated, {});
   keep_for_late_answers(round);
   report_or_ask_again(std::move(round));
-  for (auto& [agent, answer] : belated) on_late_answer(id, swarm, agent, std::move(answer));
+  for (auto& [agent, answer] : belated) on_belated_answer(id, swarm, agent, std::move(answer));
 }
 
 // A round is one commit if it can be. Otherwise its slices are small while others write, so that
@@ -199,7 +203,8 @@ void RoundService::keep_joined_offers(Round& round) {
 }
 
 Settlement RoundService::decide_slice(Swarm& swarm, Round& round, Permit& permit) {
-  SettleContext context{swarm.ledger.state(), swarm.ledger.history(), &swarm.members};
+  SettleContext context{swarm.ledger.state(), swarm.ledger.history(), &swarm.members,
+                        &swarm.spent_offers};
   const auto settle = [&](Slice slice, const JoinedOffers* joined) {
     return rounds_.settle(round, context, slice, joined);
   };
@@ -248,7 +253,6 @@ bool RoundService::settle_slice(Round& round) {
     return advance(round, settlement);
   }
   const auto stop = [&round](Code code, std::string text) {
-    if (!round.settling.through.empty()) text += "; some keys were already settled";
     round.settling.stopped = Error{code, std::move(text)};
     return true;
   };
@@ -261,40 +265,32 @@ bool RoundService::settle_slice(Round& round) {
   }
 
   const std::map<Key, Revision> versions = swarm.committer.commit(round.id, settlement, permit);
-  // Offers for undecided keys stay for the next round.
-  std::set<Key> undecided(settlement.moved.begin(), settlement.moved.end());
-  undecided.insert(settlement.undecided.begin(), settlement.undecided.end());
-  std::map<Key, const Settlement::Weighed*> parked;
+  round.result.weighed = round.result.weighed || !settlement.weighed.empty();
+  if (!versions.empty() && !std::exchange(round.result.committed, true))
+    reports_.note_commit(round);
   // Record the decisions that did not change a value.
   for (const Settlement::Weighed& weighed : settlement.weighed) {
     const bool committed = versions.contains(weighed.key);
     if (committed && !weighed.park) continue;
     const RecordPtr current = swarm.ledger.find(weighed.key);
-    if (weighed.park) {
-      parked.emplace(weighed.key, &weighed);
-      if (!swarm.committer.park_offers(round.id, weighed, current.get())) continue;
-    }
+    if (weighed.park && !swarm.committer.park_offers(round.id, weighed, current.get())) continue;
     if (current && !committed) swarm.committer.record_unchanged(round.id, weighed, *current);
   }
   for (const Settlement::Weighed& weighed : settlement.weighed)
-    if (!undecided.contains(weighed.key)) swarm.committer.remember_offers(settlement, weighed);
+    swarm.committer.remember_offers(settlement, weighed);
+  note_early_decision(swarm, round, settlement);
+  if (round.result.interrupted)
+    credit_interrupted(swarm.ledger, round.result.interrupted, settlement);
   add_key_reports(round, settlement, versions, swarm.filter.visible_to(*caller));
 
-  OfferResults results(swarm.ledger, swarm.committer, round, settlement);
+  OfferResults results(swarm, round, settlement, OfferResults::Kind::kSlice);
   for (const Settlement::Named& named : settlement.named) {
-    RecordPtr merged;
-    // An offer that did not fit into its conflict gets no result and stays with its agent.
-    if (const auto conflict = parked.find(named.key); conflict != parked.end())
-      results.add_parked(named, *conflict->second, swarm.conflicts.inbox());
-    else if (undecided.contains(named.key))
-      results.omit();
-    else
-      merged = results.add(named);
+    const RecordPtr merged = results.add(named);
     if (round.settling.joined)
       round.settling.joined->note(named.key, named.words, named.skipped, merged.get(),
                                   step_.policy(named.key.value()));
   }
-  results.send(step_, versions.empty() ? nullptr : &swarm.publisher);
+  results.send(step_);
   if (round.asking.answered < round.asking.roster.size())
     for (Round::Left& left : settlement.amendable) {
       if (const RecordPtr now = swarm.ledger.find(left.key)) left.version = now->version;
@@ -302,6 +298,21 @@ bool RoundService::settle_slice(Round& round) {
       round.settling.left.push_back(std::move(left));
     }
   return advance(round, settlement);
+}
+
+void RoundService::note_early_decision(Swarm& swarm, const Round& round,
+                                       const Settlement& settlement) {
+  const Round::Asking& asking = round.asking;
+  if (!round.settling.early || round.request.all || asking.answered == asking.roster.size()) return;
+  EarlyDecisions::Decision decision{
+      round.id, asking.head, asking.hlc, step_.clock().tick(step_.wall_millis()), {}};
+  for (const KeyReport& report : settlement.reports)
+    if (exit_code(report.outcome) == 0 || report.outcome == RoundOutcome::kRejected)
+      decision.keys.push_back(asked_key(swarm, report.key));
+  std::vector<AgentId> missing;
+  for (std::size_t place = 0; place < asking.roster.size(); ++place)
+    if (!asking.answers[place].list) missing.push_back(asking.roster[place]);
+  swarm.early_decisions.add(std::move(decision), missing);
 }
 
 void RoundService::report_or_ask_again(Round round) {
@@ -358,19 +369,7 @@ void RoundService::redact_reports(Round& round) {
   const Swarm* const swarm = swarms_.find(round.request.swarm);
   if (swarm == nullptr || round.request.schedule) return;
   const RightsPtr rights = caller_rights(*swarm, round);
-  const SwarmState::Shown visible = swarm->filter.visible_to(*rights);
-  if (!visible) return;
-  if (!round.request.named)
-    std::erase_if(round.result.reports,
-                  [&](const KeyReport& report) { return !visible(report.key); });
-  for (KeyReport& report : round.result.reports) {
-    if (visible(report.key)) continue;
-    KeyReport bare;
-    bare.key = std::move(report.key);
-    bare.outcome = report.outcome;
-    bare.strategy = std::move(report.strategy);
-    report = std::move(bare);
-  }
+  redact_key_reports(round.result.reports, swarm->filter.visible_to(*rights), round.request.named);
 }
 
 void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::string text) {
@@ -381,6 +380,12 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   report.outcome = outcome;
   report.code = code;
   report.text = std::move(text);
+  if (round.result.committed && outcome == RoundOutcome::kUnchanged)
+    report.outcome = RoundOutcome::kResolved;
+  if (round.result.interrupted)
+    add_text(report, "some keys were already settled before the coordinator restarted");
+  else if (!report.text.empty() && (round.result.committed || !round.settling.through.empty()))
+    add_text(report, "some keys were already settled");
   if (const Swarm* swarm = swarms_.find(round.request.swarm)) report.head = swarm->ledger.head();
   report.elapsed_millis = (step_.now() - round.request.started).count;
   if (round.id) step_.round_durations().observe(report.elapsed_millis * 1000);
@@ -396,9 +401,7 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   if (round.request.schedule)
     return scheduler_.finish(*round.request.schedule, report, step_.now(), step_.wall_millis());
   const MessagePtr message = make_message(std::move(report));
-  const Session* const caller = step_.sessions().by_peer(round.request.caller);
-  if (round.id || round.request.poll_at)
-    reports_.add(round, message, caller != nullptr ? caller->rights : nullptr);
+  if (round.id || round.request.poll_at) reports_.add(round, message);
   step_.send(round.request.caller, message);
 }
 

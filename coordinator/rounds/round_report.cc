@@ -43,10 +43,6 @@ RoundOutcome outcome_without_answers(const Round& round) {
                                                                   : RoundOutcome::kTimeout;
 }
 
-void add_text(SyncReport& report, const std::string& text) {
-  report.text += (report.text.empty() ? "" : "; ") + text;
-}
-
 void add_handler_text(SyncReport& report, const std::vector<AgentId>& members,
                       std::string_view problem) {
   if (members.empty()) return;
@@ -75,6 +71,10 @@ std::uint32_t add_unused(KeyReport& report, const std::map<Key, std::vector<Unus
 }
 
 }  // namespace
+
+void add_text(SyncReport& report, const std::string& text) {
+  report.text += (report.text.empty() ? "" : "; ") + text;
+}
 
 void add_key_reports(Round& round, Settlement& settlement, const std::map<Key, Revision>& versions,
                      const SwarmState::Shown& visible) {

@@ -43,11 +43,13 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
     round->request.caller_heard = step_.now();
     return;
   }
-  if (reports_.answer(session, call)) return;
   Round round = plan_round(step_, session.swarm, request);
+  if (reports_.answer(session, call, round.request.named)) return;
   round.request.caller = session.peer;
   round.request.caller_session = session.id;
   round.request.call = call;
+  round.result.interrupted = reports_.interrupted(call);
+  round.result.committed = static_cast<bool>(round.result.interrupted);
   round.request.asker =
       session.sender.together.empty() ? session.sender.own : session.sender.together;
   Status valid = check_round_keys(step_, request);
@@ -66,11 +68,19 @@ void RoundService::on_sync_request(const Session& session, const SyncRequest& re
 }
 
 void RoundService::withdraw(const Session& session, RequestId request) {
-  if (!request) reports_.forget(call_of(session, {}));
   const std::size_t ended = rounds_.abandon([&](const Round& round) {
     return round.request.call == call_of(session, request ? request : round.request.call.request);
   });
   if (ended > 0) step_.count("rounds_abandoned", ended);
+}
+
+void RoundService::on_bye(const Session& session) {
+  reports_.forget(call_of(session, {}));
+  withdraw(session, {});
+  if (session.role != Role::kMember) return;
+  AgentHeartbeat last;
+  last.oldest_offer = {UINT64_MAX};
+  on_heartbeat(session, last);
 }
 
 void RoundService::check_callers() {
@@ -140,6 +150,12 @@ void RoundService::sweep() {
                 [this](RoundId id) { return rounds_.find_recent(id) != nullptr; });
 }
 
+AskedKey RoundService::asked_key(const Swarm& swarm, const Key& key) {
+  const RecordPtr record = swarm.ledger.find(key);
+  const bool live = record && record->live();
+  return {key, live ? record->version : Revision{}, live ? record->content : Hash128{}};
+}
+
 StateRequest RoundService::state_request(const Round& round, const AgentId& member) {
   StateRequest request;
   request.swarm = round.request.swarm;
@@ -153,6 +169,7 @@ StateRequest RoundService::state_request(const Round& round, const AgentId& memb
   request.all = round.request.all;
   request.full = round.asking.asked_full.contains(member);
   request.waits = round.request.min_offers > 0;
+  request.dry_run = round.request.dry_run;
   // A pattern can reveal the name of a private key. Without patterns, agents send all offers.
   if (round.request.all &&
       swarms_.find(round.request.swarm)->filter.public_rights()->everything(Act::kRead))
@@ -258,7 +275,9 @@ void RoundService::ask(Round round) {
                                 round.request.all ? round.request.patterns : round.request.wanted);
   round.asking.purges = step_.purges();
   round.asking.head = swarm.ledger.head();
-  round.asking.hlc = HlcClock(step_.clock()).tick(step_.wall_millis());
+  // Leaves a tick for the report of each member; see offer_bases.h.
+  step_.advance_clock({step_.clock().last().bits + round.asking.roster.size()});
+  round.asking.hlc = step_.clock().tick(step_.wall_millis());
   round.asking.digest = swarm.filter.public_digest();
   // A key that is named beside a glob is reported even if nobody offers it.
   if (round.request.all)
@@ -273,12 +292,7 @@ void RoundService::ask(Round round) {
                        round.request.in_area ? " in this area" : ""));
     return;
   }
-  for (const Key& key : round.request.wanted) {
-    const RecordPtr record = swarm.ledger.find(key);
-    const bool live = record && record->live();
-    round.asking.keys.push_back(
-        {key, live ? record->version : Revision{}, live ? record->content : Hash128{}});
-  }
+  for (const Key& key : round.request.wanted) round.asking.keys.push_back(asked_key(swarm, key));
   const std::int64_t time = (round.request.deadline - step_.now()).count;
   round.asking.remind_at = step_.now() + Millis{std::max<std::int64_t>(time / 4, 1)};
   if (hidden || round.request.in_area) {

@@ -26,14 +26,18 @@ class RoundService {
         access_(access),
         swarms_(swarms),
         rounds_(step.options().policies),
-        reports_(step),
+        reports_(step, swarms),
         scheduler_(step.options().schedules, step.store().schedules) {}
 
+  void restore() { reports_.restore(); }
   void on_sync_request(const Session& session, const SyncRequest& request);
   void on_state_response(const Session& session, const StateResponse& response);
   void on_job_done(const JobPtr& job);
-  // The session no longer waits for that round. With request 0, it has said goodbye.
+  // The session no longer waits for that round, or with request 0 for any.
   void withdraw(const Session& session, RequestId request);
+  void on_bye(const Session& session);
+  // Settles the member's offers whose outcome or late answer was lost.
+  void on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat);
   // Asks a member that has just attached about the open rounds that miss it.
   void ask_returned(const Session& member);
 
@@ -73,12 +77,14 @@ class RoundService {
   [[nodiscard]] bool lost_offering_member(const Round& round) const;
   void report_too_few_offers(Round& round);
   [[nodiscard]] static bool has_private_keys(const Swarm& swarm, const Round& round);
+  [[nodiscard]] static AskedKey asked_key(const Swarm& swarm, const Key& key);
   [[nodiscard]] StateRequest state_request(const Round& round, const AgentId& member);
   // `round` is null if the answer is too late for it.
   [[nodiscard]] Screening screen(const Swarm& swarm, const Session& session, const Round* round,
                                  const Answer& answer, std::uint64_t& new_keys);
   void on_unusable_answer(const Session& session, Round& round, AnswerIntake::Progress progress);
-  void report_refusals(const Session& session, RoundId id, std::vector<OfferOutcome> refusals);
+  void spend_refused(Swarm& swarm, const Session& session, RoundId id,
+                     std::vector<OfferOutcome> refusals);
 
   void conclude(RoundId id);
   // Sets Round::joined, and stores it for the next round over the same keys.
@@ -89,12 +95,15 @@ class RoundService {
   [[nodiscard]] Settlement decide_slice(Swarm& swarm, Round& round, Permit& permit);
   // Returns false if keys are left for a later group.
   [[nodiscard]] bool settle_slice(Round& round);
+  void note_early_decision(Swarm& swarm, const Round& round, const Settlement& settlement);
   [[nodiscard]] bool has_small_slices(const Round& round) const;
   [[nodiscard]] Slice next_slice(const Round& round) const;
   // Returns true if the round settles nothing in this group.
   [[nodiscard]] bool gives_way(Round& round) const;
 
   void keep_for_late_answers(Round& round);
+  // For an answer that arrived while its round was being settled.
+  void on_belated_answer(RoundId round, Swarm& swarm, const AgentId& agent, MemberAnswer answer);
   void on_late_answer(RoundId round, const SwarmId& swarm, const AgentId& agent,
                       MemberAnswer answer);
   // Decides again with a late answer, and commits the keys whose result changes.
@@ -102,8 +111,6 @@ class RoundService {
 
   void report_or_ask_again(Round round);
   [[nodiscard]] RightsPtr caller_rights(const Swarm& swarm, const Round& round) const;
-  // A key that the caller may not read is reported only if the caller named it, and without
-  // details.
   void redact_reports(Round& round);
   void report(Round& round, RoundOutcome outcome, Code code, std::string text);
 

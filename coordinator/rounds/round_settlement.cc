@@ -37,6 +37,39 @@ std::map<AgentId, RecordPtr> earlier_offers(const Settlement& settlement, const 
   return earlier;
 }
 
+// An offer can be spent after its answer has arrived: by its author's write, or by another round's
+// early decision or amendment. A report gives way to its author's write during the round.
+void leave_out_spent(const Round& round, const coord::SpentOffers& offers,
+                     const Settlement::Named& named, RoundQuestion& question) {
+  const bool is_written =
+      question.present != nullptr && question.present->version > round.asking.head;
+  for (std::size_t i = 0; i < named.words.size(); ++i) {
+    const auto& [member, entry] = named.words[i];
+    const Offer& offer = entry->answer->offer;
+    const bool is_report = entry->stamped_by_round;
+    const Hlc id = is_report ? offer.basis.since : offer.id();
+    if (id == Hlc{} || (is_report && !is_written)) continue;
+    const auto* spent = offers.last(round.process_of(member), named.key);
+    if (spent != nullptr && spent->covers(id) && spent->round != round.id &&
+        (!is_report || spent->outcome.version > round.asking.head))
+      question.answers[i].kind = AnswerKind::kBehind;
+  }
+}
+
+// A quorum or a person must not decide without an answer that could change the result.
+bool decides_key(const RoundDecision& decision, const Policy& policy) {
+  switch (decision.outcome) {
+    case RoundOutcome::kPartial:
+      return decision.commit || (policy.strategy != Strategy::kQuorum && !decision.park);
+    case RoundOutcome::kMoved:
+    case RoundOutcome::kNoQuorum:
+    case RoundOutcome::kTimeout:
+      return false;
+    default:
+      return true;
+  }
+}
+
 // Replaces the decision by one that starts from renamed shares, unless that refuses more offers: a
 // lower total for a grow-counter does not continue the earlier one.
 bool decide_again(RoundQuestion question, const Record& handed_over, RoundDecision& decision) {
@@ -61,7 +94,8 @@ bool Settlement::Weighed::parks(std::size_t input) const {
 }
 
 bool Settlement::includes_offers(const Named& key) const {
-  return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key);
+  return (key.skipped.total() > 0 || joined.contains(key.key)) && !unused.contains(key.key) &&
+         key.decided && key.left_out.empty();
 }
 
 std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
@@ -69,6 +103,7 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   for (auto& [id, round] : open_) {
     if (round.request.swarm != state.id() || round.settling.jobs.wanted) continue;
     if (round.lacks_offers() && now < round.request.deadline) continue;
+    if (!round.settling.over) round.settling.early = now < round.request.deadline;
     if (now >= round.request.deadline ||
         round.asking.answered + round.asking.failed.size() == round.asking.roster.size())
       round.settling.over = true;
@@ -121,7 +156,7 @@ Settlement Rounds::settle(const Round& round, const SettleContext& context, Slic
   RoundKeys keys(round, joined);
   const auto settle_one = [&](const Key& key) {
     const RecordPtr present = state.find(key);
-    const Settlement::Named& named = settlement.named.emplace_back(keys.take(key, present.get()));
+    Settlement::Named& named = settlement.named.emplace_back(keys.take(key, present.get()));
     // Nothing has changed for this key, and no missing answer can affect it.
     if (named.words.empty() && named.skipped.total() > 0 &&
         round.asking.answered == round.asking.roster.size()) {
@@ -164,7 +199,12 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   q.next = asked.next;
   q.deletions_known = true;
   if (context.check) q.check = std::bind_front(context.check, key);
-  resolve_offer_bases(key, asked.named.words, survey.round().asking.hlc, history, q);
+  Settlement::Named& named = asked.named;
+  if (context.spent != nullptr) leave_out_spent(survey.round(), *context.spent, named, q);
+  resolve_offer_bases(key, named.words, survey.round().asking.hlc, history, context.state.floor(),
+                      q);
+  for (std::size_t i = 0; i < named.words.size(); ++i)
+    if (q.answers[i].kind != named.words[i].entry->answer->kind) named.left_out.push_back(i);
   if (asked.amended != nullptr) {
     const std::map<AgentId, RecordPtr>& earlier = asked.amended->earlier_offers;
     for (RoundInput& input : q.answers)
@@ -172,10 +212,13 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
         input.earlier_offer = found->second;
   }
   RoundDecision decision = context.jobs != nullptr ? context.jobs->decide(key, q) : decide(q);
-  RecordPtr handed_over;
+  ShareHandover handover;
   if (context.members != nullptr)
-    handed_over = hand_over_shares(*context.members, survey.round(), key, q, decision.merge_state);
-  if (handed_over && !decide_again(q, *handed_over, decision)) handed_over = nullptr;
+    handover = hand_over_shares(*context.members, survey.round(), key, q, decision.merge_state);
+  if (handover.renamed && !decide_again(q, *handover.renamed, decision)) handover = {};
+  if (!handover.text.empty()) decision.text += (decision.text.empty() ? "" : "; ") + handover.text;
+  named.decided = decides_key(decision, *q.policy);
+  named.merged = std::move(decision.merged);
   const bool skips = asked.named.skipped.total() > 0;
   if (skips) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
@@ -222,19 +265,17 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
     // Like a repeated write, a repeated offer renews the time to live.
     settlement.puts.push_back({key, *present->value, present->hlc, report.winner, {}});
   }
-  const bool waits = q.policy->strategy == Strategy::kQuorum || decision.park;
-  if (!decision.commit && (decision.outcome == RoundOutcome::kNoQuorum ||
-                           (decision.outcome == RoundOutcome::kPartial && waits)))
-    settlement.undecided.push_back(key);
   if (!decision.rule.empty()) {
     Settlement::Weighed weighed;
     weighed.key = key;
-    if (handed_over) weighed.stood = handed_over;
+    if (handover.renamed) weighed.stood = handover.renamed;
     weighed.rule = std::move(decision.rule);
     weighed.inputs = std::move(q.answers);
     weighed.repeated = std::move(decision.repeated);
     weighed.park = decision.park && decision.outcome == RoundOutcome::kParked;
     weighed.disputed = std::move(decision.disputed);
+    for (std::size_t i = 0; weighed.park && i < weighed.inputs.size(); ++i)
+      if (weighed.parks(i)) named.parked.push_back(i);
     weighed.merges = q.policy->uses(Strategy::kMerge);
     weighed.merge_state = share_state(std::move(decision.merge_state));
     if (decision.joined) weighed.merged_at = asked.next;

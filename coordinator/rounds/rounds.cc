@@ -3,6 +3,7 @@
 #include "coordinator/rounds/rounds.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -206,6 +207,14 @@ Round* Rounds::find_recent(RoundId id) {
   for (DecidedRound& decided : decided_)
     if (decided.round.id == id) return &decided.round;
   return nullptr;
+}
+
+bool Rounds::may_weigh(const SwarmId& swarm, const Key& key) const {
+  const auto covers = [&](const Round& round) {
+    return round.request.swarm == swarm && round.covers(key);
+  };
+  return std::ranges::any_of(open_ | std::views::values, covers) ||
+         std::ranges::any_of(decided_, covers, &DecidedRound::round);
 }
 
 Round Rounds::take(RoundId id) {

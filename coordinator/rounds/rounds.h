@@ -97,6 +97,11 @@ struct Settlement {
     Key key;
     std::vector<Word> words;   // without the skipped offers
     OfferCounts skipped = {};  // offers that the key's value already includes
+    bool decided = true;       // otherwise the offers keep standing
+    // Sorted indexes of `words`.
+    std::vector<std::size_t> left_out = {};  // offers that are spent, and reports that are outdated
+    std::vector<std::size_t> merged = {};    // see RoundDecision
+    std::vector<std::size_t> parked = {};
   };
   std::vector<Named> named;  // sorted
   std::map<Key, std::vector<UnusedOffer>> unused;
@@ -104,11 +109,9 @@ struct Settlement {
   std::vector<KeyReport> reports;
   std::vector<Key> moved;              // to be asked again
   std::vector<Round::Left> amendable;  // from `version` on it is the coordinator's to say
-  // No quorum, or a missing answer that a quorum or a person waits for.
-  std::vector<Key> undecided;
-  Key through;            // the last key that was looked at
-  bool complete = false;  // no other one is left
-  bool refused = false;   // the commit gate has refused a value
+  Key through;                         // the last key that was looked at
+  bool complete = false;               // no other one is left
+  bool refused = false;                // the commit gate has refused a value
 
   // True if the decided value includes every offer for the key.
   [[nodiscard]] bool includes_offers(const Named& key) const;
@@ -119,6 +122,7 @@ struct SettleContext {
   const SwarmState& state;
   const History& history;
   coord::Members* members = nullptr;  // null: no counter share passes from one instance to another
+  const coord::SpentOffers* spent = nullptr;
   // See RoundQuestion::check.
   std::function<std::optional<ValueRefusal>(const Key&, const Value&)> check = {};
   coord::WriteJobs* jobs = nullptr;  // null: every merge runs inline
@@ -164,6 +168,8 @@ class Rounds {
   [[nodiscard]] Round* find(RoundId id);
   // The same, or a round that a late answer may amend.
   [[nodiscard]] Round* find_recent(RoundId id);
+  // True if a round may still weigh an answer for the key, also to amend its decision.
+  [[nodiscard]] bool may_weigh(const SwarmId& swarm, const Key& key) const;
   [[nodiscard]] Round take(RoundId id);
   // Of its next keys, in their order: the slice, and of what is to be committed about
   // limits::kCommitBytes. Without `joined`, every offer is evaluated.
@@ -196,7 +202,7 @@ class Rounds {
     Revision version;
     const RecordPtr& present;
     Revision next;
-    const Settlement::Named& named;
+    Settlement::Named& named;
     const Round::Left* amended = nullptr;
   };
   void settle_key(Survey& survey, const Asked& asked, const SettleContext& context,

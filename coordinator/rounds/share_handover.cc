@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "base/hash.h"
 #include "protocol/instance.h"
 
@@ -50,7 +52,8 @@ Newcomers note_new_shares(Members& members, std::uint64_t key_hash,
 // Returns the new name of each share that changes hands.
 std::map<ShareId, AgentId> find_successors(Members& members, const Round& round,
                                            std::uint64_t key_hash, const MergeState::Shares& before,
-                                           Newcomers newcomers) {
+                                           const MergeState::Shares& after, Newcomers newcomers,
+                                           std::string& text) {
   std::multimap<Instant, ShareId, std::greater<>> departed;  // the latest first
   for (const auto& [id, total] : before) {
     if (!newcomers.contains({id.first, owner_of_instance(id.second)})) continue;
@@ -65,33 +68,48 @@ std::map<ShareId, AgentId> find_successors(Members& members, const Round& round,
   }
 
   std::map<ShareId, AgentId> successors;
-  for (const auto& [silent_since, id] : departed) {
+  const auto pass_on = [&](const ShareId& id, const auto& continues) {
     auto& candidates = newcomers.at({id.first, owner_of_instance(id.second)});
-    const auto successor = std::ranges::find_if(candidates, [&](const AgentId& one) {
-      return members.assigned(one)->joined >= silent_since;
-    });
-    if (successor == candidates.end()) continue;
+    const auto successor = std::ranges::find_if(candidates, continues);
+    if (successor == candidates.end()) return;
     successors[id] = successors[{fraction_path(id.first), id.second}] = *successor;
     candidates.erase(successor);
+  };
+  for (const auto& [silent_since, id] : departed)
+    pass_on(id, [&](const AgentId& one) { return members.assigned(one)->joined >= silent_since; });
+  for (const auto& [silent_since, id] : departed) {
+    if (successors.contains(id)) continue;
+    pass_on(id, [&](const AgentId& one) {
+      if (after.find({id.first, one})->second < before.find(id)->second) return false;
+      const bool continues =
+          members.assigned(one)->joined >= members.assigned(id.second)->began_share;
+      text = fmt::format(
+          "the total of {} {} that of {}, which ran beside it and has left; give each worker its "
+          "own id to avoid this guess",
+          one.value(), continues ? "replaces" : "is added to", id.second.value());
+      return continues;
+    });
   }
   return successors;
 }
 
 }  // namespace
 
-RecordPtr hand_over_shares(coord::Members& members, const Round& round, const Key& key,
-                           const RoundQuestion& question, const MergeState& joined) {
-  if (!members.has_assigned_names() || joined.shares.empty()) return nullptr;
+ShareHandover hand_over_shares(coord::Members& members, const Round& round, const Key& key,
+                               const RoundQuestion& question, const MergeState& joined) {
+  if (!members.has_assigned_names() || joined.shares.empty()) return {};
   const std::uint64_t key_hash = hash128(key.value()).low;
   note_offers(members, key_hash, question.answers);
   const Record* const current = question.present;
   const MergeState::Shares none{};
   const bool has_state = current != nullptr && current->live() && current->merge_state;
   const MergeState::Shares& before = has_state ? current->merge_state->shares : none;
-  if (joined.shares.size() <= before.size()) return nullptr;
+  if (joined.shares.size() <= before.size()) return {};
   Newcomers newcomers = note_new_shares(members, key_hash, before, joined.shares);
-  const auto successors = find_successors(members, round, key_hash, before, std::move(newcomers));
-  if (!has_state || successors.empty()) return nullptr;
+  std::string text;
+  const auto successors =
+      find_successors(members, round, key_hash, before, joined.shares, std::move(newcomers), text);
+  if (!has_state || successors.empty()) return {nullptr, text};
   std::vector<MergeState::Shares::value_type> shares(before.begin(), before.end());
   for (auto& [id, total] : shares)
     if (const auto found = successors.find(id); found != successors.end())
@@ -101,7 +119,7 @@ RecordPtr hand_over_shares(coord::Members& members, const Round& round, const Ke
   state.shares.merge(std::move(shares));
   auto renamed = std::make_shared<Record>(*current);
   renamed->merge_state = share_state(std::move(state));
-  return renamed;
+  return {renamed, text};
 }
 
 }  // namespace waggle

@@ -22,7 +22,7 @@ void check_equal(const char* what, const Items& skipping, const Items& full, Pro
 
 void check_same_decisions(const Settlement& skipping, const Settlement& full) {
   check_equal("entries", skipping.named, full.named, [](const Settlement::Named& named) {
-    return std::pair(named.key, named.words.size() + named.skipped.total());
+    return std::tuple(named.key, named.words.size() + named.skipped.total(), named.decided);
   });
   check_equal("value", skipping.puts, full.puts, [](const Settlement::Put& put) {
     return std::tie(put.key, put.value, put.hlc, put.winner);
@@ -38,11 +38,11 @@ void check_same_decisions(const Settlement& skipping, const Settlement& full) {
   });
   check_equal("amendment", skipping.amendable, full.amendable,
               [](const Round::Left& left) { return std::tie(left.key, left.asked); });
-  for (const Settlement::Named& named : skipping.named)
-    WAGGLE_CHECK(skipping.includes_offers(named) == full.includes_offers({named.key, {}}),
-                 fmt::format("skipping offers changed the results of '{}'", named.key.value()));
-  WAGGLE_CHECK(skipping.moved == full.moved && skipping.undecided == full.undecided &&
-                   skipping.complete == full.complete,
+  for (std::size_t i = 0; i < full.named.size(); ++i)
+    WAGGLE_CHECK(
+        skipping.includes_offers(skipping.named[i]) == full.includes_offers(full.named[i]),
+        fmt::format("skipping offers changed the results of '{}'", full.named[i].key.value()));
+  WAGGLE_CHECK(skipping.moved == full.moved && skipping.complete == full.complete,
                "skipping offers changed which keys are decided");
 }
 

@@ -84,13 +84,20 @@ void AncestorLoader::on_loaded(const AncestorLoaded& loaded) {
   for (; bytes > kLoadedBytes; loads_.pop_front()) bytes -= size(loads_.front());
 }
 
-RecordPtr AncestorLoader::find(const Key& key, const Record* current, const Author& author) const {
+RecordPtr AncestorLoader::find(const Entry& entry, const Record* current,
+                               const Author& author) const {
+  const Key& key = entry.key;
   if (current == nullptr || !current->live()) return nullptr;
   const bool is_crdt = register_in(current) == nullptr;
   RecordPtr known = is_crdt ? nullptr : ledger_.history().known_to(key, author);
   if (const Load* load = known ? nullptr : find_load(key, author);
       load != nullptr && load->query().only_own == is_crdt)
     known = load->record;
+  // The writer has not seen what a round made of its offer, so its value starts from that offer.
+  if (RecordPtr offered =
+          entry.base.after_offer != Hlc{} ? ledger_.history().offered(key, author.agent) : nullptr;
+      offered && offered->version > std::max(author.seen, known ? known->version : Revision()))
+    known = std::move(offered);
   if (!known || is_crdt || current->version <= author.seen || author.own(current->writer))
     return known;
   return ledger_.history().with_own_patches(key, std::move(known), *current, author);

@@ -27,7 +27,8 @@ class AncestorLoader final : public SwarmService {
   [[nodiscard]] bool has_room() const;
   void on_loaded(const AncestorLoaded& loaded);
   // Returns null if the ancestor is neither kept nor loaded.
-  [[nodiscard]] RecordPtr find(const Key& key, const Record* current, const Author& author) const;
+  [[nodiscard]] RecordPtr find(const Entry& entry, const Record* current,
+                               const Author& author) const;
 
   void on_commit(const Commit& commit) override;
   void on_clear() override { loads_.clear(); }

@@ -180,7 +180,7 @@ KeyWriter::ResolvedEntry KeyWriter::resolve(const Mutation& mutation, std::uint3
   // So does an operation on the JSON in a register.
   if (register_in(item.current.get()) && !is_one_of<PutOp, DeleteOp>(entry.op))
     scanned_bytes_ += size_of(*item.current->value);
-  item.ancestor = ancestors_.find(entry.key, item.current.get(), author);
+  item.ancestor = ancestors_.find(entry, item.current.get(), author);
   scanned_bytes_ += merge_work(item.ancestor.get(), item.current.get(), author);
   const auto decide = is_overwrite(entry.op) ? judge_overwrite : judge;
   const Standing standing{item.current.get(),

@@ -17,10 +17,6 @@ namespace {
 
 constexpr Millis kResubscribeDelay{250};
 constexpr std::size_t kLongFormBytes = 256;  // that a change takes beyond the compact form
-// Every agent receives all tags, so more of them would cost more than the messages that they save.
-constexpr std::size_t kSettledOffersMax = 256;
-constexpr std::size_t kSettledOffersOfMemberMax = 4;
-constexpr std::size_t kIncludedResultsKept = 4'096;
 
 // The net changes of consecutive commits, which must outlive this object.
 class NetChanges {
@@ -172,33 +168,20 @@ void Publisher::send_to_all(const MessagePtr& message) {
   for (const auto& [session, peer] : relay_rounds_) step_.send(peer, message);
 }
 
-bool Publisher::include_result(const Session& member, OfferResult& result) {
+bool Publisher::include_result(const Session& member, const OfferResult& result) {
   const auto is_in_update = [this](const OfferOutcome& outcome) {
-    return outcome.reason == Reason::kNone && outcome.text.empty() &&
+    // A report has no id, and its outcome could not be repeated if the update were lost.
+    return outcome.hlc != Hlc{} && outcome.reason == Reason::kNone && outcome.text.empty() &&
            outcome.version == ledger_.head() && filter_.is_public(outcome.key);
   };
   if ((member.features & kFeatureBroadcastResults) == 0 || !result.merged.empty() ||
-      result.outcomes.size() > kSettledOffersOfMemberMax ||
       !std::ranges::all_of(result.outcomes, is_in_update))
     return false;
   std::vector<std::uint64_t>& tags = settled_offers_[ledger_.head()];
-  if (tags.size() >= kSettledOffersMax) return false;
   for (const OfferOutcome& outcome : result.outcomes)
-    tags.push_back(offer_tag(member.agent, outcome));
-  if (included_results_.size() == kIncludedResultsKept) included_results_.pop_front();
-  result.session = member.id;
-  included_results_.push_back(std::move(result));
+    tags.push_back(offer_tag(member.agent, outcome.key, outcome.hlc) |
+                   std::uint64_t{std::to_underlying(outcome.fate)} << 1 | (outcome.took ? 1U : 0U));
   return true;
-}
-
-void Publisher::resend_results(const Session& member, Revision since) {
-  const auto version = [](const OfferResult& result) { return result.outcomes.front().version; };
-  for (auto result = std::ranges::upper_bound(included_results_, since, {}, version);
-       result != included_results_.end(); ++result) {
-    if (result->session != member.id) continue;
-    step_.send(member.peer, make_message(*result));
-    result->session = {};
-  }
 }
 
 void Publisher::publish(Ledger::Group group) {

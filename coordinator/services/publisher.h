@@ -3,7 +3,6 @@
 // Owns a swarm's broadcast channel: opens it, numbers its messages, and publishes commits and
 // heartbeats.
 
-#include <deque>
 #include <map>
 #include <set>
 #include <span>
@@ -51,11 +50,9 @@ class Publisher final : public SwarmService {
   // be based on versions that the reader no longer has.
   void split_update_at(Revision head) { split_points_.insert(head); }
 
-  // Moves a member's result into the update of the last commit, which its round has just made.
+  // Adds a member's result to the update of the last commit, which its round has just made.
   // Returns false if the result needs a message of its own.
-  [[nodiscard]] bool include_result(const Session& member, OfferResult& result);
-  // Sends the member its results from the updates after `since`, which it has missed.
-  void resend_results(const Session& member, Revision since);
+  [[nodiscard]] bool include_result(const Session& member, const OfferResult& result);
 
   void send_heartbeat_if_due(Revision ephemeral_head);
   // Brings the next heartbeat forward, so that a reconnected subscriber learns what it missed.
@@ -84,7 +81,6 @@ class Publisher final : public SwarmService {
   Instant next_heartbeat_{0};
   std::set<Revision> split_points_;
   std::map<Revision, std::vector<std::uint64_t>> settled_offers_;  // of this group's commits
-  std::deque<OfferResult> included_results_;                       // the latest, oldest first
   std::map<SessionId, PeerId> relay_all_;
   std::map<SessionId, PeerId> relay_rounds_;
 };

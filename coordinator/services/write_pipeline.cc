@@ -304,6 +304,10 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   step_.add_group_bytes(wire_size(mutation));
   ledger_.writers().consume(session.agent, mutation.incarnation, mutation.seq, outcome, heard,
                             step_.wall_millis());
+  for (const Entry& entry : mutation.entries)
+    if (entry.base.after_offer != Hlc{} && session.role == Role::kMember &&
+        check_key(entry.key.value()))
+      spent_offers_.supersede(session, entry, outcome.revision);
   // A client has no queue.
   if (outcome.code != Code::kCommitted && session.role != Role::kClient)
     ledger_.writers().refused(session.agent, mutation, outcome.revision, step_.wall_millis(),

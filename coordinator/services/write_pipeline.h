@@ -19,6 +19,7 @@
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/admission/write_rules.h"
+#include "coordinator/rounds/spent_offers.h"
 #include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
 #include "coordinator/services/value_service.h"
@@ -33,7 +34,7 @@ class WritePipeline {
  public:
   WritePipeline(StepContext& step, Ledger& ledger, AccessControl& access, const ReadFilter& filter,
                 const WriteRules& rules, KeyWriter& keys, DryRuns& dry_runs, WriteJobs& jobs,
-                ValueService& values)
+                ValueService& values, SpentOffers& spent_offers)
       : step_(step),
         ledger_(ledger),
         access_(access),
@@ -43,6 +44,7 @@ class WritePipeline {
         dry_runs_(dry_runs),
         jobs_(jobs),
         values_(values),
+        spent_offers_(spent_offers),
         waiting_(step) {}
 
   void add_handler(KeyspaceHandler& handler) { handlers_.push_back(&handler); }
@@ -108,6 +110,7 @@ class WritePipeline {
   DryRuns& dry_runs_;
   WriteJobs& jobs_;
   ValueService& values_;
+  SpentOffers& spent_offers_;
   WaitingWrites waiting_;
   WaitingWrites::Write write_;  // the mutation that is being processed
   // The rest of a submit keeps its place, or writers of one key would alternate write by write.

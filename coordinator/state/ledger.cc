@@ -42,7 +42,7 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
 }
 
 void Ledger::restore(RecordTable records) {
-  step_.clock() = HlcClock(std::max(step_.clock().last(), state_.restore(std::move(records))));
+  step_.advance_clock(state_.restore(std::move(records)));
 }
 
 std::vector<AuxRow> Ledger::take_restored(AuxTable table) {

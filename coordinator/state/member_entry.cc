@@ -49,6 +49,7 @@ std::string encode_member(const MemberEntry& entry, const Now& now) {
     out.fixed64(counter.second);
     instant(left);
   }
+  instant(entry.assigned->began_share);
   return out.take();
 }
 
@@ -71,6 +72,7 @@ Result<MemberEntry> decode_member(std::string_view bytes, const Now& now) {
       const AssignedName::Counter counter{in.fixed64(), in.fixed64()};
       entry.assigned->shares[counter] = instant();
     }
+    if (!in.at_end()) entry.assigned->began_share = instant();
   }
   if (in.failed()) return std::unexpected(in.finish().error());
   return entry;

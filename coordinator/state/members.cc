@@ -279,7 +279,10 @@ void Members::note_share(const AgentId& agent, AssignedName::Counter counter) {
   std::optional<AssignedName>& name = entries_.at(agent).assigned;
   if (!name) return;
   const auto [share, added] = name->shares.try_emplace(counter);
-  if (std::exchange(share->second, Instant::never()) != Instant::never()) changed_.insert(agent);
+  if (std::exchange(share->second, Instant::never()) != Instant::never()) {
+    name->began_share = step_.now();
+    changed_.insert(agent);
+  }
   if (!added || ++shares_noted_ <= kNotedSharesMax) return;
   // Nothing says when a counter is deleted, so all notes go together.
   shares_noted_ = 0;

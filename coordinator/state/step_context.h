@@ -3,6 +3,7 @@
 // The environment that all components share: the time, the options, the sessions, and the output of
 // the current group of steps.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -39,6 +40,8 @@ class StepContext {
   [[nodiscard]] bool restarted_within(const SwarmId& swarm, Millis period) const;
   // Not stored: at a start it is raised to the newest timestamp among the records.
   [[nodiscard]] HlcClock& clock() { return hlc_; }
+  // For a timestamp that was accepted. It can be far ahead if the wall clock was set back.
+  void advance_clock(Hlc time) { hlc_ = HlcClock(std::max(hlc_.last(), time)); }
   [[nodiscard]] Prng& random() { return random_; }
 
   [[nodiscard]] const CoordinatorOptions& options() const { return options_; }

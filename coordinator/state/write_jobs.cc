@@ -58,7 +58,7 @@ class DecideJob final : public Job {
     };
     const auto same_basis = [&](const RoundInput& given, const RoundInput& used) {
       const Revision basis = used.offer.based_on;
-      return given.offer.based_on == basis &&
+      return given.kind == used.kind && given.offer.based_on == basis &&
              same_record(given.earlier_offer, used.earlier_offer) &&
              same_record(question.history(basis), ancestors_.at(basis));
     };

@@ -150,6 +150,9 @@ struct OfferSettlement {
   std::uint64_t version = 0;
   std::string reason = {};  // why no round may take it: "not_allowed", "not_sealed", ...
   std::string text = {};    // with `reason`
+  // "taken", "merged", "lost", "parked", "refused" or "superseded". An older coordinator leaves it
+  // empty.
+  std::string outcome = {};
 };
 // What a catch-up cost, and what sending the whole state would have.
 struct CatchUpReport {

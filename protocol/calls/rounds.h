@@ -49,6 +49,7 @@ struct OfferSettled {
   // Why no round may take it; none: one has weighed it.
   Reason reason = Reason::kNone;
   std::string text = {};
+  OfferFate fate = OfferFate::kUnknown;
 };
 struct SyncDone {
   static constexpr DeliveryKind kKind{10};

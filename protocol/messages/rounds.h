@@ -43,6 +43,7 @@ struct StateRequest {
   bool full = false;  // the coordinator could not use this member's delta
   // The round waits for offers, and a member's later answer replaces its earlier one.
   bool waits = false;
+  bool dry_run = false;  // only from a coordinator with kFeatureOfferFates
 };
 struct Answer {
   Key key;
@@ -62,20 +63,23 @@ struct StateResponse {
 };
 struct OfferOutcome {
   Key key;
-  Hlc hlc;  // of the offer that it speaks of
+  Hlc hlc;  // Offer::id()
   bool took = false;
   Revision version;  // of the key now
   // Why no round may take it; none: one has weighed it.
   Reason reason = Reason::kNone;
   std::string text = {};
+  OfferFate fate = OfferFate::kUnknown;
 };
-// Stands for an outcome without a reason in a broadcast. DO NOT CHANGE: it is on the wire.
-[[nodiscard]] inline std::uint64_t offer_tag(const AgentId& agent, const OfferOutcome& outcome) {
+// Identifies an offer in a broadcast. The bits of kOfferTagOutcome are zero; the sender sets them
+// to `fate << 1 | took`. DO NOT CHANGE: it is on the wire.
+inline constexpr std::uint64_t kOfferTagOutcome = 0xf;
+[[nodiscard]] inline std::uint64_t offer_tag(const AgentId& agent, const Key& key, Hlc id) {
   ByteWriter offer;
   offer.string(agent.value());
-  offer.string(outcome.key.value());
-  offer.fixed64(outcome.hlc.bits);
-  return hash128(offer.view()).low << 1 | (outcome.took ? 1U : 0U);
+  offer.string(key.value());
+  offer.fixed64(id.bits);
+  return hash128(offer.view()).low & ~kOfferTagOutcome;
 }
 struct OfferResult {
   static constexpr MessageKind kKind{17, "offer_result"};

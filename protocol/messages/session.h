@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/hash.h"
+#include "base/hlc.h"
 #include "protocol/features.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
@@ -114,6 +115,8 @@ struct AgentHeartbeat {
   BroadcastNo broadcast;                  // the newest broadcast received
   std::vector<OwnThrough> confirmed;      // results received, per incarnation
   std::vector<Incarnation> incarnations;  // still in the outbox, and the present one
+  Hlc oldest_offer =
+      {};  // the agent holds no offer with a lower id, and will make none; 0: unknown
 };
 struct HeartbeatAck {
   static constexpr MessageKind kKind{8, "heartbeat_ack"};

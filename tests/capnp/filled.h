@@ -40,7 +40,7 @@ inline constexpr int kFields<Bye> = 2;
 template <>
 inline constexpr int kFields<Withdraw> = 2;
 template <>
-inline constexpr int kFields<AgentHeartbeat> = 6;
+inline constexpr int kFields<AgentHeartbeat> = 7;
 template <>
 inline constexpr int kFields<HeartbeatAck> = 6;
 template <>
@@ -62,11 +62,11 @@ inline constexpr int kFields<DeltaChunk> = 15;
 template <>
 inline constexpr int kFields<AskedKey> = 3;
 template <>
-inline constexpr int kFields<StateRequest> = 14;
+inline constexpr int kFields<StateRequest> = 15;
 template <>
-inline constexpr int kFields<Offer> = 5;
+inline constexpr int kFields<Offer> = 6;
 template <>
-inline constexpr int kFields<OfferBasis> = 3;
+inline constexpr int kFields<OfferBasis> = 5;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
@@ -76,7 +76,7 @@ inline constexpr int kFields<AnswerDelta> = 6;
 template <>
 inline constexpr int kFields<MergedOffers> = 3;
 template <>
-inline constexpr int kFields<OfferOutcome> = 6;
+inline constexpr int kFields<OfferOutcome> = 7;
 template <>
 inline constexpr int kFields<OfferResult> = 5;
 template <>
@@ -184,7 +184,7 @@ inline constexpr int kFields<Dependency> = 2;
 template <>
 inline constexpr int kFields<Entry> = 9;
 template <>
-inline constexpr int kFields<BaseDetails> = 5;
+inline constexpr int kFields<BaseDetails> = 6;
 template <>
 inline constexpr int kFields<OwnThrough> = 2;
 template <>
@@ -592,6 +592,7 @@ class Filler {
   static void fill_enum(Priority& v) { v = Priority::kCritical; }
   static void fill_enum(Health& v) { v = Health::kFailed; }
   static void fill_enum(OfferBasis::Source& v) { v = OfferBasis::Source::kExplicit; }
+  static void fill_enum(OfferFate& v) { v = OfferFate::kSuperseded; }
   static void fill_enum(AnswerKind& v) { v = AnswerKind::kOffer; }
   void fill_enum(RoundOutcome& v) const {
     v = turn_ % 2 == 0 ? RoundOutcome::kPartial : RoundOutcome::kRejected;

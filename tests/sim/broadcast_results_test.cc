@@ -62,7 +62,7 @@ std::size_t direct_results(Variation variation) {
 
 BOOST_AUTO_TEST_CASE(only_members_without_the_broadcast_get_a_direct_result) {
   BOOST_TEST(direct_results(Variation::kNone) == 0U);
-  BOOST_TEST(direct_results(Variation::kHandlers) == 0U);
+  BOOST_TEST(direct_results(Variation::kHandlers) == 2U);
   BOOST_TEST(direct_results(Variation::kLostUpdate) == 2U);
   BOOST_TEST(direct_results(Variation::kPartial) == 1U);
   BOOST_TEST(direct_results(Variation::kReleased) == 2U);

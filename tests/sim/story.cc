@@ -248,7 +248,7 @@ std::string describe(const Delivery& delivery) {
           },
           [](const LinkChanged& d) { return fmt::format("link {} {}", to_text(d.link), d.text); },
           [](const OfferSettled& d) {
-            return fmt::format("offer {} {} at {}", d.key.value(), d.took ? "took" : "lost",
+            return fmt::format("offer {} {} at {}", d.key.value(), to_text(d.fate),
                                d.version.value());
           },
           [](const SyncDone& d) {

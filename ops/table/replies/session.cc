@@ -161,13 +161,14 @@ SubscriptionExpiredEvent: A subscription reached the end of its lifetime
   @event agent subscription_expired
   name string: Its name
 
-OfferSettledEvent: A round has dealt with an offer
+OfferSettledEvent: An offer has its outcome
   @event agent offer_settled
   ...Answer
   key string: Key name
   took boolean: True if the offer won
+  outcome? 'taken'|'merged'|'lost'|'parked'|'refused'|'superseded': What became of it; an older coordinator does not say
   version integer: The key's version after the round
-  round string: Round id
+  round string: Round id; all zeros if no round was involved
   reason? string: Why the offer could not be used
   text? string: Explanation for people
 

@@ -1,0 +1,116 @@
+#include "agent/rounds/standing_offers.h"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/limits.h"
+
+namespace waggle::agent_core {
+
+StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& replica,
+                               ReceivedVersions& received)
+    : step_(step), link_(link), replica_(replica) {
+  received.on_read = std::bind_front(&StandingOffers::note_read, this);
+}
+
+Status StandingOffers::add(const Key& key, Offer offer) {
+  const Held* const previous = find(key);
+  if (offers_.size() >= limits::kOffersPerAgent && previous == nullptr)
+    return failed(Code::kOverloaded, "too many offers are pending; withdraw some");
+  const std::size_t bytes = offer.bytes() + (previous != nullptr ? bytes_ - previous->offer.bytes()
+                                                                 : bytes_ + key.value().size());
+  if (bytes > limits::kOfferBytes)
+    return failed(Code::kOverloaded,
+                  fmt::format("pending offers would total {} bytes; the limit is {}; run a round "
+                              "or withdraw some",
+                              bytes, limits::kOfferBytes));
+  bytes_ = bytes;
+  // The agent's later writes must be stamped after the offer too.
+  if (latest_ > step_.hlc().last()) step_.hlc() = HlcClock(latest_);
+  offer.hlc = step_.timestamp();
+  if (const Hlc id = next_id(offer.hlc); id != offer.hlc) offer.serial = id;
+  note_unread(key, offer.id());
+  offers_[key] = {std::move(offer), step_.next_call()};
+  return {};
+}
+
+void StandingOffers::remove(const Key& key) {
+  if (const auto held = offers_.extract(key))
+    bytes_ -= key.value().size() + held.mapped().offer.bytes();
+}
+
+StandingOffers::Held* StandingOffers::find(const Key& key) {
+  const auto found = offers_.find(key);
+  return found != offers_.end() ? &found->second : nullptr;
+}
+
+void StandingOffers::note_unread(const Key& key, Hlc id) {
+  if (unread_.size() == limits::kOffersPerAgent) older_unread_ = std::exchange(unread_, {});
+  unread_[hash128(key.value()).low] = id;
+}
+
+void StandingOffers::note_read(const Key& key) {
+  if (Held* held = find(key)) held->read_since = true;
+  for (auto* table : {&unread_, &older_unread_})
+    if (!table->empty()) table->erase(hash128(key.value()).low);
+}
+
+Hlc StandingOffers::supersede(const Key& key) {
+  if (Held* held = find(key); held != nullptr && !held->read_since) {
+    const Hlc id = held->offer.id();
+    held->state = State::kOverwritten;
+    if (!held->sent || !link_.supports(kFeatureOfferFates)) report_superseded(key);
+    return id;
+  }
+  for (const auto* table : {&unread_, &older_unread_}) {
+    if (table->empty()) continue;
+    if (const auto found = table->find(hash128(key.value()).low); found != table->end())
+      return found->second;
+  }
+  return {};
+}
+
+void StandingOffers::end_superseded(State state, const std::function<bool(const Key&)>& selected) {
+  for (auto next = offers_.begin(); next != offers_.end();)
+    if (const auto& [key, held] = *next++; held.state == state && (!selected || selected(key)))
+      report_superseded(key);
+}
+
+void StandingOffers::report_superseded(const Key& key) {
+  const RecordPtr record = replica_.find(key);
+  step_.deliver(OfferSettled{.key = key,
+                             .round = {},
+                             .version = record ? record->version : Revision(),
+                             .fate = OfferFate::kSuperseded});
+  remove(key);
+}
+
+void StandingOffers::on_welcome(const Welcome& welcome) {
+  // This coordinator's clock may be behind that of the previous one.
+  if (HlcClock::too_far_ahead(latest_, welcome.wall_millis)) latest_ = {};
+  observe(HlcClock().tick(welcome.wall_millis));
+  if (!link_.supports(kFeatureOfferFates)) end_superseded(State::kOverwritten);
+}
+
+void StandingOffers::on_attached(const Attached& /*attached*/) {
+  if (!offers_.empty()) link_.hasten_first_heartbeat();
+}
+
+void StandingOffers::on_heartbeat(AgentHeartbeat* heartbeat) {
+  Hlc oldest = next_id(std::max(latest_, HlcClock().tick(step_.wall_millis())));
+  for (const auto& [key, held] : offers_) oldest = std::min(oldest, held.offer.id());
+  heartbeat->oldest_offer = oldest;
+}
+
+// An offer keeps its id, because a round may already have used it.
+void StandingOffers::on_clock_reset() {
+  latest_ = {};
+  for (auto& [key, held] : offers_) {
+    if (!HlcClock::too_far_ahead(held.offer.hlc, step_.wall_millis())) continue;
+    held.offer.serial = held.offer.id();
+    held.offer.hlc = step_.timestamp();
+  }
+}
+
+}  // namespace waggle::agent_core

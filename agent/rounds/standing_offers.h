@@ -1,0 +1,79 @@
+#pragma once
+
+// Holds the offers that an agent has made in advance, until each has its outcome.
+//
+// Once an offer has been sent, only the coordinator knows whether a round has used it. Heartbeats
+// name the oldest offer that is still here, so the coordinator can repeat an outcome that was lost.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <unordered_map>
+
+#include "agent/reading/received_versions.h"
+#include "agent/session_link.h"
+#include "protocol/calls/rounds.h"
+
+namespace waggle::agent_core {
+
+class StandingOffers final : public Component {
+ public:
+  enum class State : std::uint8_t {
+    kStanding,
+    kReported,     // a handler's report has replaced it, and has no outcome yet
+    kOverwritten,  // a put or delete supersedes it, unless a round has used it first
+  };
+  struct Held {
+    Offer offer;
+    std::uint64_t call = 0;  // see Step::next_call()
+    State state = State::kStanding;
+    bool sent = false;
+    bool read_since = false;  // the application has read the key after making it
+  };
+
+  StandingOffers(Step& step, SessionLink& link, const Replica& replica, ReceivedVersions& received);
+
+  // Stamps the offer, which replaces any other for the key.
+  [[nodiscard]] Status add(const Key& key, Offer offer);
+  void remove(const Key& key);
+  [[nodiscard]] Held* find(const Key& key);
+  [[nodiscard]] std::map<Key, Held>& all() { return offers_; }
+
+  // The application puts or deletes the key. Returns BaseDetails::after_offer.
+  [[nodiscard]] Hlc supersede(const Key& key);
+  // Ends the offers in this state as superseded, without asking the coordinator.
+  void end_superseded(State state, const std::function<bool(const Key&)>& selected = {});
+  // A handler has reported a new value.
+  void note_report(const Key& key) { note_unread(key, next_id(latest_)); }
+  // Later offers are stamped after this time of the coordinator, however slow the agent's clock is.
+  void observe(Hlc time) { latest_ = std::max(latest_, time); }
+
+  void on_welcome(const Welcome& welcome) override;
+  void on_attached(const Attached& attached) override;
+  void on_heartbeat(AgentHeartbeat* heartbeat) override;
+  void on_clock_reset() override;
+
+ private:
+  [[nodiscard]] Hlc next_id(Hlc at_least) {
+    return last_id_ = std::max(at_least, Hlc{last_id_.bits + 1});
+  }
+  void note_unread(const Key& key, Hlc id);
+  void note_read(const Key& key);
+  void report_superseded(const Key& key);
+
+  Step& step_;
+  SessionLink& link_;
+  const Replica& replica_;
+  std::map<Key, Held> offers_;
+  std::size_t bytes_ = 0;
+  Hlc latest_;
+  Hlc last_id_;
+  // The id of the last offer or report for each key that was not read since, by the key's hash. A
+  // full table replaces the older one.
+  std::unordered_map<std::uint64_t, Hlc> unread_;
+  std::unordered_map<std::uint64_t, Hlc> older_unread_;
+};
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,135 @@
+#include "coordinator/rounds/early_decisions.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "coordinator/limits.h"
+#include "protocol/shape.h"
+
+namespace waggle::coord {
+
+void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing) {
+  if (decision.keys.empty()) return;
+  ByteWriter out;
+  out.fixed64(decision.round.value());
+  out.number(decision.head.value());
+  out.fixed64(decision.asked.bits);
+  out.fixed64(decision.decided.bits);
+  out.number(decision.keys.size());
+  for (const AskedKey& key : decision.keys) {
+    out.string(key.key.value());
+    out.number(key.version.value());
+    out.fixed64(key.content.high);
+    out.fixed64(key.content.low);
+  }
+  out.number(missing.size());
+  for (const AgentId& member : missing) out.string(member.value());
+  const std::string row_key =
+      fmt::format("{:016x}{:016x}", decision.decided.bits, decision.round.value());
+  rows_.put(AuxTable::kEarlyDecisions, row_key, out.take());
+  insert(row_key, std::move(decision), missing);
+}
+
+void EarlyDecisions::restore() {
+  for (const AuxRow& row : rows_.restore(AuxTable::kEarlyDecisions)) {
+    ByteReader in("early decision", row.value);
+    const auto revision = [&in] { return Revision(in.number(limits::kNumberMax)); };
+    Decision decision{RoundId(in.fixed64()), revision(), {in.fixed64()}, {in.fixed64()}, {}};
+    decision.keys.resize(in.number(limits::kRoundKeys));
+    for (AskedKey& key : decision.keys) {
+      key = {Key(in.string(limits::kKeyBytes)), revision(), {in.fixed64(), in.fixed64()}};
+      if (!check_key(key.key.value())) in.fail("invalid key");
+    }
+    std::vector<AgentId> missing(in.count(1));
+    for (AgentId& member : missing) member.assign(in.string(limits::kIdBytes));
+    if (in.failed()) step_.count("unreadable_round_rows");
+    // If the clock was set back, new offers would look older than the decision.
+    if (in.failed() || missing.empty() ||
+        HlcClock::too_far_ahead(decision.asked, step_.wall_millis()))
+      rows_.erase(AuxTable::kEarlyDecisions, row.key);
+    else
+      insert(row.key, std::move(decision), missing);
+  }
+}
+
+void EarlyDecisions::insert(const std::string& row_key, Decision decision,
+                            const std::vector<AgentId>& missing) {
+  constexpr std::size_t kItemBytes = 128;
+  std::size_t bytes = (4 + missing.size() + decision.keys.size()) * kItemBytes;
+  for (const AskedKey& key : decision.keys) bytes += 2 * key.key.value().size();
+  const auto kept =
+      decisions_.emplace(row_key, Kept{std::move(decision), missing.size(), bytes}).first;
+  for (const AgentId& member : missing) missed_.emplace(member, Missed{kept});
+  for (bytes_ += bytes; bytes_ > limits::kEarlyDecisionBytes;) {
+    // A quarter at a time, so that the scan is rare.
+    const std::string last = std::next(decisions_.begin(), std::ssize(decisions_) / 4)->first;
+    for (auto next = missed_.begin(); next != missed_.end();)
+      next = next->second.decision->first <= last ? erase(next) : std::next(next);
+  }
+}
+
+EarlyDecisions::ByMember::iterator EarlyDecisions::erase(ByMember::iterator missed) {
+  if (const auto decision = missed->second.decision; --decision->second.missing == 0) {
+    bytes_ -= decision->second.bytes;
+    rows_.erase(AuxTable::kEarlyDecisions, decision->first);
+    decisions_.erase(decision);
+  }
+  return missed_.erase(missed);
+}
+
+bool EarlyDecisions::misses(const AgentId& member, RoundId round) const {
+  const auto [first, last] = missed_.equal_range(member);
+  return std::any_of(
+      first, last, [round](const auto& one) { return one.second.decision->second.round == round; });
+}
+
+// An offer in the late answer itself was made before the request arrived. Any other must be older
+// than the request, because an agent stamps its later offers after that.
+std::optional<SpentOffers::Spent> EarlyDecisions::outcome_of(const AgentId& member, RoundId round,
+                                                             const Answer& answer) const {
+  const Offer& offer = answer.offer;
+  for (auto [next, last] = missed_.equal_range(member); next != last; ++next) {
+    const Decision& decision = next->second.decision->second;
+    const bool is_earlier = decision.round == round
+                                ? offer.hlc.millis() <= decision.decided.millis()
+                                : offer.hlc != Hlc{} && offer.hlc <= decision.asked;
+    if (!is_earlier || offer.based_on > decision.head) continue;
+    const auto key = std::ranges::lower_bound(decision.keys, answer.key, {}, &AskedKey::key);
+    if (key == decision.keys.end() || key->key != answer.key) continue;
+    const bool took = content_hash(offer.value) == key->content;
+    return {{decision.round,
+             {.key = answer.key,
+              .hlc = offer.id(),
+              .took = took,
+              .version = key->version,
+              .fate = took ? OfferFate::kTaken : OfferFate::kLost}}};
+  }
+  return std::nullopt;
+}
+
+void EarlyDecisions::on_answer(const AgentId& member, RoundId round) {
+  for (auto [next, last] = missed_.equal_range(member); next != last;)
+    next = next->second.decision->second.round == round ? erase(next) : std::next(next);
+}
+
+std::vector<const EarlyDecisions::Decision*> EarlyDecisions::on_heartbeat(
+    const AgentId& member, const AgentHeartbeat& heartbeat) {
+  constexpr std::size_t kAskedAtOnce = 16;
+  std::vector<const Decision*> due;
+  for (auto [next, last] = missed_.equal_range(member); next != last;) {
+    const auto missed = next++;
+    const Decision& decision = missed->second.decision->second;
+    if (heartbeat.oldest_offer.millis() <= decision.decided.millis()) {
+      if (due.size() < kAskedAtOnce && is_due_again(missed->second.heartbeats, heartbeat))
+        due.push_back(&decision);
+    } else {
+      erase(missed);
+    }
+  }
+  return due;
+}
+
+}  // namespace waggle::coord

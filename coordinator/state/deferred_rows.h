@@ -1,0 +1,36 @@
+#pragma once
+
+// Auxiliary rows that are not worth a disk sync of their own. They join the swarm's current or next
+// batch, so a crash can lose them only if nothing was committed with or after them.
+
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "coordinator/state/ledger.h"
+
+namespace waggle::coord {
+
+class DeferredRows {
+ public:
+  DeferredRows(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
+
+  // The table's rows at the start. The caller now owns them.
+  [[nodiscard]] std::vector<AuxRow> restore(AuxTable table);
+  void put(AuxTable table, std::string key, std::string value);
+  void erase(AuxTable table, std::string key);
+  // Call it at the end of each group. A deleted swarm loses all of its rows.
+  void store();
+
+ private:
+  using Place = std::pair<AuxTable, std::string>;
+
+  StepContext& step_;
+  Ledger& ledger_;
+  std::map<Place, std::string> pending_;  // empty: delete the row
+  std::set<Place> stored_;
+};
+
+}  // namespace waggle::coord
