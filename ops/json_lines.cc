@@ -8,11 +8,9 @@
 #include "ops/presence/dropped_calls.h"
 
 namespace waggle::cli {
-namespace {
 
-// Splits the outer object into members by counting brackets, so that the caller gets its id back
-// after an error in another member (NaN, a lone surrogate).
-Json recover_id(std::string_view line) {
+std::string_view raw_member(std::string_view line, std::string_view name) {
+  const std::string quoted = fmt::format("\"{}\"", name);
   std::size_t depth = 0;
   std::size_t start = 0;
   bool in_string = false;
@@ -29,9 +27,8 @@ Json recover_id(std::string_view line) {
       std::string_view member = line.substr(start, i - start);
       member.remove_prefix(std::min(member.find('"'), member.size()));
       start = i + 1;
-      if (member.starts_with(R"("id")"))
-        if (const Result<Json> parsed = parse_json(fmt::format("{{{}}}", member)))
-          return *parsed->find("id");
+      if (member.starts_with(quoted) && member.contains(':'))
+        return member.substr(member.find(':') + 1);
     } else if (depth > 1 && (c == '}' || c == ']')) {
       --depth;
     }
@@ -39,13 +36,11 @@ Json recover_id(std::string_view line) {
   return {};
 }
 
-}  // namespace
-
 ParsedLine parse_line(std::string_view line, const AgentId& agent) {
   Result<Json> call = parse_json(line);
   if (!call) {
     std::string text = R"(expected one JSON object per line, such as {"op":"get","key":"plan"}: )";
-    return {recover_id(line),
+    return {parse_json(raw_member(line, "id")).value_or(Json()),
             refuse_call(line, {Code::kRejected, text + call.error().text}, agent)};
   }
   Json id = call->find("id") != nullptr ? *call->find("id") : Json();

@@ -40,7 +40,12 @@ StateHandler to_handler(decltype(AgentEvents::on_state_request) callback) {
           if (command)
             commands.push_back(*std::move(command));
           else
-            commands.push_back({{}, Key(offer.key), {}, {}, {}, std::move(command.error().text)});
+            commands.push_back({{},
+                                Key(offer.key),
+                                {},
+                                {},
+                                {},
+                                "offer for '" + offer.key + "': " + command.error().text});
         }
         return commands;
       };

@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
-#include <sstream>
+#include <set>
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/glob.h"
 #include "base/limits.h"
 #include "ops/record_json.h"
 #include "ops/reports.h"
@@ -20,14 +21,52 @@
 namespace waggle::cli {
 namespace {
 
-constexpr std::size_t kHandlerOutputBytes = 2 * limits::kOfferBytes;  // JSON escapes take room
 constexpr int kHandlerPollMillis = 10;
 
+// Drops the offers for other keys as they arrive, so that a handler may print any number of them.
+class PrintedOffers {
+ public:
+  PrintedOffers(AgentId agent, const StateRequested& request)
+      : agent_(std::move(agent)), keys_(request.keys.begin(), request.keys.end()) {
+    for (const Key& key : keys_)
+      if (!is_plain_key(key.value())) globs_.push_back(key);
+  }
+
+  Status add(std::string_view output, bool is_last) {
+    for (Json& item : splitter_.split(output, is_last)) {
+      OfferCommand offer = parse_report_item(std::move(item), ++printed_, agent_);
+      if (offer.key.empty())
+        offer.invalid += R"(; print lines such as {"key":"load","value":3})";
+      else if (!keys_.contains(offer.key) && (globs_.empty() || !matches_any(globs_, offer.key)))
+        continue;
+      bytes_ += offer.key.value().size() + offer.invalid.size() +
+                (offer.value ? offer.value->bytes.size() : 0);
+      for (const auto& entry : offer.hints.clock)
+        bytes_ += entry.first.size() + sizeof entry.second;
+      offers_.push_back(std::move(offer));
+      if (offers_.size() > limits::kOffersPerAgent || bytes_ > kReportTextBytes)
+        return failed(Code::kRejected,
+                      fmt::format("it printed more than {} offers or {} bytes for the round's keys",
+                                  limits::kOffersPerAgent, kReportTextBytes));
+    }
+    return {};
+  }
+  std::vector<OfferCommand> take() { return std::move(offers_); }
+
+ private:
+  AgentId agent_;
+  std::set<Key> keys_;
+  std::vector<Key> globs_;
+  ReportSplitter splitter_;
+  std::vector<OfferCommand> offers_;
+  std::size_t printed_ = 0;
+  std::size_t bytes_ = 0;
+};
+
 // Reads the child's output until it exits. The child is not reaped.
-Result<std::string> read_until_exit(pid_t child, int output, std::int64_t millis,
-                                    const std::stop_token& stop) {
+Status read_until_exit(pid_t child, int output, PrintedOffers& offers, std::int64_t millis,
+                       const std::stop_token& stop) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(millis);
-  std::string text;
   std::array<char, 16384> block{};
   pollfd readable{output, POLLIN, 0};
   while (!stop.stop_requested() && std::chrono::steady_clock::now() < deadline) {
@@ -36,12 +75,10 @@ Result<std::string> read_until_exit(pid_t child, int output, std::int64_t millis
     if (poll(&readable, 1, ended.si_pid != 0 ? 0 : kHandlerPollMillis) > 0) {
       const ssize_t got = read(output, block.data(), block.size());
       if (got == 0) readable.fd = -1;
-      if (got > 0) text.append(block.data(), got);
-      if (text.size() > kHandlerOutputBytes)
-        return failed(Code::kRejected,
-                      fmt::format("it printed more than {} bytes", kHandlerOutputBytes));
+      if (got <= 0) continue;
+      if (Status fits = offers.add(std::string_view(block.data(), got), false); !fits) return fits;
     } else if (ended.si_pid != 0) {
-      if (ended.si_status == 0) return text;
+      if (ended.si_status == 0) return offers.add({}, true);
       return failed(
           Code::kRejected,
           fmt::format("it ended with {} {}", ended.si_code == CLD_EXITED ? "exit code" : "signal",
@@ -51,8 +88,9 @@ Result<std::string> read_until_exit(pid_t child, int output, std::int64_t millis
   return failed(Code::kTimeout, "it did not finish before the round timed out");
 }
 
-Result<std::string> run_handler(const std::string& command, const Environment& environment,
-                                const StateRequested& request, const std::stop_token& stop) {
+Status run_handler(const std::string& command, const Environment& environment,
+                   const StateRequested& request, PrintedOffers& offers,
+                   const std::stop_token& stop) {
   const Json line = Json::object({{"event", "state_request"},
                                   {"round", to_hex(request.round.value())},
                                   {"keys", names_json(request.keys)},
@@ -62,36 +100,16 @@ Result<std::string> run_handler(const std::string& command, const Environment& e
   const int input = memory_file(line.dump() + '\n');
   const pid_t child =
       input < 0 ? -1 : start_child({"/bin/sh", "-c", command}, environment, {input, pipe[1], true});
-  Result<std::string> output = failed(Code::kUnavailable, std::strerror(errno));
+  Status output = failed(Code::kUnavailable, std::strerror(errno));
   if (input >= 0) close(input);
   close(pipe[1]);
   if (child > 0) {
-    output = read_until_exit(child, pipe[0], request.remaining_millis, stop);
+    output = read_until_exit(child, pipe[0], offers, request.remaining_millis, stop);
     if (!output) kill(-child, SIGKILL);
     waitpid(child, nullptr, 0);
   }
   close(pipe[0]);
   return output;
-}
-
-// Accepts JSON lines, or one document in any layout that is an offer or an array of offers.
-Result<std::vector<OfferCommand>> parse_offers(const std::string& output, const AgentId& agent) {
-  std::vector<Result<Json>> items;
-  if (const Result<Json> whole = parse_json(output); whole && whole->array() != nullptr) {
-    items.assign(whole->array()->begin(), whole->array()->end());
-  } else if (whole) {
-    items.push_back(whole);
-  } else {
-    std::istringstream lines(output);
-    for (std::string line; std::getline(lines, line) && items.size() <= limits::kOffersPerAgent;)
-      if (line.find_first_not_of(" \t\r") != std::string::npos) items.push_back(parse_json(line));
-  }
-  if (items.size() > limits::kOffersPerAgent)
-    return failed(Code::kRejected, fmt::format("it printed more than the limit of {} offers",
-                                               limits::kOffersPerAgent));
-  Result<std::vector<OfferCommand>> offers = parse_report(std::move(items), agent);
-  if (!offers) offers.error().text += R"(; print lines such as {"key":"load","value":3})";
-  return offers;
 }
 
 }  // namespace
@@ -101,9 +119,10 @@ StateHandler state_command_handler(const AgentId& agent, std::string command,
   return [agent, script = std::move(command), variables = std::move(environment)](
              const StateRequested& request,
              const std::stop_token& stop) -> Result<std::vector<OfferCommand>> {
-    const Result<std::string> output = run_handler(script, variables, request, stop);
-    if (!output) return std::unexpected(output.error());
-    return parse_offers(*output, agent);
+    PrintedOffers offers(agent, request);
+    const Status ran = run_handler(script, variables, request, offers, stop);
+    if (!ran) return std::unexpected(ran.error());
+    return offers.take();
   };
 }
 

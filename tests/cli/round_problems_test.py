@@ -109,6 +109,28 @@ class BadOffers(RoundCase):
         self.assertEqual(self.json("sync", "good")["outcome"], "resolved")
         self.assertIn("ada", self.json("sync", "good", "bad", code=4)["text"])
 
+    def test_invalid_json_for_another_key_has_no_effect_in_any_layout(self) -> None:
+        self.reporter("ada")
+        good, bad = {"key": "good", "value": '"],\\'}, {"value": [float("nan")], "key": "bad"}
+        self.out("state", "put", "good", "old")
+        for text in json.dumps(bad), json.dumps(bad, indent=0):
+            (self.directory / "ada").write_text(text)
+            self.assertEqual(self.json("sync", "good")["outcome"], "unchanged")
+        lines = [json.dumps(bad), '{"key":"bad","value":', '{"key":"bad","value":"cut',
+                 json.dumps({"key": "\ud800", "value": 1})]
+        for text in [json.dumps([bad, good]), json.dumps([bad, good], indent=2),
+                     *(f"{line}\n{json.dumps(good)}\n" for line in lines)]:
+            self.out("state", "put", "good", "old")
+            (self.directory / "ada").write_text(text)
+            self.out("sync", "good")
+            self.assertEqual(self.value("good"), good["value"], text)
+
+    def test_offers_for_other_keys_count_against_no_limit(self) -> None:
+        other = json.dumps({"key": "other", "value": "x" * 700})
+        self.attached_agent("ada", "--on-state-request",
+                            f"""yes '{other}' | head -n 100001; echo '{{"key":"k","value":1}}'""")
+        self.assertEqual(self.json("sync", "k", "--timeout", "2m")["outcome"], "resolved")
+
     def test_a_failed_handler_is_reported_as_failed(self):
         self.attached_agent("ada", "--on-state-request", "exit 3")
         self.assertEqual(self.json("sync", "k", code=8)["failed"], ["ada"])

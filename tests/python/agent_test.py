@@ -223,6 +223,23 @@ class AgentTest(Case):
         self.assertEqual(bob.sync("k").outcome, "resolved")
         self.assertEqual(bob.get("k"), 3)
 
+    def test_a_reported_value_that_cannot_be_encoded_spoils_only_its_key(self) -> None:
+        cycle, deep, state = [], [], {}
+        cycle.append(cycle)
+        for _ in range(70):
+            deep = [deep]
+        bob = self.join("bob", on_state_request=lambda _: state)
+        for number, bad in enumerate([float("nan"), object(), cycle, "\ud800", deep]):
+            state.update(good=f"first {number}", bad=bad)
+            with self.assertNoLogs("waggle", "WARNING"):
+                self.assertEqual(bob.sync("good").outcome, "resolved")
+            state.update(good=number)
+            with self.assertLogs("waggle", "WARNING") as logged:
+                with self.assertRaises(waggle.RoundFailed) as caught:
+                    bob.sync(["good", "bad"])
+            self.assertEqual((caught.exception.outcome, bob.get("good")), ("rejected", number))
+            self.assertIn("offer 2 for 'bad'", logged.output[0])
+
     def test_a_partial_replica_holds_only_its_subscriptions(self):
         self.ada.put("a/1", 1)
         self.ada.put("b/1", 2)

@@ -134,6 +134,10 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(waggle.WaggleError):
             await waiting
 
+    async def test_a_report_of_only_a_bad_value_for_another_key_is_empty(self) -> None:
+        await self.join("bob", on_state_request=lambda _: {"other": float("nan")})
+        self.assertEqual((await self.ada.sync("k")).outcome, "unchanged")
+
     async def test_handlers_can_await_the_agent(self):
         async def report(request):
             return {key: await bob.get("absent", 5) for key in request.keys}

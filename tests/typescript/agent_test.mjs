@@ -197,6 +197,23 @@ await scenario("handlers answer rounds and proposals, and survive exceptions", a
   assert.match(String(swarm.errors.pop()), /undecided/);
 });
 
+await scenario("a reported value that cannot be encoded spoils only its key", async (swarm) => {
+  const cycle = [];
+  cycle.push(cycle);
+  const deep = range(70).reduce((inner) => [inner], 0);
+  const state = { good: 0 };
+  const ada = await swarm.agent("ada", { onStateRequest: () => state });
+  for (state.bad of [NaN, cycle, 2n ** 70n, "\ud800", new Map(), "x".repeat(5e6), deep]) {
+    state.good++;
+    assert.equal((await ada.sync(["good"], { timeout: wait })).outcome, "resolved");
+    state.good++;
+    await assert.rejects(ada.sync(["*"], { timeout: wait }), { outcome: "rejected" });
+    assert.equal(await ada.get("good"), state.good);
+    await until(() => swarm.errors.length > 0);
+    assert.match(swarm.errors.pop().message, /offer 2 for 'bad'/);
+  }
+});
+
 await scenario("handler calls that hang delay neither later calls nor the close", async (swarm) => {
   let hung = 0;
   const answer = (name, result) => (name === "hang" ? new Promise(() => hung++) : result);

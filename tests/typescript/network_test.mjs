@@ -144,6 +144,7 @@ await scenario("a round does not wait for a handler that has failed", async (swa
   await bob.offer("n", 2, { crdt: "counter" });
   const { reply } = await bob.sync(["n"], { timeout: "10m" }).catch((error) => error);
   assert.deepEqual([reply.outcome, reply.missing.sort()], ["partial", ["ada", "cy"]]);
+  await until(() => swarm.errors.length >= 2);
   assert.equal(swarm.errors.splice(0).length, 2);
 });
 

@@ -34,7 +34,7 @@ Policy parse_policy(const Arguments& rule) {
 std::string resolve_offers(const std::string& rule, const std::string& calls,
                            const std::vector<std::pair<std::string, std::uint64_t>>& sources) {
   const Policy policy = parse_policy(parse_options(rule));
-  const auto offers = value_or_throw(parse_offers(value_or_throw(parse_json(calls))));
+  const auto offers = value_or_throw(parse_offers(calls));
   RoundQuestion question{};
   question.policy = &policy;
   std::set<std::string> agents;

@@ -7,8 +7,8 @@
 
 namespace waggle::python {
 
-Offers parse_offers(const Json& calls) {
-  return cli::parse_report({calls.array()->begin(), calls.array()->end()}, AgentId("python"));
+Offers parse_offers(std::string_view calls) {
+  return cli::parse_report(cli::ReportSplitter().split(calls, true), AgentId("python"));
 }
 
 void StateRequests::on_request(std::function<void()> wake) {

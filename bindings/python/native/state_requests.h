@@ -19,8 +19,8 @@ namespace waggle::python {
 
 using Offers = Result<std::vector<OfferCommand>>;
 
-// Converts a list of "offer" calls.
-[[nodiscard]] Offers parse_offers(const Json& calls);
+// Converts a JSON array of "offer" calls.
+[[nodiscard]] Offers parse_offers(std::string_view calls);
 
 class StateRequests {
  public:

@@ -6,6 +6,7 @@ import contextvars
 import itertools
 import json
 import logging
+import re
 import select
 import threading
 import time
@@ -30,6 +31,7 @@ DRAIN_SECONDS = 5.0
 _OWN_REPORTS = {"task_done": "done", "task_fail": "failed", "claim_release": "given back",
                 "claim_handover": "given back"}
 _REFUSALS = ("rejected", "denied", "conflict", "overloaded", "unsupported")
+_INVALID_OFFER = re.compile("state-request handler (was left out|failed: offer)")
 log = logging.getLogger("waggle")
 # True within on_state_request, whose calls must not wait for the round.
 in_handler = contextvars.ContextVar("in_handler", default=False)
@@ -262,7 +264,8 @@ class Session:
         if name == "claim_lost":
             self.recent_losses.append(event)
         if name == "notice":
-            log.info("%s: %s", self.id, event["text"])
+            level = logging.WARNING if _INVALID_OFFER.search(event["text"]) else logging.INFO
+            log.log(level, "%s: %s", self.id, event["text"])
         elif name in ("claim_lost", "writes_lost"):
             log.warning("%s: %s: %s", self.id, name, event["text"])
         elif name == "settled" and not event["ok"]:

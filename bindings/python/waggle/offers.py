@@ -1,11 +1,12 @@
 """The request and the answer of a state-request handler."""
 
+import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal, TypeAlias
 
-from .values import make_call, to_json
+from .values import Call, make_call, to_json
 
 
 @dataclass(frozen=True)
@@ -30,15 +31,33 @@ class Offer:
 Offers: TypeAlias = Mapping[str, Any] | Iterable[Offer] | None
 
 
-def offers_json(offers: Offers) -> str:
+def _call(offer: Offer) -> Call:
+    timestamp = offer.timestamp
+    if isinstance(timestamp, datetime):
+        timestamp = timestamp.astimezone().isoformat()
+    return make_call("offer", {**vars(offer), "timestamp": timestamp})
+
+
+def offers_json(offers: Iterable[Offer]) -> str:
+    return to_json(list(map(_call, offers)))
+
+
+def _item_json(offer: Offer) -> str:
+    if not isinstance(offer, Offer):
+        raise TypeError(f"expected a dict or a list of waggle.Offer, found {offer!r}")
+    try:
+        return to_json(_call(offer))
+    except Exception as error:  # a registered encoder can raise anything
+        key = offer.key if isinstance(offer.key, str) else str(offer.key)
+        return to_json({"key": key, "conversion_error": str(error) or repr(error)})
+
+
+def report_json(offers: Offers) -> str:
+    """Encodes a handler's result. An offer that cannot be encoded is replaced by the cause."""
     if isinstance(offers, Mapping):
         offers = [Offer(key, value) for key, value in list(offers.items())]
-    calls = []
-    for offer in offers or ():
-        if not isinstance(offer, Offer):
-            raise TypeError(f"expected a dict or a list of waggle.Offer, found {offer!r}")
-        timestamp = offer.timestamp
-        if isinstance(timestamp, datetime):
-            timestamp = timestamp.astimezone().isoformat()
-        calls.append(make_call("offer", {**vars(offer), "timestamp": timestamp}))
-    return to_json(calls)
+    offers = list(offers or ())
+    if all(isinstance(offer, Offer) for offer in offers):
+        with contextlib.suppress(Exception):
+            return offers_json(offers)  # faster than one at a time
+    return f"[{','.join(map(_item_json, offers))}]"

@@ -20,7 +20,7 @@ import { stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
-import { answerStateRequest, type Offers, type StateRequest } from "./offers.js";
+import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
 import { Subscriptions } from "./subscriptions.js";
 import { Supervisor } from "./supervisor.js";
 import type { Request } from "./transport.js";
@@ -386,10 +386,18 @@ export class Agent extends Client {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
+    const { event: name, text } = event as JsonObject;
+    if (name === "warning" && INVALID_OFFER.test(String(text)))
+      this.warn(new Rejected(String(text)));
     if (event.event === "subscription_expired") this.subscribed.forget(event.name);
     if (event.event === "rejoined") this.restoreSession(session.ended.signal);
     if (event.event === "change") this.unseenChanges.set(event, session);
     this.hub.emit(event);
+  }
+
+  /** An exception from onError must not interrupt the caller. */
+  private warn(error: Error): void {
+    Promise.resolve(error).then(this.connection.report).catch(ignore);
   }
 
   /** A change counts as received only when the application takes it. */
@@ -421,7 +429,13 @@ export class Agent extends Client {
     const handler = (request: StateRequest) => this.options.onStateRequest?.(request, this);
     this.runningHandlers++;
     try {
-      await answerStateRequest(event, handler, this.calls, session.ended.signal);
+      await answerStateRequest(
+        event,
+        handler,
+        this.calls,
+        session.ended.signal,
+        session.body_bytes ?? Infinity,
+      );
     } catch (error) {
       this.connection.report(error);
     } finally {

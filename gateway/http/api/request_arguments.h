@@ -11,6 +11,7 @@ namespace waggle::gateway::http {
 [[nodiscard]] Response wrong_method(const char* allowed);
 // Reads the body, or the query string if there is no body. Does not validate the arguments.
 [[nodiscard]] OrResponse<Json> read_arguments(Connection& connection, const Operation& operation,
-                                              const QueryString& query);
+                                              const QueryString& query,
+                                              Result<Json> (*parse)(std::string_view) = parse_json);
 
 }  // namespace waggle::gateway::http

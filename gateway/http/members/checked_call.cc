@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/text.h"
 #include "ops/call_queue.h"
+#include "ops/json_lines.h"
 #include "ops/reports.h"
 #include "protocol/calls/claims.h"
 #include "protocol/detached.h"
@@ -65,6 +66,16 @@ const Operation& answer_operation() {
   return kAnswer;
 }
 
+Result<Json> parse_answer(std::string_view text) {
+  Result<Json> answer = parse_json(text);
+  const std::string_view offers = answer ? "" : cli::raw_member(text, "offers");
+  if (!offers.contains('[')) return answer;
+  answer = parse_json(std::string(text).replace(offers.data() - text.data(), offers.size(), "[]"));
+  if (answer && answer->object() != nullptr)
+    answer->set("offers", cli::ReportSplitter().split(offers, true));
+  return answer;
+}
+
 Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
   const Result<Request> request = make_request(answer_operation(), std::move(arguments));
   if (!request) return std::unexpected(request.error());
@@ -76,7 +87,7 @@ Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
     return StateAnswer{request_id, failed(Code::kInternal, "the client could not answer")};
   const Json::Array* const list = offers->array();
   if (list == nullptr) return failed(Code::kRejected, R"("offers": expected a list of objects)");
-  Result<std::vector<OfferCommand>> report = cli::parse_report({list->begin(), list->end()}, agent);
+  Result<std::vector<OfferCommand>> report = cli::parse_report(*list, agent);
   if (!report) return std::unexpected(report.error());
   return StateAnswer{request_id, std::move(report)};
 }

@@ -40,6 +40,8 @@ struct StateAnswer {
 
 [[nodiscard]] Result<MemberCall> check_member_call(Request request, bool is_observer);
 [[nodiscard]] const Operation& answer_operation();
+// Like parse_json(), but an offer that is not valid JSON spoils only itself.
+[[nodiscard]] Result<Json> parse_answer(std::string_view text);
 [[nodiscard]] Result<StateAnswer> check_answer(Json arguments, const AgentId& agent);
 // The versions in the "changes" of an event. Skips what is not a change of a stored key.
 [[nodiscard]] ReceivedCommand versions_in(const Json::Array& changes);
