@@ -63,6 +63,16 @@ Reply round_reply(Json body, const SyncReport& report) {
   return reply;
 }
 
+std::string unsettled_offers_text(const std::set<Key>& keys) {
+  std::string text =
+      fmt::format("closed with {} unsettled offer{}", keys.size(), keys.size() == 1 ? "" : "s");
+  for (int listed = 0; const Key& key : keys) {
+    if (++listed > 3) return text + ", ...";
+    text += fmt::format("{} '{}'", listed == 1 ? ':' : ',', key.value());
+  }
+  return text;
+}
+
 std::string_view source_word(ChangeSource source) {
   static constexpr std::string_view kWords[] = {"update", "delta", "snapshot"};
   return kWords[static_cast<std::size_t>(source)];

@@ -3,6 +3,8 @@
 // What an agent delivers, as the lines that `waggle agent run` prints. Each begins with "event";
 // answers carry the caller's "id" behind it.
 
+#include <set>
+
 #include "base/json/json_document.h"
 #include "ops/operation.h"
 #include "protocol/calls/link.h"
@@ -23,6 +25,8 @@ namespace waggle::cli {
 // Appends the report to `body`. The reply fails unless the round succeeded.
 [[nodiscard]] Reply round_reply(Json body, const SyncReport& report);
 [[nodiscard]] Json lagged_json(const Cursor& from, const Cursor& to);
+// The warning for an agent that leaves with offers for these keys.
+[[nodiscard]] std::string unsettled_offers_text(const std::set<Key>& keys);
 // The "source" of a change event.
 [[nodiscard]] std::string_view source_word(ChangeSource source);
 

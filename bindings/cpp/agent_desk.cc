@@ -12,6 +12,7 @@
 #include "bindings/cpp/interval.h"
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
+#include "ops/agent_events.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/presence.h"
@@ -132,6 +133,8 @@ Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t c
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
+  if (const auto* offer = get_if<OfferCommand>(&command))
+    offer_calls_[request] = {offer->key, !offer->value};
   if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
     lock.unlock();
     if (runtime->post(std::move(command), captured_bytes)) return {};
@@ -219,6 +222,26 @@ void AgentDesk::warn(const std::string& text) {
   runtime_->inspect([&](const Agent&) { call_back(Alarm{text}); });
 }
 
+// REQUIRES: the mutex is held.
+void AgentDesk::track_offers(const Delivery& delivery) {
+  if (const auto* settled = get_if<OfferSettled>(&delivery)) unsettled_offers_.erase(settled->key);
+  const auto call = offer_calls_.extract(request_of(delivery));
+  if (!call || !holds_alternative<WriteQueued>(delivery)) return;
+  if (const auto& [key, withdraws] = call.mapped(); withdraws)
+    unsettled_offers_.erase(key);
+  else
+    unsettled_offers_.insert(key);
+}
+
+void AgentDesk::warn_of_unsettled_offers() {
+  std::unique_lock lock(mutex_);
+  if (unsettled_offers_.empty()) return;
+  const std::string text = cli::unsettled_offers_text(std::exchange(unsettled_offers_, {}));
+  lock.unlock();
+  if (InCallback::here()) return call_back(Alarm{text});
+  warn(text);
+}
+
 void AgentDesk::report_unstarted() {
   std::unique_lock lock(mutex_);
   const std::vector<CommandFailed> failures = std::exchange(unstarted_, {});
@@ -251,6 +274,7 @@ void AgentDesk::deliver(const Delivery& delivery) {
       current_ = true;
     }
     if (const RequestId request = answered_by(delivery)) answer(request, delivery);
+    track_offers(delivery);
     schedule(delivery);
     any_unstarted = !unstarted_.empty();
   }
@@ -390,6 +414,7 @@ AgentDesk::Kept::~Kept() {
 Expected<void> AgentDesk::refuse(RequestId request) {
   const std::lock_guard lock(mutex_);
   open_.take(request);
+  offer_calls_.erase(request);
   return failure(StatusCode::kOverloaded, kCommandQueueFull);
 }
 
@@ -433,6 +458,7 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
   const std::unique_ptr<Delivery> taken = open_.take(request).answer;
   // A call that has not started must not run after its caller has given up.
   if (!taken && scheduler_.is_held(request)) {
+    offer_calls_.erase(request);
     scheduler_.finish(request);
     start_due_calls();
   }

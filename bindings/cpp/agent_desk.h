@@ -88,6 +88,8 @@ class AgentDesk {
   [[nodiscard]] Expected<void> wait_ended(Deadline deadline);
   [[nodiscard]] LinkStatus link() const;
   [[nodiscard]] RunningTasks& running_tasks() { return running_tasks_; }
+  // Calls on_warning if offers have had no outcome, and forgets them.
+  void warn_of_unsettled_offers();
   // No callback any more.
   void close();
 
@@ -101,6 +103,7 @@ class AgentDesk {
   [[nodiscard]] Requests::Open* find_write(RequestId request);
   [[nodiscard]] cli::CallScheduler::Hooks scheduler_hooks();
   void schedule(const Delivery& delivery);
+  void track_offers(const Delivery& delivery);
   void start_due_calls();
   void report_unstarted();
   // Calls on_warning on the agent's thread, which must not be the caller.
@@ -128,6 +131,8 @@ class AgentDesk {
   std::map<RequestId, WriteResult> settled_;
   std::deque<RequestId> settled_order_;
   std::multiset<RequestId> kept_;
+  std::map<RequestId, std::pair<Key, bool>> offer_calls_;  // unanswered; true for a withdrawal
+  std::set<Key> unsettled_offers_;
   cli::CallScheduler scheduler_;
   AgentRuntime* runtime_ = nullptr;
   RequestId pause_;                       // until it is answered, no held call starts

@@ -320,6 +320,7 @@ SwarmAgent::~SwarmAgent() {
   // A question behind all writes: when it is answered, they are in the outbox.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
+  parts_->desk->warn_of_unsettled_offers();
   parts_->desk->close();
 }
 
@@ -338,6 +339,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
   if (Expected<void> ended = parts_->desk->wait_ended(std::max(deadline, after(kGoodbyeTime)));
       !ended)
     return ended;
+  parts_->desk->warn_of_unsettled_offers();
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
   if (open == 0) return {};
   if (const Error failed = parts_->runtime->stopped(); !failed.text.empty())

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "gateway/mcp/protocol.h"
+#include "ops/agent_events.h"
 
 namespace waggle::gateway::mcp {
 namespace {
@@ -38,7 +39,13 @@ void ToolRunner::open_agent(std::chrono::milliseconds wait) {
   options_.assigned_name = !instances_.is_chosen(*id);
   auto opened = AgentExecutor::open(
       options_, timeout_millis_,
-      {.on_event = [this](const Json& event) { notices_.add(event); },
+      {.on_event =
+           [this](const Json& event) {
+             if (const Json* key = event.find("offer");
+                 key != nullptr && *event.find("event") == Json("unsettled"))
+               unsettled_offers_.emplace(*key->text());
+             notices_.add(event);
+           },
        .on_notice = log_,
        .on_delivery = [this](const Delivery& delivery) { on_delivery(delivery); }});
   if (!opened) {
@@ -157,6 +164,8 @@ void ToolRunner::on_delivery(const Delivery& delivery) {
 
 void ToolRunner::close() {
   if (calls_) calls_->close();
+  if (!unsettled_offers_.empty())
+    log_(cli::unsettled_offers_text(std::exchange(unsettled_offers_, {})));
   const Error stopped = failure().value_or(Error{Code::kUnavailable, "the server is stopping"});
   calls_.reset();
   for (Pending& pending : pending_) {

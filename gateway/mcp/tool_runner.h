@@ -6,6 +6,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "gateway/mcp/results.h"
@@ -59,6 +60,7 @@ class ToolRunner {
   AgentRuntimeOptions options_;
   std::int64_t timeout_millis_;
   Log log_;
+  std::set<Key> unsettled_offers_;  // of the agents that have left
   InstanceFinder instances_;
   std::unique_ptr<AgentExecutor> executor_;
   std::optional<CallQueue> calls_;

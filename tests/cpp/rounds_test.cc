@@ -100,4 +100,24 @@ BOOST_AUTO_TEST_CASE(repeated_offers_do_not_overflow_the_largest_roster) {
   BOOST_CHECK(resolver.resolve({}, offers, 0, UINT32_MAX).value().winner == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(leaving_or_destruction_warns_once_of_the_unsettled_offers) {
+  for (const bool leaves : {false, true}) {
+    const auto hive = StateSynchronizer::open({}).value();
+    std::string warnings;
+    AgentEvents events;
+    events.on_warning = [&](const auto& text) { warnings += text; };
+    auto agent =
+        SwarmAgent::open({.coordinator = hive->endpoint(), .swarm = "s", .agent = "ada"}, events)
+            .value();
+    BOOST_REQUIRE(agent->wait_attached(seconds(30)));
+    for (const char* key : {"a", "a", "b", "c", "d", "e", "f", "f"})
+      BOOST_REQUIRE(agent->offer(key, "oak"));
+    BOOST_REQUIRE(agent->withdraw("b"));
+    BOOST_REQUIRE(agent->synchronize({"a"}, {.timeout = seconds(30)}));
+    if (leaves) BOOST_CHECK(agent->leave() && !warnings.empty());
+    agent.reset();
+    BOOST_CHECK_EQUAL(warnings, "closed with 4 unsettled offers: 'c', 'd', 'e', ...");
+  }
+}
+
 }  // namespace waggle::rounds_test

@@ -6,6 +6,7 @@ import pathlib
 import re
 import subprocess
 import sys
+import signal
 import time
 
 from program import PATIENCE, PROGRAM, Case, main
@@ -199,6 +200,11 @@ class McpTest(McpCase):
         self.assertTrue(self.call("task_write", **done)["ok"])
         (task,) = self.call("task_read", action="task_list", stage="done")["tasks"]
         self.assertEqual(task["result"], "fine")
+
+    def test_unsettled_offers_are_logged_at_exit(self) -> None:
+        self.call("sync", action="offer", key="total", value=1)
+        self.mcp.signal(signal.SIGTERM)
+        self.mcp.wait_for_message("closed with 1 unsettled offer: 'total'")
 
     def test_a_refusal_names_a_call_that_helps(self) -> None:
         self.assertIn("wait", self.call("changes", seconds=5)["text"])

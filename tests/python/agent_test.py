@@ -240,6 +240,16 @@ class AgentTest(Case):
             self.assertEqual((caught.exception.outcome, bob.get("good")), ("rejected", number))
             self.assertIn("offer 2 for 'bad'", logged.output[0])
 
+    def test_closing_warns_once_of_the_unsettled_offers(self) -> None:
+        for key in "aabcdeff":
+            self.ada.offer(key, 1)
+        self.ada.withdraw("b")
+        self.ada.sync("a")
+        with self.assertLogs("waggle", "WARNING") as logged:
+            self.ada.close()
+        self.assertEqual([record.getMessage() for record in logged.records],
+                         ["ada closed with 4 unsettled offers: 'c', 'd', 'e', ..."])
+
     def test_a_partial_replica_holds_only_its_subscriptions(self):
         self.ada.put("a/1", 1)
         self.ada.put("b/1", 2)

@@ -138,6 +138,16 @@ class AsyncAgentTest(Case, unittest.IsolatedAsyncioTestCase):
         await self.join("bob", on_state_request=lambda _: {"other": float("nan")})
         self.assertEqual((await self.ada.sync("k")).outcome, "unchanged")
 
+    async def test_closing_warns_once_of_the_unsettled_offers(self) -> None:
+        for key in "aabcdeff":
+            await self.ada.offer(key, 1)
+        await self.ada.withdraw("b")
+        await self.ada.sync("a")
+        with self.assertLogs("waggle", "WARNING") as logged:
+            await self.ada.close()
+        self.assertEqual([record.getMessage() for record in logged.records],
+                         ["ada closed with 4 unsettled offers: 'c', 'd', 'e', ..."])
+
     async def test_handlers_can_await_the_agent(self):
         async def report(request):
             return {key: await bob.get("absent", 5) for key in request.keys}

@@ -214,6 +214,18 @@ await scenario("a reported value that cannot be encoded spoils only its key", as
   }
 });
 
+await scenario("closing warns once of the unsettled offers", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  for (const key of "aabcdeff") await ada.offer(key, 1);
+  await ada.withdraw("b");
+  await ada.sync(["a"], { timeout: wait });
+  await ada.close();
+  assert.equal(
+    swarm.errors.pop().message,
+    "ada closed with 4 unsettled offers: 'c', 'd', 'e', ...",
+  );
+});
+
 await scenario("handler calls that hang delay neither later calls nor the close", async (swarm) => {
   let hung = 0;
   const answer = (name, result) => (name === "hang" ? new Promise(() => hung++) : result);

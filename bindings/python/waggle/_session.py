@@ -77,6 +77,7 @@ class Session:
         self._tickets = itertools.count(1)
         self._waiting: dict[int, Callable[[Results], object]] = {}
         self._unreceived: list[Call] = []  # see log_failure()
+        self._unsettled_offers: list[str] = []  # their keys, reported just before "left"
         self._exact: set[int] = set()  # the tickets of ExactRead calls
         self._listeners: set[Listener] = set()
         self._pumping = threading.RLock()
@@ -278,9 +279,15 @@ class Session:
                 self.failure = error_from({"code": "unavailable", **event})
                 if self.failure.code == "unknown":  # the store failed, so no answer will come
                     self._fail_waiting(self.failure)
+        elif name == "unsettled" and "offer" in event:
+            self._unsettled_offers.append(event["offer"])
         elif name == "left":
             self.closed = True
             _lifetime.unregister(self)
+            if count := len(self._unsettled_offers):
+                first = ", ".join(map(repr, self._unsettled_offers[:3]))
+                log.warning("%s closed with %d unsettled offer%s: %s%s", self.id, count,
+                            "s" if count > 1 else "", first, ", ..." if count > 3 else "")
             if not event["kept"]:
                 log.warning("%s closed with %d unacknowledged writes; %s", self.id,
                             event["outbox"], self._why_not_kept)

@@ -4,7 +4,7 @@ import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { Closed, isTemporary, NotFound, Rejected } from "./errors.js";
+import { Closed, isTemporary, NotFound, Rejected, WaggleError } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
 import type { CallOptions } from "./generated/operations.js";
@@ -271,10 +271,21 @@ export class Agent extends Client {
   private async leave(): Promise<void> {
     this.claiming.abort(new Closed("the client is closed"));
     await pause(0); // lets the tasks that were just granted register
-    // Its reply shows that the server has learned of the aborted requests.
-    if (this.mayHaveMissedTask) this.status().catch(ignore);
+    // Its reply shows that the server has learned of the aborted requests, and follows the
+    // outcomes of offers that are still on their way.
+    const offers = this.calls.unsettledOffers;
+    if (this.mayHaveMissedTask || (offers.size > 0 && !this.membership.trouble))
+      this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
+    if (offers.size > 0) {
+      const keys = [...offers]
+        .sort()
+        .slice(0, 4)
+        .map((key, at) => (at < 3 ? `'${key}'` : "..."));
+      const count = `${offers.size} unsettled offer${offers.size > 1 ? "s" : ""}`;
+      this.warn(new WaggleError(`${this.id} closed with ${count}: ${keys.join(", ")}`));
+    }
     await this.returnTasks(tasks, this.membership.latest!.headers);
     await this.membership.leave();
   }
@@ -386,6 +397,7 @@ export class Agent extends Client {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
+    if (event.event === "offer_settled") this.calls.unsettledOffers.delete(event.key);
     const { event: name, text } = event as JsonObject;
     if (name === "warning" && INVALID_OFFER.test(String(text)))
       this.warn(new Rejected(String(text)));

@@ -69,6 +69,8 @@ interface Pending {
 
 export class MemberCalls implements Calls {
   readonly received = new ReceivedVersions(() => this.membership.writes.epoch);
+  /** The keys of offers without an outcome, including those that ended with a membership. */
+  readonly unsettledOffers = new Set<string>();
   /** The calls that can hold up later ones, in the order made, and their results. */
   private readonly blocking = new Map<Pending, Promise<unknown>>();
   private advancedAt = -Infinity; // when the first of them last stopped holding up others
@@ -240,6 +242,8 @@ export class MemberCalls implements Calls {
         this.claims.note(name, args, outcome);
         if (!(outcome instanceof WaggleError)) this.subscriptions.note(name, args);
         const reply = outcome instanceof WaggleError ? (outcome.reply as JsonObject) : outcome;
+        if (reply === outcome && name === "offer") this.unsettledOffers.add(String(args.key));
+        if (reply === outcome && name === "withdraw") this.unsettledOffers.delete(String(args.key));
         if (!internal && (reply === outcome || reply.exists === false))
           this.received.note(name, args, reads, reply);
       },
