@@ -135,8 +135,11 @@ struct RequestClient::Parts {
     }
     Status asked = answer ? Status() : talk.ask(asking, deadline);
     if (answer) return std::move(*answer);
-    if (asked.error().code == Code::kTimeout) return std::unexpected(talk.no_answer(what));
-    return std::unexpected(std::move(asked.error()));
+    Error error = asked.error().code == Code::kTimeout ? talk.no_answer(what) : asked.error();
+    if constexpr (std::is_same_v<Request, SyncRequest>) {
+      if (asking.sendings > 0 && !request.dry_run) error.text += "; the round may have committed";
+    }
+    return std::unexpected(std::move(error));
   }
 };
 

@@ -37,6 +37,25 @@ await scenario("an agent's write is retried, and never applies twice", async (sw
   assert.deepEqual([await ada.get("visits"), ada.id], [3, id]);
 });
 
+await scenario("a round whose report a kill has lost is not run again", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.offer("nest", "oak");
+  swarm.loseAnswerTo("sync", () => swarm.restart());
+  await assert.rejects(ada.sync(["nest"]), { code: "unknown" });
+  assert.equal(await ada.get("nest"), "oak");
+  await ada.offer("nest", "elm");
+  swarm.loseAnswerTo("sync", () => swarm.restart());
+  assert.equal((await swarm.client().sync(["nest"])).outcome, "resolved");
+});
+
+await scenario("a client learns at once that its round was interrupted", async (swarm) => {
+  let asked = false;
+  await swarm.agent("ada", { onStateRequest: () => new Promise(() => (asked = true)) });
+  const round = swarm.client().sync(["nest"], { timeout: "10m" });
+  await until(() => asked);
+  await Promise.all([assert.rejects(round, { code: "unknown" }), swarm.restart()]);
+});
+
 await scenario("an agent reports the writes that a restore has lost, once", async (swarm) => {
   const [file, store] = [`${swarm.directory}/saved`, `${swarm.directory}/store`];
   const ada = await swarm.agent();

@@ -122,7 +122,9 @@ export class ClientCalls implements Calls {
       timeout: timeout + allowed,
       extension,
       repeat: reads ? "harmless" : NOT_REPEATABLE.has(name) ? "never" : "deduplicated",
-      isResult: (error) => isResult(error, allowed),
+      // Otherwise an interrupted round would be asked for until the longest round has passed.
+      isResult: (error) =>
+        isResult(error, allowed) || (name === "sync" && error.message.includes("not run again")),
     };
     const scope = new Scope(closed, signal);
     const attempt = (limit: AbortSignal) =>

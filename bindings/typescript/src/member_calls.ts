@@ -43,7 +43,6 @@ const REPEATABLE = new Set<OperationName>([
   "presence_release",
   "presence_set",
   "subscribe",
-  "sync",
   "vote",
   "withdraw",
 ]);
@@ -236,6 +235,8 @@ export class MemberCalls implements Calls {
   ): Promise<JsonObject> {
     const { name, limit, waits } = pending;
     const { reads } = OPERATIONS[name];
+    // A second round would find the offers spent, and report that nothing has changed.
+    const spendsOffers = name === "sync" && !args.dry_run;
     const call: Call = {
       line: () => ({ ...args, ...current?.(), op: name }),
       settle: (outcome) => {
@@ -247,7 +248,7 @@ export class MemberCalls implements Calls {
         if (!internal && (reply === outcome || reply.exists === false))
           this.received.note(name, args, reads, reply);
       },
-      repeatable: reads || REPEATABLE.has(name),
+      repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,
     };
     const giveUp = (sent: Call) => {
@@ -263,6 +264,12 @@ export class MemberCalls implements Calls {
         if (limit.signal.aborted || !isTemporary(error) || isResult(error, pending.allowed))
           throw error;
         if (error instanceof Timeout && !call.repeatable) throw error;
+        if (
+          spendsOffers &&
+          error.code === "unavailable" &&
+          !error.message.includes("nothing was done")
+        )
+          throw unknownOutcome(error.message);
         if (name.startsWith("realtime_")) throw error; // a retry would come too late
         pending.inDoubt ||= error instanceof Timeout;
         pending.lastError = error;

@@ -55,17 +55,21 @@ Response run_request(const Caller& caller, const Request& request, StableWriter*
       RequestClient::over(*std::move(port), caller.swarm(), caller.options.timeout_millis);
   if (!client) return error_response(client.error());
   ClientExecutor executor(**client, caller.options);
+  const auto* sync = request.command ? get_if<SyncCommand>(&*request.command) : nullptr;
   const auto run = [&] {
     // Other requests run to their end, so that a disconnection leaves no half-done work.
     if (may_wait(request)) (*client)->stop_when([&] { return caller.is_gone(Millis{0}); });
     // The caller of a round gets time to reconnect and retry, as it does at the coordinator.
-    if (request.command && holds_alternative<SyncCommand>(*request.command))
+    if (sync != nullptr)
       (*client)->stop_when([&caller, present = monotonic_now()]() mutable {
         if (!caller.is_gone(Millis{0})) present = monotonic_now();
         return monotonic_now() - present > kRoundCallerGoneAfter;
       });
     Result<Reply> reply = executor.execute(request);
     (*client)->stop_when({});
+    // kUnavailable invites a retry, whose round could find the offers spent.
+    if (sync != nullptr && !sync->dry_run && !reply && reply.error().code == Code::kUnavailable)
+      reply.error().code = Code::kUnknown;
     return reply ? reply_response(*std::move(reply))
                  : error_response(over_budget.value_or(reply.error()));
   };

@@ -87,6 +87,16 @@ class Retry(HttpCase):
         self.assertEqual(status, 504)
         self.assertIn("was interrupted", text)
 
+    def test_a_round_that_lost_its_caller_is_unknown_and_not_run_again(self) -> None:
+        self.put("a")
+        self.attached_agent("idle")
+        sync = {"keys": ["a"], "min_offers": 1, "timeout": "10m"}
+        connection = self.begin("/v1/sync", sync, {"Idempotency-Key": "sync"})
+        self.until(lambda: self.metrics().get('open_rounds{swarm="default"}'), "the round")
+        connection.close()
+        self.until(lambda: self.once("sync", sync)[0] != 409, "the end of the first request")
+        self.assertIn("may have taken effect", self.once("sync", sync)[1])
+
     def test_a_response_that_is_not_kept_is_unknown_and_not_run_again(self):
         for name in "t1", "t2":
             self.do("task_add", task_id=name, title=name, body="x" * 70_000)
