@@ -9,27 +9,27 @@
 #include <vector>
 
 #include "coordinator/admission/older_agents.h"
+#include "coordinator/claims/claim_service.h"
+#include "coordinator/claims/claimants.h"
+#include "coordinator/mail/mail_service.h"
 #include "coordinator/presence/presence_service.h"
+#include "coordinator/proposals/proposal_service.h"
 #include "coordinator/realtime/realtime_service.h"
 #include "coordinator/rounds/early_decisions.h"
 #include "coordinator/rounds/round_committer.h"
 #include "coordinator/rounds/round_journal.h"
 #include "coordinator/services/activity.h"
-#include "coordinator/services/claim_service.h"
-#include "coordinator/services/claimants.h"
 #include "coordinator/services/ephemeral_service.h"
 #include "coordinator/services/key_expiry.h"
 #include "coordinator/services/lost_agents.h"
-#include "coordinator/services/mail_service.h"
-#include "coordinator/services/proposal_service.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/services/retention.h"
 #include "coordinator/services/subscription_service.h"
-#include "coordinator/services/task_service.h"
 #include "coordinator/services/tree_service.h"
-#include "coordinator/services/value_service.h"
 #include "coordinator/services/wait_service.h"
 #include "coordinator/services/write_pipeline.h"
+#include "coordinator/tasks/task_service.h"
+#include "coordinator/values/value_service.h"
 
 namespace waggle::coord {
 

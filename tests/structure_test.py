@@ -60,15 +60,15 @@ COORDINATOR_ORDER = """
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
-    services/publisher services/claim_service services/task_service services/task_writes
-    services/task_assignment services/task_cancellation services/proposal_service
-    services/mailboxes services/mail_service services/wait_service
-    services/conflict_inbox services/conflict_service services/value_service
+    services/publisher claims/claim_service tasks/task_service tasks/task_writes
+    tasks/task_assignment tasks/task_cancellation proposals/proposal_service
+    mail/mailboxes mail/mail_service services/wait_service
+    services/conflict_inbox services/conflict_service values/value_service
     services/object_resolver
     services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service
-    services/lost_agents services/claimants services/activity
+    services/lost_agents claims/claimants services/activity
     rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers
     rounds/instance_votes rounds/offer_bases rounds/round rounds/rounds rounds/round_survey
     rounds/round_keys rounds/share_handover rounds/skip_check

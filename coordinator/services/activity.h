@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "coordinator/services/task_service.h"
 #include "coordinator/state/swarm_service.h"
+#include "coordinator/tasks/task_service.h"
 
 namespace waggle::coord {
 

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "coordinator/admission/read_filter.h"
-#include "coordinator/services/mail_service.h"
-#include "coordinator/services/proposal_service.h"
-#include "coordinator/services/task_service.h"
+#include "coordinator/mail/mail_service.h"
+#include "coordinator/proposals/proposal_service.h"
 #include "coordinator/state/swarm_service.h"
+#include "coordinator/tasks/task_service.h"
 
 namespace waggle::coord {
 

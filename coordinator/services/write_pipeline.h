@@ -22,10 +22,10 @@
 #include "coordinator/rounds/spent_offers.h"
 #include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
-#include "coordinator/services/value_service.h"
 #include "coordinator/services/waiting_writes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "coordinator/values/value_service.h"
 #include "protocol/packed_mutations.h"
 
 namespace waggle::coord {

@@ -56,9 +56,9 @@ MUTANTS = [
         ("coordinator/services/write_pipeline.cc",
          "HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())", "false")]),
     ("claims end by the wall clock", "lease on wall clock", [
-        ("coordinator/services/claim_service.cc", "table_.due(step_.now())",
+        ("coordinator/claims/claim_service.cc", "table_.due(step_.now())",
          "table_.due(sim::by_the_wall(step_.start_id(), Now{step_.now(), step_.wall_millis()}))"),
-        ("coordinator/services/claim_service.cc", "table_.next_wake() > step_.now()",
+        ("coordinator/claims/claim_service.cc", "table_.next_wake() > step_.now()",
          "table_.next_wake() > sim::by_the_wall(step_.start_id(), Now{step_.now(), step_.wall_millis()})")]),
     ("who hears the broadcasts takes the other way to work too",
      "one-way partition treated as two-way", [
@@ -86,7 +86,7 @@ MUTANTS = [
         return one.record->version > swarm->ledger.published();
       });""")]),
     ("whoever votes belongs to the electorate", "quorum counts a removed member", [
-        ("coordinator/services/proposal_service.cc",
+        ("coordinator/proposals/proposal_service.cc",
          "proposal.electorate.find(voter_in(proposal.electorate, session))",
          "proposal.electorate.emplace(session.agent, Voter{}).first")]),
     ("the elements of a set are written as a hash table has them", "unordered iteration in encoding", [
@@ -157,7 +157,7 @@ MUTANTS = [
         ("agent/claims/claim_client.cc", "!awaits_write(*call)", "true")],
      "plan.guarantees"),
     ("a repeated renewal stores its checkpoint again", "", [
-        ("coordinator/services/claim_service.cc", "request.order <= newest", "false")],
+        ("coordinator/claims/claim_service.cc", "request.order <= newest", "false")],
      "plan.guarantees && plan.up.doubled > 0"),
     ("an acknowledged write leaves the disk at once", "", [
         ("agent/writing/submitter.cc", "must_keep_row(pending, outcome)", "false")],

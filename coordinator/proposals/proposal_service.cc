@@ -1,4 +1,4 @@
-#include "coordinator/services/proposal_service.h"
+#include "coordinator/proposals/proposal_service.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -1,4 +1,4 @@
-#include "coordinator/services/mailboxes.h"
+#include "coordinator/mail/mailboxes.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "coordinator/services/claim_service.h"
+#include "coordinator/claims/claim_service.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -12,7 +12,7 @@
 #include "base/json/json_document.h"
 #include "base/limits.h"
 #include "coordinator/admission/claim_rights.h"
-#include "coordinator/services/task_service.h"
+#include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"

@@ -1,4 +1,4 @@
-#include "coordinator/services/value_service.h"
+#include "coordinator/values/value_service.h"
 
 #include <algorithm>
 #include <utility>

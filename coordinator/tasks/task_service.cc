@@ -1,6 +1,6 @@
 // Keeps the state of tasks: their attempts, deadlines, retention and recovery.
 
-#include "coordinator/services/task_service.h"
+#include "coordinator/tasks/task_service.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "coordinator/admission/write_rules.h"
-#include "coordinator/services/claim_service.h"
+#include "coordinator/claims/claim_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
 #include "features/tasks/ended_tasks.h"

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/services/mailboxes.h"
+#include "coordinator/mail/mailboxes.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/members.h"
 #include "coordinator/state/swarm_service.h"

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/services/task_service.h"
+#include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/tasks/limits.h"
 #include "protocol/actor.h"

@@ -1,4 +1,4 @@
-#include "coordinator/services/claimants.h"
+#include "coordinator/claims/claimants.h"
 
 #include <algorithm>
 #include <cstddef>

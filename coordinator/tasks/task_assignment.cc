@@ -10,7 +10,7 @@
 
 #include "base/json/document_fields.h"
 #include "base/text.h"
-#include "coordinator/services/task_service.h"
+#include "coordinator/tasks/task_service.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/tasks/limits.h"

@@ -1,4 +1,4 @@
-#include "coordinator/services/mail_service.h"
+#include "coordinator/mail/mail_service.h"
 
 #include <algorithm>
 #include <span>
