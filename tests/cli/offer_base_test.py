@@ -67,6 +67,70 @@ class AnyReplica(OfferCase):
                          ["rejected"] * 2)
 
 
+class Outcomes(OfferCase):
+    def setUp(self):
+        super().setUp()
+        self.ada, self.bob = self.attached_agent("ada"), self.attached_agent("bob")
+
+    def offer(self, agent, key, **changes):
+        agent.ask(op="delta")
+        self.call(agent, "get", key=key)
+        self.call(agent, "offer", key=key, value=TODO | changes)
+
+    def outcome(self, agent, key, **options):
+        return agent.wait_for("offer_settled", key=key, **options)["outcome"]
+
+    def test_each_outcome_has_its_name(self):
+        for key, theirs, expected in (("merge-lww/1", {"ui": "bob"}, ["merged", "merged"]),
+                                      ("merge-lww/2", {"api": "bob"}, ["lost", "taken"]),
+                                      ("merge/1", {"api": "bob"}, ["refused", "refused"]),
+                                      ("manual/1", {"api": "bob"}, ["parked", "parked"])):
+            self.put(key, TODO)
+            self.offer(self.ada, key, api="ada")
+            self.sync("lww/tick")  # orders the timestamps
+            self.offer(self.bob, key, **theirs)
+            self.sync(key)
+            self.assertEqual([self.outcome(one, key) for one in (self.ada, self.bob)], expected)
+
+    def test_a_lost_offer_that_is_made_again_is_not_called_merged(self):
+        key = "merge-lww/1"
+        self.put(key, TODO)
+        self.offer(self.ada, key, api="ada")
+        self.put(key, TODO | {"api": "other"})
+        self.sync(key)
+        self.assertEqual(self.outcome(self.ada, key), "lost")
+        self.call(self.ada, "offer", key=key, value=TODO | {"api": "ada"})
+        self.sync(key)
+        self.assertEqual(self.outcome(self.ada, key, id=self.calls), "lost")
+
+    def test_a_put_supersedes_an_offer(self):
+        self.put("merge/1", TODO)
+        self.offer(self.ada, "merge/1", api="busy")
+        self.call(self.ada, "put", key="merge/1", value=TODO)
+        self.assertEqual(self.outcome(self.ada, "merge/1"), "superseded")
+        self.assertEqual(self.sync("merge/1"), "unchanged")
+
+    def test_a_put_after_a_read_is_a_separate_change(self):
+        for key, steps in ("merge/1", ("put", "sync")), ("merge/2", ("sync", "put")):
+            self.put(key, TODO)
+            self.offer(self.ada, key, api="done")
+            self.call(self.ada, "get", key=key)
+            arguments = {"put": {"key": key, "value": TODO | {"ui": "done"}},
+                         "sync": {"keys": [key]}}
+            for step in steps:
+                self.call(self.ada, step, **arguments[step])
+            self.assertEqual(self.value(key), {"api": "done", "ui": "done"})
+
+    def test_a_put_starts_from_a_spent_offer(self):
+        self.put("merge/1", TODO)
+        self.offer(self.ada, "merge/1", api="busy")
+        self.offer(self.bob, "merge/1", ui="done")
+        self.sync("merge/1")
+        self.call(self.ada, "put", key="merge/1", value=TODO)
+        self.assertEqual(self.value("merge/1"), {"api": "todo", "ui": "done"})
+        self.assert_receipts_hold("merge/1")
+
+
 class Offers(OfferCase):
     def setUp(self):
         super().setUp()

@@ -116,6 +116,22 @@ class InstanceShares(HttpCase):
         self.leave("ada~2")
         self.assertEqual(self.offer("ada", 7), 12)
 
+    def test_a_rolling_restart_continues_a_total_that_has_not_fallen(self) -> None:
+        self.join("ada")
+        self.offer("ada", 100)
+        self.offer("ada", 100, "other")
+        self.join("ada~2")
+        self.leave("ada")
+        self.assertEqual(self.offer("ada~2", 101), 101)
+        self.assertEqual(self.offer("ada~2", 3, "other"), 103)
+
+    def test_the_report_says_when_a_total_may_count_twice(self) -> None:
+        self.join("ada", "ada~2")
+        self.offer("ada~2", 5)
+        self.leave("ada~2")
+        self.members["ada"]("offer", key="n", value=7, crdt="counter")
+        self.assertIn("ada is added to that of ada~2", self.json("sync", "n")["keys"][0]["text"])
+
     def test_a_lower_total_for_a_grow_counter_is_a_new_share(self) -> None:
         self.leave_a_share(5, "grow")
         self.join("ada")
