@@ -34,6 +34,7 @@ void OfferBases::RecentBases::go_back(Revision end) {
     for (auto& [key, base] : *bases) {
       const Base before = base;
       OfferBases::go_back(end, base.based_on, base.basis);
+      if (base.lost_to > end) base.lost_to = {};
       if (base != before) on_change(key, &base);
     }
 }
@@ -56,6 +57,7 @@ void OfferBases::restore() {
     base.basis.since = {in.at_end() ? 1 : in.fixed64()};
     base.basis.since_head =
         in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
+    if (!in.at_end()) base.lost_to = revision();
     if (row.table == AuxTable::kReports && !in.failed()) reports_.set(Key(row.key), base);
   }
   reports_.on_change = std::bind_front(&OfferBases::store, this);
@@ -75,6 +77,7 @@ void OfferBases::store(const std::string& key, const Base* base) {
     out.fixed64(base->reported.low);
     out.fixed64(base->basis.since.bits);
     out.number(base->basis.since_head.value());
+    out.number(base->lost_to.value());
   }
   step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kReports, key, out.take()});
 }
@@ -124,6 +127,10 @@ OfferBases::Base OfferBases::report_base(const OfferCommand& command, const Stat
     base.based_on = std::min(base.based_on, request.head);
     base.basis.absent_at = request.head;
   }
+  // The coordinator may have forgotten the deletion.
+  if (base.lost_to && !base.based_on && follower_.covers(command.key) &&
+      !follower_.replica().find(command.key))
+    base.based_on = base.lost_to;
   base.reported = reported;
   base.basis.since = repeated ? known->basis.since : request.hlc;
   base.basis.since_head = repeated ? known->basis.since_head : request.head;
@@ -140,10 +147,15 @@ void OfferBases::assign_report(const OfferCommand& command, const StateRequest& 
   offer.basis = base.basis;
 }
 
-void OfferBases::note_taken(const Key& key, const Register& reported, Revision version) {
-  const Base* const base = reports_.empty() ? nullptr : reports_.find(key);
-  if (base != nullptr && !base->based_on && base->reported == content_hash(reported))
-    reports_.set(key, {version, base->basis, base->reported});
+void OfferBases::note_weighed(const Register& reported, const OfferOutcome& outcome) {
+  const Base* const known = reports_.empty() ? nullptr : reports_.find(outcome.key);
+  if (known == nullptr || known->based_on || known->reported != content_hash(reported)) return;
+  Base base = *known;
+  if (outcome.took)
+    base.based_on = outcome.version;
+  else if (!base.lost_to)
+    base.lost_to = outcome.version;
+  reports_.set(outcome.key, base);
 }
 
 void OfferBases::exclude_from_report(const Key& key, const OwnThrough& write) {

@@ -38,8 +38,8 @@ class OfferBases {
   [[nodiscard]] Hlc changed_at(const OfferCommand& command, const StateRequest& request) {
     return report_base(command, request).basis.since;
   }
-  // A round has taken this report. If that created the key, a later deletion outdates the report.
-  void note_taken(const Key& key, const Register& reported, Revision version);
+  // A round has weighed this report. If that created the key, a later deletion outdates the report.
+  void note_weighed(const Register& reported, const OfferOutcome& outcome);
   // The application does not know the results of its writes from this one on.
   void exclude_from_report(const Key& key, const OwnThrough& write);
   static void exclude(const OwnThrough& write, OfferBasis& basis);
@@ -52,6 +52,7 @@ class OfferBases {
     Revision based_on;
     OfferBasis basis;
     Hash128 reported = {};  // the value, in `reports_`
+    Revision lost_to = {};  // for a report without a base: the version that won
     friend bool operator==(const Base&, const Base&) = default;
   };
   // Holds at least the most recently used keys that fit into one answer, and at most twice as many.

@@ -128,7 +128,7 @@ void RoundResponder::go_back(Revision end) {
   for (auto& [key, held] : offers_.all())
     OfferBases::go_back(end, held.offer.based_on, held.offer.basis);
   // The coordinator may have lost their outcomes.
-  offers_.end_superseded(StandingOffers::State::kOverwritten);
+  offers_.end_all(StandingOffers::State::kOverwritten, OfferFate::kUnknown);
 }
 
 Instant RoundResponder::next_wake() const {
@@ -143,6 +143,10 @@ void RoundResponder::tick() {
   while (!asked_.empty() && step_.now() - asked_.front().asked_at > kRepliesKeptFor)
     asked_.pop_front();
   sender_.forget_unused(step_.now());
+  // An older coordinator does not say that a write has superseded an offer.
+  if (!link_.supports(kFeatureOfferFates))
+    offers_.end_all(StandingOffers::State::kOverwritten, OfferFate::kUnknown,
+                    [this](const Key& key) { return !submitter_.awaits_outcome(key); });
 }
 
 // A round that waits gets a new answer when the offers for its keys have changed.
@@ -311,7 +315,7 @@ void RoundResponder::replace_reported_offers(const AskedRound& asked) {
   for (const auto& [key, held] : standing_for(asked.request, nullptr))
     if (held->offer.hlc <= asked.request.hlc && find_answer(reply, *key) != nullptr)
       held->state = State::kReported;
-  offers_.end_superseded(State::kReported, [&](const Key& key) {
+  offers_.end_all(State::kReported, OfferFate::kSuperseded, [&](const Key& key) {
     return asks_for(asked.request, key) && find_answer(reply, key) == nullptr;
   });
 }
@@ -478,9 +482,10 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   if (!pending && !replied) return;
   // A report has the round's timestamp, which a delta answer leaves out.
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
-  if (replied && outcome.took && hlc == asked->request.hlc)
-    bases_.note_taken(outcome.key, reply->offer.value, outcome.version);
-  if (pending || (held != nullptr && held->offer.hlc <= hlc)) offers_.remove(outcome.key);
+  if (replied && hlc == asked->request.hlc) bases_.note_weighed(reply->offer.value, outcome);
+  // A later offer has replaced the report, and the event would seem to be about that offer.
+  if (!pending && held != nullptr && held->offer.hlc > hlc) return;
+  offers_.remove(outcome.key);
   step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,
                              outcome.text, outcome.fate});
 }

@@ -47,7 +47,7 @@ StandingOffers::Held* StandingOffers::find(const Key& key) {
 
 void StandingOffers::note_unread(const Key& key, Hlc id) {
   if (unread_.size() == limits::kOffersPerAgent) older_unread_ = std::exchange(unread_, {});
-  unread_[hash128(key.value()).low] = id;
+  unread_[hash128(key.value()).low] = {id};
 }
 
 void StandingOffers::note_read(const Key& key) {
@@ -60,29 +60,33 @@ Hlc StandingOffers::supersede(const Key& key) {
   if (Held* held = find(key); held != nullptr && !held->read_since) {
     const Hlc id = held->offer.id();
     held->state = State::kOverwritten;
-    if (!held->sent || !link_.supports(kFeatureOfferFates)) report_superseded(key);
+    if (!held->sent) end(key, OfferFate::kSuperseded);
     return id;
   }
-  for (const auto* table : {&unread_, &older_unread_}) {
-    if (table->empty()) continue;
-    if (const auto found = table->find(hash128(key.value()).low); found != table->end())
-      return found->second;
+  for (auto* table : {&unread_, &older_unread_}) {
+    const auto found = table->empty() ? table->end() : table->find(hash128(key.value()).low);
+    if (found == table->end()) continue;
+    // Once such a write has committed, the next one starts from that.
+    const RecordPtr record =
+        std::exchange(found->second.overwritten, true) ? replica_.find(key) : nullptr;
+    const bool has_committed =
+        record && record->writer.agent == step_.options().agent && record->hlc > found->second.id;
+    return has_committed ? Hlc{} : found->second.id;
   }
   return {};
 }
 
-void StandingOffers::end_superseded(State state, const std::function<bool(const Key&)>& selected) {
+void StandingOffers::end_all(State state, OfferFate fate,
+                             const std::function<bool(const Key&)>& selected) {
   for (auto next = offers_.begin(); next != offers_.end();)
     if (const auto& [key, held] = *next++; held.state == state && (!selected || selected(key)))
-      report_superseded(key);
+      end(key, fate);
 }
 
-void StandingOffers::report_superseded(const Key& key) {
+void StandingOffers::end(const Key& key, OfferFate fate) {
   const RecordPtr record = replica_.find(key);
-  step_.deliver(OfferSettled{.key = key,
-                             .round = {},
-                             .version = record ? record->version : Revision(),
-                             .fate = OfferFate::kSuperseded});
+  step_.deliver(OfferSettled{
+      .key = key, .round = {}, .version = record ? record->version : Revision(), .fate = fate});
   remove(key);
 }
 
@@ -90,7 +94,6 @@ void StandingOffers::on_welcome(const Welcome& welcome) {
   // This coordinator's clock may be behind that of the previous one.
   if (HlcClock::too_far_ahead(latest_, welcome.wall_millis)) latest_ = {};
   observe(HlcClock().tick(welcome.wall_millis));
-  if (!link_.supports(kFeatureOfferFates)) end_superseded(State::kOverwritten);
 }
 
 void StandingOffers::on_attached(const Attached& /*attached*/) {
@@ -99,7 +102,8 @@ void StandingOffers::on_attached(const Attached& /*attached*/) {
 
 void StandingOffers::on_heartbeat(AgentHeartbeat* heartbeat) {
   Hlc oldest = next_id(std::max(latest_, HlcClock().tick(step_.wall_millis())));
-  for (const auto& [key, held] : offers_) oldest = std::min(oldest, held.offer.id());
+  for (const auto& [key, held] : offers_)
+    oldest = std::min({oldest, held.offer.id(), held.offer.hlc});
   heartbeat->oldest_offer = oldest;
 }
 

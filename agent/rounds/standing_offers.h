@@ -43,8 +43,8 @@ class StandingOffers final : public Component {
 
   // The application puts or deletes the key. Returns BaseDetails::after_offer.
   [[nodiscard]] Hlc supersede(const Key& key);
-  // Ends the offers in this state as superseded, without asking the coordinator.
-  void end_superseded(State state, const std::function<bool(const Key&)>& selected = {});
+  // Ends the offers in this state without asking the coordinator.
+  void end_all(State state, OfferFate fate, const std::function<bool(const Key&)>& selected = {});
   // A handler has reported a new value.
   void note_report(const Key& key) { note_unread(key, next_id(latest_)); }
   // Later offers are stamped after this time of the coordinator, however slow the agent's clock is.
@@ -56,12 +56,18 @@ class StandingOffers final : public Component {
   void on_clock_reset() override;
 
  private:
+  struct Unread {
+    Hlc id;
+    bool overwritten = false;  // a put or delete has named it
+  };
+
+  // An id above all earlier ones.
   [[nodiscard]] Hlc next_id(Hlc at_least) {
     return last_id_ = std::max(at_least, Hlc{last_id_.bits + 1});
   }
   void note_unread(const Key& key, Hlc id);
   void note_read(const Key& key);
-  void report_superseded(const Key& key);
+  void end(const Key& key, OfferFate fate);
 
   Step& step_;
   SessionLink& link_;
@@ -72,8 +78,8 @@ class StandingOffers final : public Component {
   Hlc last_id_;
   // The id of the last offer or report for each key that was not read since, by the key's hash. A
   // full table replaces the older one.
-  std::unordered_map<std::uint64_t, Hlc> unread_;
-  std::unordered_map<std::uint64_t, Hlc> older_unread_;
+  std::unordered_map<std::uint64_t, Unread> unread_;
+  std::unordered_map<std::uint64_t, Unread> older_unread_;
 };
 
 }  // namespace waggle::agent_core

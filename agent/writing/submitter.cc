@@ -199,6 +199,8 @@ Mutation Submitter::outgoing(const Pending& pending) {
     if (pending.made_in != link_.session()) entry.base.online = false;
     if (!link_.supports(kFeatureBases)) entry.base = {};
     if (!link_.supports(kFeatureOfferFates)) entry.base.after_offer = {};
+    // The id of an earlier process's offer must not supersede the offers of this one.
+    if (pending.call == 0) entry.base.after_offer = std::min(entry.base.after_offer, Hlc{1});
   }
   if (step_.options().sign) sign(step_.options(), follower_.replica(), mutation);
   // Outside the subscriptions, a write acts on the current value, as a command does. One that has

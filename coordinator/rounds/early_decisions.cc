@@ -28,7 +28,7 @@ void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing)
   out.number(missing.size());
   for (const AgentId& member : missing) out.string(member.value());
   const std::string row_key =
-      fmt::format("{:016x}{:016x}", decision.decided.bits, decision.round.value());
+      fmt::format("{:016x}{:016x}", decision.asked.bits, hash128(out.view()).low);
   rows_.put(AuxTable::kEarlyDecisions, row_key, out.take());
   insert(row_key, std::move(decision), missing);
 }
@@ -48,7 +48,7 @@ void EarlyDecisions::restore() {
     if (in.failed()) step_.count("unreadable_round_rows");
     // If the clock was set back, new offers would look older than the decision.
     if (in.failed() || missing.empty() ||
-        HlcClock::too_far_ahead(decision.asked, step_.wall_millis()))
+        HlcClock::too_far_ahead(decision.decided, step_.wall_millis()))
       rows_.erase(AuxTable::kEarlyDecisions, row.key);
     else
       insert(row.key, std::move(decision), missing);
@@ -86,17 +86,19 @@ bool EarlyDecisions::misses(const AgentId& member, RoundId round) const {
       first, last, [round](const auto& one) { return one.second.decision->second.round == round; });
 }
 
-// An offer in the late answer itself was made before the request arrived. Any other must be older
-// than the request, because an agent stamps its later offers after that.
+// An offer in the answer to another round must be older than the request, because an agent stamps
+// its later offers after that. Only the prompt answer is compared with the coordinator's logical
+// clock: an agent that was away or has restarted does not know how far ahead that is.
 std::optional<SpentOffers::Spent> EarlyDecisions::outcome_of(const AgentId& member, RoundId round,
                                                              const Answer& answer) const {
   const Offer& offer = answer.offer;
   for (auto [next, last] = missed_.equal_range(member); next != last; ++next) {
     const Decision& decision = next->second.decision->second;
-    const bool is_earlier = decision.round == round
-                                ? offer.hlc.millis() <= decision.decided.millis()
-                                : offer.hlc != Hlc{} && offer.hlc <= decision.asked;
-    if (!is_earlier || offer.based_on > decision.head) continue;
+    const bool is_answer = decision.round == round;
+    if (!is_answer && (offer.hlc == Hlc{} || offer.hlc > decision.asked)) continue;
+    const std::uint64_t until = is_answer && !next->second.asked_again ? decision.latest_millis()
+                                                                       : decision.decided.millis();
+    if (offer.hlc.millis() > until || offer.based_on > decision.head) continue;
     const auto key = std::ranges::lower_bound(decision.keys, answer.key, {}, &AskedKey::key);
     if (key == decision.keys.end() || key->key != answer.key) continue;
     const bool took = content_hash(offer.value) == key->content;
@@ -122,11 +124,11 @@ std::vector<const EarlyDecisions::Decision*> EarlyDecisions::on_heartbeat(
   for (auto [next, last] = missed_.equal_range(member); next != last;) {
     const auto missed = next++;
     const Decision& decision = missed->second.decision->second;
-    if (heartbeat.oldest_offer.millis() <= decision.decided.millis()) {
-      if (due.size() < kAskedAtOnce && is_due_again(missed->second.heartbeats, heartbeat))
-        due.push_back(&decision);
-    } else {
+    if (heartbeat.oldest_offer.millis() > decision.latest_millis()) {
       erase(missed);
+    } else if (due.size() < kAskedAtOnce && is_due_again(missed->second.heartbeats, heartbeat)) {
+      missed->second.asked_again = true;
+      due.push_back(&decision);
     }
   }
   return due;

@@ -4,6 +4,7 @@
 // offers of the missing members, so that their speed does not affect the next round. The
 // coordinator has not seen those offers, and recognizes them by their timestamps.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -21,8 +22,10 @@ class EarlyDecisions final : public SwarmService {
     RoundId round;
     Revision head;  // at the asking
     Hlc asked;
-    Hlc decided;
+    Hlc decided;                 // by the wall clock, which `asked` can be ahead of
     std::vector<AskedKey> keys;  // sorted, as the decision left them
+
+    [[nodiscard]] std::uint64_t latest_millis() const { return std::max(asked, decided).millis(); }
   };
 
   EarlyDecisions(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
@@ -48,6 +51,7 @@ class EarlyDecisions final : public SwarmService {
   struct Missed {
     Decisions::iterator decision;
     std::uint32_t heartbeats = 0;
+    bool asked_again = false;
   };
   using ByMember = std::multimap<AgentId, Missed>;
 

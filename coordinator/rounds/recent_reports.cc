@@ -18,8 +18,10 @@ constexpr std::size_t kKeptReportBytes = std::size_t{32} << 20;
 constexpr std::size_t kReportOverheadBytes = 1'024;
 
 // The longest time for which the caller repeats its request.
-Millis report_lifetime(const Round::Request& request) {
-  return Millis{report_wait_millis(0, (request.deadline - request.started).count)};
+Millis report_lifetime(const CoordinatorOptions& options, const Round::Request& request) {
+  return Millis{
+      report_wait_millis(0, std::max({request.timeout_millis, options.round_timeout_millis,
+                                      options.policies.longest_timeout_millis()}))};
 }
 
 bool is_same_caller(const RoundCall& a, const RoundCall& b) {
@@ -38,8 +40,9 @@ std::string report_row_key(const RoundCall& call) {
 
 void RecentReports::note_commit(const Round& round) {
   if (round.request.schedule) return;
-  const Sent sent{
-      .at = step_.now(), .lifetime = report_lifetime(round.request), .committed = round.id};
+  const Sent sent{.at = step_.now(),
+                  .lifetime = report_lifetime(step_.options(), round.request),
+                  .committed = round.id};
   store(round.request.call, sent);
   insert(round.request.call, sent);
 }
@@ -49,7 +52,7 @@ void RecentReports::add(const Round& round, const MessagePtr& report) {
   Sent sent{step_.now(), kCrossing, round.request.caller_session};
   // A dry run can simply run again.
   if (!round.request.dry_run) {
-    sent.lifetime = report_lifetime(round.request);
+    sent.lifetime = report_lifetime(step_.options(), round.request);
     sent.report = report;
     sent.bytes = 2 * round.result.report_bytes + kMemberBytes * round.asking.roster.size();
   }

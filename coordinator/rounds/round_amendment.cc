@@ -28,6 +28,17 @@ std::optional<Settlement::Put> chosen(const Settlement& decision, const RecordPt
   return Settlement::Put{weighed.key, *value, hlc, decision.reports.front().winner, {}};
 }
 
+// The merge state of a register whose value a late offer confirms. It is the record's own if the
+// offer renews neither its timestamp nor its vector clock.
+MergeStatePtr renewed_state(const Record& present, const Settlement::Weighed& weighed, Hlc stamp,
+                            const Policy& policy) {
+  const MergeState before = present.merge_state ? *present.merge_state : MergeState{};
+  MergeState state = before;
+  if (weighed.merge_state) state.clock = weighed.merge_state->clock;
+  if (stamp > present.stamp() && policy.uses(Strategy::kLww)) state.stamps[kRootPath] = stamp;
+  return state == before ? present.merge_state : share_state(std::move(state));
+}
+
 }  // namespace
 
 DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentId& agent,
@@ -49,6 +60,7 @@ DecidedRound* Rounds::late_answer(RoundId id, const SwarmId& swarm, const AgentI
       usable.add(entry);
   }
   answer.list = std::make_shared<const AnswerList>(std::move(usable));
+  found->late = answer.list;
   if (!take_answer(found->round, agent, std::move(answer))) return nullptr;
   return &*found;
 }
@@ -76,13 +88,19 @@ Settlement Rounds::amend(const DecidedRound& decided, const SettleContext& conte
     // A late offer that changes nothing is spent too, unless it leaves the key without a choice.
     const bool changes =
         put && !(present && present->live() && content_hash(put->value) == present->content);
-    if (!changes && (!named.decided || (!put && again.joined.empty()))) continue;
+    const ListedAnswer* const late = decided.late->find(left.key);
+    if (!changes &&
+        (late == nullptr || !late->is_offer() || !named.decided || (!put && again.joined.empty())))
+      continue;
     named.decided = true;
     settlement.unused.merge(again.unused);
     settlement.joined.merge(again.joined);
     settlement.named.push_back(std::move(named));
     for (Settlement::Weighed& weighed : again.weighed) {
       if (!weighed.stood) weighed.stood = base;
+      if (!changes && put && !typed)
+        weighed.merge_state =
+            renewed_state(*present, weighed, put->hlc, policies_.of(left.key.value()));
       settlement.weighed.push_back(std::move(weighed));
     }
     if (!changes) continue;

@@ -74,7 +74,10 @@ void RoundService::amend_round(DecidedRound& decided) {
     if (const auto version = versions.find(left.key); version != versions.end())
       left.version = version->second;
   for (const Settlement::Weighed& weighed : settlement.weighed) {
-    Round::Left& left = *std::ranges::find(decided.keys, weighed.key, &Round::Left::key);
+    Round::Left& left = *std::ranges::lower_bound(decided.keys, weighed.key, {}, &Round::Left::key);
+    if (const RecordPtr current = swarm.ledger.find(weighed.key);
+        current && current->merge_state != weighed.merge_state && !versions.contains(weighed.key))
+      swarm.committer.record_unchanged(decided.round.id, weighed, *current);
     for (const RoundInput& input : weighed.inputs)
       left.earlier_offers.try_emplace(input.agent, input.earlier_offer);
     swarm.committer.remember_offers(settlement, weighed);
@@ -305,7 +308,7 @@ void RoundService::note_early_decision(Swarm& swarm, const Round& round,
   const Round::Asking& asking = round.asking;
   if (!round.settling.early || round.request.all || asking.answered == asking.roster.size()) return;
   EarlyDecisions::Decision decision{
-      round.id, asking.head, asking.hlc, step_.clock().tick(step_.wall_millis()), {}};
+      round.id, asking.head, asking.hlc, HlcClock().tick(step_.wall_millis()), {}};
   for (const KeyReport& report : settlement.reports)
     if (exit_code(report.outcome) == 0 || report.outcome == RoundOutcome::kRejected)
       decision.keys.push_back(asked_key(swarm, report.key));

@@ -58,6 +58,7 @@ class Members;
 struct DecidedRound {
   Round round;
   std::vector<Round::Left> keys;
+  AnswerListPtr late = {};  // the answer that arrived last
 };
 
 // What a decided round wants committed and told.

@@ -84,7 +84,8 @@ std::map<ShareId, AgentId> find_successors(Members& members, const Round& round,
       const bool continues =
           members.assigned(one)->joined >= members.assigned(id.second)->began_share;
       text = fmt::format(
-          "the total of {} {} that of {}, which ran beside it and has left; give each worker its "
+          "the total of {} {} that of {}, which ran at the same time and has left; give each "
+          "worker its "
           "own id to avoid this guess",
           one.value(), continues ? "replaces" : "is added to", id.second.value());
       return continues;

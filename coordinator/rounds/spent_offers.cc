@@ -145,7 +145,9 @@ void SpentOffers::evict() {
 void SpentOffers::flush() {
   if (bytes_ > limits::kSpentOfferBytes) evict();
   end_row();
-  if (bytes_ > 0 && logged_bytes_ <= 4 * bytes_ + kObsoleteLogBytes) return;
+  // On a full disk, a rewrite would use the reserve for deletions.
+  const std::size_t allowed = step_.writable() ? kObsoleteLogBytes : limits::kSpentOfferBytes;
+  if (bytes_ > 0 && logged_bytes_ <= 4 * bytes_ + allowed) return;
   for (std::string& key : std::exchange(row_keys_, {}))
     rows_.erase(AuxTable::kSpentOffers, std::move(key));
   logged_bytes_ = 0;

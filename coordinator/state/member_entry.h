@@ -25,7 +25,7 @@ struct AssignedName {
   // The counters in which such members began its share, and when the process that last offered to
   // each was last heard from. That is `never` for `process`.
   std::map<Counter, Instant> shares;
-  Instant began_share = Instant::never();  // when a process last made its first offer to a counter
+  Instant began_share = Instant::never();  // the first offer of the last process that made one
 };
 
 struct MemberState {

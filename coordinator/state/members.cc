@@ -280,7 +280,8 @@ void Members::note_share(const AgentId& agent, AssignedName::Counter counter) {
   if (!name) return;
   const auto [share, added] = name->shares.try_emplace(counter);
   if (std::exchange(share->second, Instant::never()) != Instant::never()) {
-    name->began_share = step_.now();
+    if (name->began_share < name->joined || name->began_share == Instant::never())
+      name->began_share = step_.now();
     changed_.insert(agent);
   }
   if (!added || ++shares_noted_ <= kNotedSharesMax) return;

@@ -115,6 +115,24 @@ class Compat(program.Case):
     def test_agents_of_this_program_at_the_other_coordinator(self):
         self.mixed_swarm(OTHER, THIS)
 
+    def mixed_rounds(self, coordinator, guest):
+        with run_by(coordinator):
+            self.serve()
+        offering = self.join(guest, "offering")
+        self.join(guest, "reporting", "--on-state-request", """echo '{"key":"load","value":3}'""")
+        for value in "oak", "elm":
+            offering.ask(op="offer", key="nest", value=value, id=value)
+            self.out("sync", "nest", "load")
+            self.assertTrue(offering.wait_for("offer_settled", id=value)["took"])
+            self.assertEqual(self.json("state", "get", "load")["value"], 3)
+        self.assertEqual(offering.ask(op="put", key="nest", value="ash", id=1)["code"], "committed")
+
+    def test_offers_of_the_other_program_at_this_coordinator(self):
+        self.mixed_rounds(THIS, OTHER)
+
+    def test_offers_of_this_program_at_the_other_coordinator(self):
+        self.mixed_rounds(OTHER, THIS)
+
     def require_presence(self):
         with run_by(OTHER):
             if "near" not in self.waggle("presence", "--help").stdout.split():

@@ -92,6 +92,7 @@ void OfferChecker::on_commit(const Batch& batch) {
     const auto* stored = std::get_if<ReceiptRow>(&row);
     if (stored == nullptr || !stored->receipt.round) continue;
     const Receipt& receipt = stored->receipt;
+    if (!decided_.emplace(receipt.round, receipt.key).second) continue;  // an amendment
     // These receipts are also written when a round leaves the offers standing.
     if (receipt.rule.ends_with("manual") ||
         (is_quorum_key(receipt.key) && receipt.rule.contains("otherwise")))

@@ -48,6 +48,7 @@ class OfferChecker final : public Checker {
 
   std::map<std::tuple<AgentId, Key, std::uint64_t>, Uses> uses_;
   std::map<AgentId, Process> processes_;
+  std::set<std::pair<RoundId, Key>> decided_;
 };
 
 }  // namespace waggle::sim
