@@ -2,6 +2,7 @@
 
 #include "memory/rocksdb_store.h"
 
+#include <array>
 #include <fstream>
 #include <iterator>
 #include <memory>
@@ -9,7 +10,9 @@
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
+#include <linux/capability.h>
 #include <rocksdb/db.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "memory/database/rocksdb_doctor.h"
@@ -23,6 +26,24 @@ namespace waggle::test {
 BOOST_AUTO_TEST_SUITE(rocksdb_store)
 
 namespace {
+
+// Suspends this thread's capabilities, so that file permissions apply to root too.
+class WithoutCapabilities {
+ public:
+  WithoutCapabilities() {
+    BOOST_REQUIRE(syscall(SYS_capget, &header_, saved_.data()) == 0);
+    auto dropped = saved_;
+    for (auto& word : dropped) word.effective = 0;
+    BOOST_REQUIRE(syscall(SYS_capset, &header_, dropped.data()) == 0);
+  }
+  ~WithoutCapabilities() { BOOST_CHECK(syscall(SYS_capset, &header_, saved_.data()) == 0); }
+  WithoutCapabilities(const WithoutCapabilities&) = delete;
+  WithoutCapabilities& operator=(const WithoutCapabilities&) = delete;
+
+ private:
+  __user_cap_header_struct header_{_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, _LINUX_CAPABILITY_U32S_3> saved_{};
+};
 
 // Opens the database as RocksDB sees it, with all families it has, for a change that the store
 // would never make.
@@ -147,11 +168,8 @@ BOOST_AUTO_TEST_CASE(a_missing_parent_is_refused) {
 }
 
 BOOST_AUTO_TEST_CASE(a_directory_without_permission_is_refused) {
-  if (geteuid() == 0) {
-    BOOST_TEST_MESSAGE("skipped: the superuser has every permission");
-    return;
-  }
   const Scratch scratch;
+  const WithoutCapabilities unprivileged;
   fs::create_directory(scratch.root() + "/closed");
   fs::permissions(scratch.root() + "/closed", fs::perms::owner_read | fs::perms::owner_exec);
   BOOST_TEST(open_error(options_for(scratch.root() + "/closed")).code == Code::kRejected);
