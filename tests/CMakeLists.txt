@@ -46,6 +46,17 @@ function(waggle_add_test name)
   set_tests_properties(${name} PROPERTIES
     LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${arg_ENVIRONMENT}"
     ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${PROJECT_BINARY_DIR}/tests/bin")
+  # Some scripts run as copies in the build tree, so only the file name counts.
+  foreach(word IN LISTS arg_COMMAND)
+    get_filename_component(file "${word}" NAME)
+    set_property(GLOBAL APPEND PROPERTY WAGGLE_REGISTERED "${CMAKE_CURRENT_SOURCE_DIR}/${file}")
+  endforeach()
+endfunction()
+
+# waggle_skipped_test(<name> <reason>) stands in for tests that this build cannot register.
+function(waggle_skipped_test name reason)
+  waggle_add_test(${name} COMMAND "${CMAKE_COMMAND}" -E echo "skipped: ${reason}")
+  set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION "skipped: ")
 endfunction()
 
 # waggle_python_tests(<prefix> [<VAR=value>...]) adds <prefix>_foo_test for each foo_test.py of this
@@ -180,3 +191,22 @@ waggle_add_test(structure_test LABEL fast COMMAND ${structure_test} "${PROJECT_S
 waggle_add_test(structure_test_catches_planted_faults LABEL fast COMMAND ${structure_test} --self-test)
 waggle_add_test(new_files_test LABEL fast
   COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/new_files_test.py")
+waggle_add_test(run_ctest_test COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/run_ctest_test.py")
+
+# Tests without an entry count as skipped.
+if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  waggle_skipped_test(sim_mutants "planting the mutants needs GCC")
+endif()
+file(GLOB_RECURSE scripts *_test.py *[._]test.mjs)
+list(FILTER scripts EXCLUDE REGEX "/node_modules/")
+if(NOT TARGET waggle_python)
+  waggle_skipped_test(python_tests
+    "the Python package is not built, so its tests in python/, langgraph/ and lifecycle/ did not run")
+  list(FILTER scripts EXCLUDE REGEX "/tests/(python|langgraph)/[^/]*[.]py$")
+endif()
+get_property(registered GLOBAL PROPERTY WAGGLE_REGISTERED)
+list(REMOVE_ITEM scripts ${registered})
+if(scripts)
+  list(JOIN scripts ", " scripts)
+  waggle_skipped_test(unregistered_tests "no CTest entry runs ${scripts}")
+endif()

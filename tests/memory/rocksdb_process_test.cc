@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdint>
 #include <future>
+#include <iostream>
 #include <memory>
 #include <string>
 #include <thread>
@@ -47,7 +48,7 @@ class SmallDisk {
   SmallDisk(const SmallDisk&) = delete;
   SmallDisk& operator=(const SmallDisk&) = delete;
   [[nodiscard]] bool mounted() const {
-    if (!mounted_) BOOST_TEST_MESSAGE("skipped: this user may not mount a file system");
+    if (!mounted_) std::cerr << "skipped: this user may not mount a file system\n";
     return mounted_;
   }
   [[nodiscard]] bool grow() const {
