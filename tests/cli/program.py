@@ -217,11 +217,13 @@ class Case(unittest.TestCase):
         """Keeps the kernel from giving a stopped server's port to a parallel test.
 
         The port still refuses connections, and a restarted server can listen on it.
+        Returns the port, which the kernel chooses if `port` is 0.
         """
         holder = self.enterContext(socket.socket())
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         with contextlib.suppress(OSError):  # a restarted server already listens
             holder.bind(("127.0.0.1", port))
+        return holder.getsockname()[1]
 
     def agent(self, name, *arguments, **options):
         options.setdefault("env", environment(WAGGLE_TIMEOUT=REQUEST_TIMEOUT))

@@ -9,13 +9,10 @@ import time
 import program
 
 
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"tcp://127.0.0.1:{probe.getsockname()[1]}"
-
-
 class Serve(program.Case):
+    def reserved_endpoint(self):
+        return f"tcp://127.0.0.1:{self.reserve_port(0)}"
+
     def test_it_needs_no_configuration(self):
         env = program.environment(HOME=self.directory)
         process = self.start("serve", "--listen", "tcp://127.0.0.1:0", env=env)
@@ -99,8 +96,8 @@ class Serve(program.Case):
         self.assertEqual(agent.wait_for("value", id=1)["value"], "v")
 
     def test_it_lives_without_a_reader_and_without_an_input(self):
-        port = free_port()
         for closing in ("| true", "<&- >&-"):
+            port = self.reserved_endpoint()
             shell = subprocess.Popen(
                 ["sh", "-c", f'"$1" serve --memory --listen "$2" {closing}', "sh", program.PROGRAM,
                  port], env=program.environment(), stderr=subprocess.DEVNULL,
@@ -114,7 +111,7 @@ class Serve(program.Case):
                 shell.wait(timeout=program.PATIENCE)
 
     def test_it_serves_and_ends_when_nobody_reads_its_ready_line(self):
-        self.endpoint = free_port()
+        self.endpoint = self.reserved_endpoint()
         full = program.full_pipe(self)
         serve = subprocess.Popen(
             [program.PROGRAM, "serve", "--memory", "--listen", self.endpoint],
@@ -129,7 +126,7 @@ class Serve(program.Case):
 
     def test_its_ready_line_does_not_wait_for_who_reads_its_log(self):
         serve = subprocess.Popen(
-            [program.PROGRAM, "serve", "--memory", "--listen", free_port()],
+            [program.PROGRAM, "serve", "--memory", "--listen", "tcp://127.0.0.1:0"],
             env=program.environment(), text=True, stdout=subprocess.PIPE,
             stderr=program.full_pipe(self))
         try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import pathlib
 import pwd
@@ -44,9 +45,12 @@ def server_command(name: str, *arguments: object) -> list[str]:
 
 
 def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
+    """Reserves a port until this process exits. A server with SO_REUSEADDR can listen on it."""
+    holder = socket.socket()
+    atexit.register(holder.close)
+    holder.bind(("127.0.0.1", 0))
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    return int(holder.getsockname()[1])
 
 
 def wait_until(condition: Callable[[], T | None], what: str) -> T:
@@ -67,19 +71,16 @@ class Server:
         self._process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        """PostgreSQL cannot bind port 0, so this retries if another process takes the port."""
         log = self.data.with_suffix(".log")
-        for _ in range(5):
-            self.port = free_port()
-            command = server_command("postgres", "-D", self.data, "-p", self.port,
-                                     "-c", f"cluster_name={self.data.name}", "-c", "lc_messages=C")
-            with log.open("w") as output:
-                self._process = subprocess.Popen(command, cwd="/", stdout=output, stderr=output)
-            wait_until(lambda: not self.running or "ready to accept" in log.read_text(),
-                       "PostgreSQL to start")
-            if self.running:
-                return
-        raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
+        self.port = free_port()  # PostgreSQL cannot bind port 0
+        command = server_command("postgres", "-D", self.data, "-p", self.port,
+                                 "-c", f"cluster_name={self.data.name}", "-c", "lc_messages=C")
+        with log.open("w") as output:
+            self._process = subprocess.Popen(command, cwd="/", stdout=output, stderr=output)
+        wait_until(lambda: not self.running or "ready to accept" in log.read_text(),
+                   "PostgreSQL to start")
+        if not self.running:
+            raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
 
     @property
     def running(self) -> bool:

@@ -4,6 +4,7 @@ It listens on another loopback address under the same ports as a coordinator, so
 dials it finds the broadcast socket behind it too.
 """
 
+import os
 import selectors
 import socket
 import struct
@@ -13,17 +14,23 @@ import time
 CHUNK = 16 << 10
 PACKET = 1460
 NEAR = "127.0.0.2"  # where it listens
+MAX_RESERVED_PORTS = 64  # more than one test uses; a soak run must not run out of descriptors
+
+_port_holders = []
 
 
 def free_ports(count):
-    probes = [socket.socket() for _ in range(count)]
-    try:
-        for probe in probes:
-            probe.bind(("127.0.0.1", 0))
-        return [probe.getsockname()[1] for probe in probes]
-    finally:
-        for probe in probes:
-            probe.close()
+    """Reserves ports by keeping them bound. A server with SO_REUSEADDR can listen on them."""
+    ports = []
+    for _ in range(count):
+        holder = socket.socket()
+        holder.bind(("127.0.0.1", 0))
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        ports.append(holder.getsockname()[1])
+        _port_holders.append(holder.detach())
+    while len(_port_holders) > MAX_RESERVED_PORTS:
+        os.close(_port_holders.pop(0))
+    return ports
 
 
 class Pipe:
