@@ -16,9 +16,9 @@ def frame(kind, body):
 
 class Stalls(DatabaseCase):
     def kill_owner_and_lock(self, lock):
-        owner = self.node("a", lease="1s")
+        owner = self.node("a", lease="4s")
         self.put("key", "value")
-        standby = self.node("b", lease="1s")
+        standby = self.node("b", lease="4s")
         lock()
         owner.end()
         return standby
@@ -65,7 +65,7 @@ class Stalls(DatabaseCase):
         self.node("a")
         self.put("key", "value")
         endpoint, terms = self.endpoint, self.shards("term")
-        standby = self.node("b", lease="2s")
+        standby = self.node("b", lease="4s")
         self.await_shards("standbys", [1])
         standby.end()
         self.assertIn("no standby", self.expect(5, "cluster", "drain", "a", *self.cluster).stderr)

@@ -19,7 +19,7 @@ class FailoverCase(Case):
         cls.database = Postgres(cls.database_replicas)
         cls.addClassCleanup(cls.database.close)
 
-    def start_cluster(self, *options, nodes=3, config="", lease="1s"):
+    def start_cluster(self, *options, nodes=3, config="", lease="4s"):
         self.database.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
                           "WHERE application_name = 'waggle'",
                           "DROP SCHEMA IF EXISTS waggle CASCADE")

@@ -70,7 +70,7 @@ class FaultsUnderLoad(FailoverCase):
         print(f"{len(operations)} operations are linearizable")
 
     def test_history_is_linearizable_and_each_write_applies_once(self):
-        self.start_cluster("--cluster-checkpoint-bytes", 65536)
+        self.start_cluster("--cluster-checkpoint-bytes", 65536, lease="1s")
         self.environment = environment(HOME=self.directory)
         self.over = threading.Event()
         self.acknowledged = collections.Counter({"by-agent": 0, "by-command": 0})

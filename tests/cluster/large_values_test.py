@@ -28,9 +28,9 @@ class LargeValues(MoveCase):
                         f"WHERE position('{MARK}'::bytea IN body) > 0") != "0"
 
     def test_a_standby_serves_it_after_the_owner_is_killed(self):
-        owner = self.node("a", lease="2s")
+        owner = self.node("a", lease="6s")
         self.put("first", "value")
-        self.node("b", lease="2s")
+        self.node("b", lease="6s")
         standby, self.endpoint = self.endpoint, owner.ready["endpoint"]
         self.put_values()
         owner.end()

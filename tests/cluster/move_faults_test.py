@@ -13,7 +13,7 @@ class MoveFaults(MoveCase):
     heartbeat = program.SHORT_HEARTBEAT
 
     def start_node(self, name, **options):
-        self.nodes[name] = self.node(name, "--cluster-shards", 2, lease="1s", **options)
+        self.nodes[name] = self.node(name, "--cluster-shards", 2, lease="4s", **options)
         self.endpoint = ",".join(node.ready["endpoint"] for node in self.nodes.values())
 
     def await_separate_owners(self):

@@ -252,7 +252,7 @@ class Replication(DatabaseCase):
 
     def test_writes_stop_when_replication_is_turned_off(self):
         self.addCleanup(self.require_standbys, "*")
-        self.node("a", lease="2s")
+        self.node("a", lease="4s")
         self.put("key", "value")
         self.require_standbys("")
         wait_until(lambda: "no longer durable" in self.waggle("health", "--timeout", "1s").stdout,

@@ -62,10 +62,10 @@ for (const [first, second] of [
     withSwarm(async (connect) => {
       const [ada, bob] = await Promise.all([connect(first, "ada"), connect(second, "bob")]);
       const { task_id } = await bob.call("task_write", "task_add", { title: "t", backoff: "1ms" });
-      const held = await ada.call("task_write", "task_claim", { ttl: "2s" });
+      const held = await ada.call("task_write", "task_claim", { ttl: "6s" });
       assert.equal(held.task_id, task_id);
       // The claim outlasts its ttl while its holder lives.
-      assert.equal((await bob.call("task_write", "task_claim", { wait: "2500ms" })).ok, false);
+      assert.equal((await bob.call("task_write", "task_claim", { wait: "6500ms" })).ok, false);
       assert.equal((await bob.call("task_read", "task_list")).tasks[0].holder, "ada");
 
       process.kill(ada.pid, "SIGKILL");

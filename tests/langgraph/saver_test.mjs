@@ -178,7 +178,7 @@ scenario("a paused owner is told, and its late checkpoint is refused", async ({ 
     await assert.rejects(put(saver, "1", "late"), /no longer holds it/);
     if (!signal.aborted) await once(signal, "abort");
   }
-  await assert.rejects(saver.hold("t", work, { ttl: "1s" }), Denied);
+  await assert.rejects(saver.hold("t", work, { ttl: "4s" }), Denied);
   assert.equal(await latest(saver), undefined);
 });
 

@@ -33,7 +33,7 @@ import sys, waggle, saver_test
 from waggle.langgraph import WaggleSaver
 saver = WaggleSaver(sys.argv[1])
 try:
-    with saver.hold("t", ttl=1):
+    with saver.hold("t", ttl=4):
         print("holding", flush=True)
         input()
         saver_test.put(saver, "9", "late")

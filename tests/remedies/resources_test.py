@@ -109,9 +109,9 @@ class Resources(RemedyCase):
 class ClusterResources(DatabaseCase, RemedyCase):
     def test_an_owner_with_a_hung_disk_loses_its_shard(self):
         disk = FaultyDisk(self)
-        first = self.node("first", lease="2s", env=disk.environment)
+        first = self.node("first", lease="4s", env=disk.environment)
         self.put("k", "before")
-        self.node("second", lease="2s")
+        self.node("second", lease="4s")
         self.await_shards("standbys", [1])
         with disk.fault("hang /first/shard-"):
             self.put("k", "after")
@@ -122,7 +122,7 @@ class ClusterResources(DatabaseCase, RemedyCase):
 
     def test_without_a_standby_the_owner_continues_when_its_disk_does(self):
         disk = FaultyDisk(self)
-        only = self.node("only", lease="1s", env=disk.environment)
+        only = self.node("only", lease="4s", env=disk.environment)
         self.put("k", "before")
         terms = self.shards("term")
         with disk.fault("hang /only/shard-"):

@@ -187,7 +187,7 @@ await scenario("a claim is renewed, and its holder is told when that fails", asy
     swarm.offline = false;
     await ada.put("plan", "ada");
   };
-  await assert.rejects(ada.hold("plan", work, { ttl: "1500ms" }), waggle.Denied);
+  await assert.rejects(ada.hold("plan", work, { ttl: "4s" }), waggle.Denied);
   assert.equal(await bob.get("plan"), "bob");
 });
 
