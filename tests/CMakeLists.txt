@@ -194,9 +194,6 @@ waggle_add_test(new_files_test LABEL fast
 waggle_add_test(run_ctest_test COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/run_ctest_test.py")
 
 # Tests without an entry count as skipped.
-if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  waggle_skipped_test(sim_mutants "planting the mutants needs GCC")
-endif()
 file(GLOB_RECURSE scripts *_test.py *[._]test.mjs)
 list(FILTER scripts EXCLUDE REGEX "/node_modules/")
 if(NOT TARGET waggle_python)

@@ -71,6 +71,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   waggle_add_test(sim_finds_planted_mutants LABEL sim COMMAND waggle_sim_mutants)
 else()
   set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+  waggle_skipped_test(sim_mutants "planting the mutants needs GCC")
 endif()
 
 waggle_use_precompiled(waggle_pch waggle_sim_world waggle_sim waggle_sim_mutants)
