@@ -151,7 +151,7 @@ Result<SyncReport> RequestClient::synchronise(const SyncRequest& request) {
     return std::unexpected(std::move(shape.error()));
   Parts& p = *parts_;
   SyncRequest sent = request;
-  sent.request = p.random.id<RequestId>();
+  if (!sent.request) sent.request = p.random.id<RequestId>();
   Result<SyncReport> report = p.exchange<SyncReport>(sent, Conversation::in(p.report_wait(request)),
                                                      "the sync request", /*waits_for_others=*/true);
   if (!report) p.talk.withdraw_if_stopped(sent.request);

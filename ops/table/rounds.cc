@@ -78,7 +78,7 @@ Status build_sync(Request& request) {
 }
 
 Result<Reply> call_sync(ClientExecutor& executor, const Request& request) {
-  const auto report = executor.client().synchronise(requested_round(request.arguments));
+  const auto report = executor.client().synchronise(get_as<SyncCommand>(*request.command));
   if (!report) return std::unexpected(report.error());
   return round_reply({}, *report);
 }

@@ -97,6 +97,9 @@ Response call_operation_once(const Caller& caller, const Operation& operation, J
   StableWriter writer = journal_writer(hex_prefix(scope, 8), hex_prefix(fingerprint, 16));
   if (auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr)
     claim->request = RequestId(writer.process.value());
+  // A round can commit before its swarm has a journal. A retry then gets its stored report.
+  if (auto* sync = request->command ? get_if<SyncCommand>(&*request->command) : nullptr)
+    sync->request = RequestId(writer.process.value());
 
   const CopyStamp stamp = caller.stamps.current(caller.swarm(), principal(caller.who));
   if (const auto reserved = cache.reserve(scope, fingerprint, monotonic_now(), stamp); !reserved)
