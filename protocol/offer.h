@@ -50,10 +50,13 @@ struct Offer {
   Hlc hlc;            // when the offer was made
   OfferHints hints = {};
   OfferBasis basis = {};  // needs kFeatureOfferBases
-  Hlc serial = {};        // its id, if that differs from `hlc`; needs kFeatureOfferFates
+  // Needs kFeatureOfferFates. The id of the agent's standing offer for the key, if that is not
+  // `hlc`: this offer was stamped again, or is a handler's report that takes its place.
+  Hlc serial = {};
 
   // With kFeatureOfferFates, the ids of a process only grow, also when its clock is corrected.
-  [[nodiscard]] Hlc id() const { return serial != Hlc{} ? serial : hlc; }
+  // A report has none.
+  [[nodiscard]] Hlc id() const { return hlc != Hlc{} && serial != Hlc{} ? serial : hlc; }
   // The time that last-write-wins compares.
   [[nodiscard]] Hlc stamp() const { return hints.timestamp.value_or(hlc); }
   // The size counted against limits::kOfferBytes.

@@ -136,7 +136,7 @@ OfferBases::Base OfferBases::report_base(const OfferCommand& command, const Stat
   base.basis.since_head = repeated ? known->basis.since_head : request.head;
   // The coordinator's clock was set back.
   if (base.basis.since > request.hlc) base.basis.since = {request.hlc.bits - 1};
-  if (!repeated || base != *known) reports_.set(command.key, base);
+  if (!request.dry_run && (!repeated || base != *known)) reports_.set(command.key, base);
   return base;
 }
 

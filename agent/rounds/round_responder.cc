@@ -92,7 +92,7 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
     return failed(Code::kDenied, "only a member can offer a value");
   if (Status valid = check_key(command.key.value()); !valid) return valid;
   if (!command.value) {
-    offers_.remove(command.key);
+    offers_.withdraw(command.key);
     return {};
   }
   if (Status valid = check_offer(command.key, *command.value, command.hints); !valid) return valid;
@@ -128,7 +128,7 @@ void RoundResponder::go_back(Revision end) {
   for (auto& [key, held] : offers_.all())
     OfferBases::go_back(end, held.offer.based_on, held.offer.basis);
   // The coordinator may have lost their outcomes.
-  offers_.end_all(StandingOffers::State::kOverwritten, OfferFate::kUnknown);
+  offers_.end_overwritten();
 }
 
 Instant RoundResponder::next_wake() const {
@@ -145,8 +145,7 @@ void RoundResponder::tick() {
   sender_.forget_unused(step_.now());
   // An older coordinator does not say that a write has superseded an offer.
   if (!link_.supports(kFeatureOfferFates))
-    offers_.end_all(StandingOffers::State::kOverwritten, OfferFate::kUnknown,
-                    [this](const Key& key) { return !submitter_.awaits_outcome(key); });
+    offers_.end_overwritten([this](const Key& key) { return !submitter_.awaits_outcome(key); });
 }
 
 // A round that waits gets a new answer when the offers for its keys have changed.
@@ -221,6 +220,7 @@ void RoundResponder::send_failure(RoundId round) {
 
 void RoundResponder::ask_application(AskedRound& asked, const StateRequest& request) {
   asked.replied_at = Instant::never();
+  asked.call = step_.next_call();
   StateRequested requested{request.round, request.patterns, request.remaining_millis};
   for (const AskedKey& one : request.keys) requested.keys.push_back(one.key);
   if (requested.keys.empty()) requested.keys.emplace_back("*");
@@ -260,17 +260,17 @@ void RoundResponder::reply(const StateReplyCommand& command) {
   if (asked->failure_reported && !asked->reply && asked->request.waits && link_.welcomed())
     link_.send(
         make_message(StateResponse{link_.session(), command.round, AnswerKind::kBehind, {}}));
-  asked->reply = make_reply(asked->request, std::move(valid));
+  asked->reply = make_reply(*asked, std::move(valid));
   asked->settled.assign(asked->reply->size(), false);
   asked->accepted = 0;
   asked->reply_bytes = memory_of(*asked->reply);
-  replace_reported_offers(*asked);
   handle(asked->request);
   forget_old_replies();
 }
 
-std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
+std::vector<Answer> RoundResponder::make_reply(const AskedRound& asked,
                                                std::vector<const OfferCommand*> offers) {
+  const StateRequest& request = asked.request;
   std::erase_if(offers, [](const OfferCommand* one) { return !one->value; });
   std::ranges::stable_sort(offers, {}, &OfferCommand::key);
   const SentAnswerPtr previous = sender_.previous(request);
@@ -284,7 +284,7 @@ std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
                                                 : one->hints.crdt.value_or(ValueType::kRegister);
     if (type == ValueType::kRegister) {
       bases_.assign_report(*one, request, offer);
-      if (offer.basis.since == request.hlc) offers_.note_report(one->key);
+      if (offer.basis.since == request.hlc && !request.dry_run) offers_.note_report(one->key);
     } else {
       if (type == ValueType::kMap) offer.basis.since = bases_.changed_at(*one, request);
       // A join ignores the base version, so another agent's change does not make this offer new.
@@ -293,6 +293,10 @@ std::vector<Answer> RoundResponder::make_reply(const StateRequest& request,
                            ? before->offer.based_on
                            : std::min(held ? held->version : Revision{}, request.head);
     }
+    if (const auto* standing = offers_.find(one->key);
+        standing != nullptr && standing->call < asked.call &&
+        standing->state == StandingOffers::State::kStanding)
+      offer.serial = standing->offer.id();
     reply.push_back({one->key, AnswerKind::kOffer, std::move(offer)});
   }
   return reply;
@@ -305,19 +309,6 @@ void RoundResponder::forget_old_replies() {
     bytes -= oldest->bytes();
     oldest = oldest->bytes() > 0 ? asked_.erase(oldest) : std::next(oldest);
   }
-}
-
-// A replaced offer ends with the report's outcome, or when the handler stops reporting its key.
-void RoundResponder::replace_reported_offers(const AskedRound& asked) {
-  using State = StandingOffers::State;
-  if (asked.request.dry_run || !asked.reply || !link_.supports(kFeatureOfferFates)) return;
-  const std::vector<Answer>& reply = *asked.reply;
-  for (const auto& [key, held] : standing_for(asked.request, nullptr))
-    if (held->offer.hlc <= asked.request.hlc && find_answer(reply, *key) != nullptr)
-      held->state = State::kReported;
-  offers_.end_all(State::kReported, OfferFate::kSuperseded, [&](const Key& key) {
-    return asks_for(asked.request, key) && find_answer(reply, key) == nullptr;
-  });
 }
 
 // The application's reply takes precedence over an offer made in advance.
@@ -352,12 +343,13 @@ bool RoundResponder::delay(const StateRequest& request, const OfferList& standin
   return true;
 }
 
-std::vector<Answer> RoundResponder::offers_for(const OfferList& standing, const AskedRound* asked) {
+std::vector<Answer> RoundResponder::offers_for(const StateRequest& request,
+                                               const OfferList& standing, const AskedRound* asked) {
   std::vector<Answer> offers = asked != nullptr ? *asked->reply : std::vector<Answer>();
   for (const auto& [key, held] : standing) {
     // It was made while the answer was delayed, and waits for the next round.
     if (submitter_.awaits_outcome(*key, held->call)) continue;
-    held->sent = true;
+    held->sent_until = step_.in(request.remaining_millis);
     offers.push_back({*key, AnswerKind::kOffer, held->offer});
   }
   if (!standing.empty()) std::ranges::sort(offers, {}, &Answer::key);
@@ -375,7 +367,7 @@ void RoundResponder::respond(const StateRequest& request, AskedRound* asked, boo
   submitter_.submit();
   const OfferList standing = standing_for(request, asked);
   if (may_delay && delay(request, standing)) return follower_.sync_soon();
-  std::vector<Answer> answers = offers_for(standing, asked);
+  std::vector<Answer> answers = offers_for(request, standing, asked);
   // Sending only a part would let the round report success.
   if (const Status fits = check_answer(answers); !fits) {
     step_.deliver(Alarm{"could not answer a sync round: " + fits.error().text});
@@ -423,7 +415,7 @@ OfferResult RoundResponder::result_in(const StateUpdate& update) {
   if (tags.empty() || !link_.welcomed() || update.start != link_.welcome().start) return result;
   for (const Change& change : update.changes) {
     const StandingOffers::Held* const held = offers_.find(change.key);
-    if (held == nullptr || !held->sent) continue;
+    if (held == nullptr || !held->sent_until) continue;
     const std::uint64_t wanted = offer_tag(step_.options().agent, change.key, held->offer.id());
     const auto tag = std::ranges::lower_bound(tags, wanted);
     if (tag == tags.end()) continue;
@@ -483,9 +475,15 @@ void RoundResponder::settle(RoundId round, AskedRound* asked, const OfferOutcome
   // A report has the round's timestamp, which a delta answer leaves out.
   const Hlc hlc = replied && outcome.hlc == Hlc{} ? asked->request.hlc : outcome.hlc;
   if (replied && hlc == asked->request.hlc) bases_.note_weighed(reply->offer.value, outcome);
-  // A later offer has replaced the report, and the event would seem to be about that offer.
-  if (!pending && held != nullptr && held->offer.hlc > hlc) return;
-  offers_.remove(outcome.key);
+  if (pending) {
+    const bool is_withdrawn = held->state == StandingOffers::State::kWithdrawn;
+    offers_.remove(outcome.key);
+    if (is_withdrawn && outcome.fate == OfferFate::kSuperseded) return;
+  } else if (held != nullptr && held->state != StandingOffers::State::kWithdrawn) {
+    // If a later offer has replaced the report, the event would seem to be about that offer.
+    if (held->offer.id() != reply->offer.serial) return;
+    offers_.end(outcome.key, OfferFate::kSuperseded);
+  }
   step_.deliver(OfferSettled{outcome.key, round, outcome.took, outcome.version, outcome.reason,
                              outcome.text, outcome.fate});
 }

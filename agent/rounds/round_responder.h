@@ -56,6 +56,7 @@ class RoundResponder final : public Component {
     // A repeated request can get another answer, and the coordinator may have used any of them.
     std::vector<SentAnswerPtr> sent = {};
     Instant asked_at = {};
+    std::uint64_t call = 0;  // when the application was last asked; see Step::next_call()
     Instant replied_at = Instant::never();  // never while the application is being asked
     bool failure_reported = false;
     bool incomplete = false;  // see StateResponse
@@ -88,17 +89,17 @@ class RoundResponder final : public Component {
   void ask_application(AskedRound& asked, const StateRequest& request);
   void note_answered(const StateRequest& request, std::size_t offers);
   [[nodiscard]] AskedRound* find_round(RoundId round);
-  [[nodiscard]] std::vector<Answer> make_reply(const StateRequest& request,
+  [[nodiscard]] std::vector<Answer> make_reply(const AskedRound& asked,
                                                std::vector<const OfferCommand*> offers);
   void forget_old_replies();
-  void replace_reported_offers(const AskedRound& asked);
   // `asked` is null if the application is not asked.
   void respond(const StateRequest& request, AskedRound* asked, bool may_delay = true);
   void respond_again(const StateRequest& request, bool may_delay);
   [[nodiscard]] OfferList standing_for(const StateRequest& request, const AskedRound* asked);
   // Returns true if the answer has to wait.
   [[nodiscard]] bool delay(const StateRequest& request, const OfferList& standing);
-  [[nodiscard]] std::vector<Answer> offers_for(const OfferList& standing, const AskedRound* asked);
+  [[nodiscard]] std::vector<Answer> offers_for(const StateRequest& request,
+                                               const OfferList& standing, const AskedRound* asked);
   void settle(RoundId round, AskedRound* asked, const OfferOutcome& outcome);
 
   Step& step_;

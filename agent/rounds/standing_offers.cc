@@ -15,6 +15,9 @@ StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& rep
 }
 
 Status StandingOffers::add(const Key& key, Offer offer) {
+  if (offers_.size() >= limits::kOffersPerAgent ||
+      bytes_ + key.value().size() + offer.bytes() > limits::kOfferBytes)
+    forget_withdrawn(Instant::never());
   const Held* const previous = find(key);
   if (offers_.size() >= limits::kOffersPerAgent && previous == nullptr)
     return failed(Code::kOverloaded, "too many offers are pending; withdraw some");
@@ -33,6 +36,23 @@ Status StandingOffers::add(const Key& key, Offer offer) {
   note_unread(key, offer.id());
   offers_[key] = {std::move(offer), step_.next_call()};
   return {};
+}
+
+void StandingOffers::withdraw(const Key& key) {
+  Held* const held = find(key);
+  if (held == nullptr || !held->sent_until) return remove(key);
+  held->state = State::kWithdrawn;
+  withdrawn_.insert(key);
+}
+
+void StandingOffers::forget_withdrawn(Instant sent_until) {
+  std::erase_if(withdrawn_, [&](const Key& key) {
+    const Held* const held = find(key);
+    if (held == nullptr || held->state != State::kWithdrawn) return true;
+    if (held->sent_until > sent_until) return false;
+    remove(key);
+    return true;
+  });
 }
 
 void StandingOffers::remove(const Key& key) {
@@ -57,10 +77,11 @@ void StandingOffers::note_read(const Key& key) {
 }
 
 Hlc StandingOffers::supersede(const Key& key) {
-  if (Held* held = find(key); held != nullptr && !held->read_since) {
+  if (Held* held = find(key);
+      held != nullptr && held->state != State::kWithdrawn && !held->read_since) {
     const Hlc id = held->offer.id();
     held->state = State::kOverwritten;
-    if (!held->sent) end(key, OfferFate::kSuperseded);
+    if (!held->sent_until) end(key, OfferFate::kSuperseded);
     return id;
   }
   for (auto* table : {&unread_, &older_unread_}) {
@@ -76,11 +97,11 @@ Hlc StandingOffers::supersede(const Key& key) {
   return {};
 }
 
-void StandingOffers::end_all(State state, OfferFate fate,
-                             const std::function<bool(const Key&)>& selected) {
+void StandingOffers::end_overwritten(const std::function<bool(const Key&)>& selected) {
   for (auto next = offers_.begin(); next != offers_.end();)
-    if (const auto& [key, held] = *next++; held.state == state && (!selected || selected(key)))
-      end(key, fate);
+    if (const auto& [key, held] = *next++;
+        held.state == State::kOverwritten && (!selected || selected(key)))
+      end(key, OfferFate::kUnknown);
 }
 
 void StandingOffers::end(const Key& key, OfferFate fate) {
@@ -101,6 +122,9 @@ void StandingOffers::on_attached(const Attached& /*attached*/) {
 }
 
 void StandingOffers::on_heartbeat(AgentHeartbeat* heartbeat) {
+  // By then, a late or repeated outcome has arrived.
+  constexpr Millis kOutcomeDelay{60'000};
+  if (heartbeat->number > 2) forget_withdrawn(step_.now() + Millis{-kOutcomeDelay.count});
   Hlc oldest = next_id(std::max(latest_, HlcClock().tick(step_.wall_millis())));
   for (const auto& [key, held] : offers_)
     oldest = std::min({oldest, held.offer.id(), held.offer.hlc});

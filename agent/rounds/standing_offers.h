@@ -10,6 +10,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
+#include <set>
 #include <unordered_map>
 
 #include "agent/reading/received_versions.h"
@@ -22,29 +24,32 @@ class StandingOffers final : public Component {
  public:
   enum class State : std::uint8_t {
     kStanding,
-    kReported,     // a handler's report has replaced it, and has no outcome yet
+    kWithdrawn,    // it gets an outcome only if a round uses the answer that was already sent
     kOverwritten,  // a put or delete supersedes it, unless a round has used it first
   };
   struct Held {
     Offer offer;
     std::uint64_t call = 0;  // see Step::next_call()
     State state = State::kStanding;
-    bool sent = false;
-    bool read_since = false;  // the application has read the key after making it
+    std::optional<Instant> sent_until = {};  // the end of the last round that it was sent to
+    bool read_since = false;                 // the application has read the key after making it
   };
 
   StandingOffers(Step& step, SessionLink& link, const Replica& replica, ReceivedVersions& received);
 
   // Stamps the offer, which replaces any other for the key.
   [[nodiscard]] Status add(const Key& key, Offer offer);
+  void withdraw(const Key& key);
   void remove(const Key& key);
   [[nodiscard]] Held* find(const Key& key);
   [[nodiscard]] std::map<Key, Held>& all() { return offers_; }
 
   // The application puts or deletes the key. Returns BaseDetails::after_offer.
   [[nodiscard]] Hlc supersede(const Key& key);
-  // Ends the offers in this state without asking the coordinator.
-  void end_all(State state, OfferFate fate, const std::function<bool(const Key&)>& selected = {});
+  // Ends an offer without asking the coordinator.
+  void end(const Key& key, OfferFate fate);
+  // Ends these overwritten offers, whose outcomes the coordinator cannot give.
+  void end_overwritten(const std::function<bool(const Key&)>& selected = {});
   // A handler has reported a new value.
   void note_report(const Key& key) { note_unread(key, next_id(latest_)); }
   // Later offers are stamped after this time of the coordinator, however slow the agent's clock is.
@@ -67,13 +72,14 @@ class StandingOffers final : public Component {
   }
   void note_unread(const Key& key, Hlc id);
   void note_read(const Key& key);
-  void end(const Key& key, OfferFate fate);
+  void forget_withdrawn(Instant sent_until);
 
   Step& step_;
   SessionLink& link_;
   const Replica& replica_;
   std::map<Key, Held> offers_;
   std::size_t bytes_ = 0;
+  std::set<Key> withdrawn_;  // includes every offer in that state
   Hlc latest_;
   Hlc last_id_;
   // The id of the last offer or report for each key that was not read since, by the key's hash. A

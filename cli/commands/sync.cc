@@ -112,6 +112,8 @@ class Synchroniser {
     const bool empty_area = !request_.area.empty() && report->outcome == RoundOutcome::kNoAgents;
     const std::string text = empty_area ? report->text : advice(*report, config_);
     if (!text.empty()) say(text);
+    // The advice does not say that an interrupted round has committed some keys.
+    if (report->round && !text.contains(report->text)) say(report->text);
     return exit_of(*report);
   }
 

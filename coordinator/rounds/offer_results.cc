@@ -51,6 +51,10 @@ std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& na
 
 RecordPtr OfferResults::add(const Settlement::Named& named) {
   RecordPtr record = swarm_.ledger.find(named.key);
+  for (const auto& [member, entry] : named.words)
+    if (named.decided && entry->answer->offer.serial != Hlc{})
+      swarm_.spent_offers.supersede(round_.process_of(member), *entry->answer, round_.id,
+                                    record ? record->version : Revision());
   if (!settlement_.includes_offers(named) || !record || !record->live() ||
       type_of(*record->value) == ValueType::kRegister) {
     range_open_ = false;

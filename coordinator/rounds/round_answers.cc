@@ -42,6 +42,7 @@ bool settle_spent(Swarm& swarm, const SpentOffers::Process& process, RoundId rou
   if (!late) return false;
   if (refusal) late->outcome = *refusal;
   outcomes[late->round].push_back(late->outcome);
+  swarm.spent_offers.supersede(process, answer, late->round, late->outcome.version);
   // The agent may have replaced this offer by one that is spent too.
   if (last == nullptr || last->outcome.hlc < id) swarm.spent_offers.add(process, *std::move(late));
   return true;

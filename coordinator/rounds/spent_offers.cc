@@ -74,15 +74,19 @@ const SpentOffers::Spent* SpentOffers::last(const Process& process, const Key& k
   return entry != member->second.entries.end() ? &entry->second : nullptr;
 }
 
+bool SpentOffers::add_superseded(const Process& process, const Key& key, Hlc id, RoundId round,
+                                 Revision version) {
+  if (const Spent* spent = last(process, key); spent != nullptr && spent->outcome.hlc >= id)
+    return false;
+  add(process,
+      {round, {.key = key, .hlc = id, .version = version, .fate = OfferFate::kSuperseded}});
+  return true;
+}
+
 void SpentOffers::supersede(const Session& writer, const Entry& entry, Revision version) {
   const Process process{writer.process, writer.agent};
-  const Hlc id = entry.base.after_offer;
-  if (const Spent* spent = last(process, entry.key); spent != nullptr && spent->outcome.hlc >= id)
-    return;
-  const OfferOutcome outcome{
-      .key = entry.key, .hlc = id, .version = version, .fate = OfferFate::kSuperseded};
-  add(process, {{}, outcome});
-  send_offer_result(step_, writer, {writer.id, {}, {outcome}});
+  if (add_superseded(process, entry.key, entry.base.after_offer, {}, version))
+    send_offer_result(step_, writer, {writer.id, {}, {last(process, entry.key)->outcome}});
 }
 
 void SpentOffers::on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat,

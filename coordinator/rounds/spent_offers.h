@@ -59,6 +59,12 @@ class SpentOffers final : public SwarmService {
   [[nodiscard]] const Spent* last(const Process& process, const Key& key) const;
   // Applies BaseDetails::after_offer of a write that has just been decided at `version`.
   void supersede(const Session& writer, const Entry& entry, Revision version);
+  // A round has dealt with this answer. If it is a report, that ends the offer that it stood in
+  // for.
+  void supersede(const Process& process, const Answer& answer, RoundId round, Revision version) {
+    if (answer.offer.hlc == Hlc{} && answer.offer.serial != Hlc{})
+      add_superseded(process, answer.key, answer.offer.serial, round, version);
+  }
 
   // Repeats the outcomes that the member lacks, and forgets the others unless their key is
   // `in_use`.
@@ -77,6 +83,9 @@ class SpentOffers final : public SwarmService {
     std::uint64_t last_used = 0;
   };
 
+  // Returns false if the offer is spent already.
+  bool add_superseded(const Process& process, const Key& key, Hlc id, RoundId round,
+                      Revision version);
   void insert(const Process& process, Spent spent);
   void evict();
   void append(const Process& process, const Spent& spent);

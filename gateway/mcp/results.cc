@@ -42,6 +42,8 @@ Json without_stubs(const Json& result, bool& found) {
 
 void Notices::add(const Json& event) {
   const std::string& name = *event.find("event")->text();
+  // Many offers must not push out the other notices.
+  if (name == "offer_settled" && waiting_.size() < kNoticesMax) return waiting_.push_back(event);
   if (name != "claim_lost" && name != "claim_gained" && name != "entity_lost" &&
       name != "writes_lost" && name != "new_epoch")
     return;

@@ -421,6 +421,19 @@ BOOST_AUTO_TEST_CASE(offers_full_of_bytes_are_overloaded_until_one_is_settled) {
   BOOST_TEST((bench.told<WriteQueued>() != nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(an_offer_that_was_withdrawn_too_late_gets_its_outcome) {
+  Bench bench;
+  bench.attach();
+  bench.offer(1, "x", "first");
+  StateRequest request = request_of_round_4();
+  request.keys = {{Key("x"), {}, {}}};
+  bench.hear(request);
+  const Hlc sent = bench.up<StateResponse>()->answers.at(0).offer.id();
+  bench.offer(2, "x", std::nullopt);
+  bench.receive(OfferResult{SessionId(1), RoundId(4), {{Key("x"), sent, true, Revision(0)}}});
+  BOOST_TEST((bench.told<OfferSettled>() != nullptr));
+}
+
 BOOST_AUTO_TEST_CASE(an_offer_replaced_during_a_round_is_not_settled_by_it) {
   Bench bench;
   bench.attach();

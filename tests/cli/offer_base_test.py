@@ -110,6 +110,28 @@ class Outcomes(OfferCase):
         self.assertEqual(self.outcome(self.ada, "merge/1"), "superseded")
         self.assertEqual(self.sync("merge/1"), "unchanged")
 
+    def test_a_report_supersedes_an_offer_only_when_a_round_decides(self):
+        eve = self.attached_agent("eve", "--on-state-request", "cat report")
+        for key, options, outcome, value in (
+                ("lww/1", [], "superseded", 1),
+                ("lww/2", ["--min-offers", "2", "--timeout", "1s"], "taken", 5)):
+            self.call(eve, "offer", key=key, value=5)
+            (self.directory / "report").write_text(json.dumps({"key": key, "value": 1}))
+            self.waggle("sync", key, *options)
+            (self.directory / "report").write_text("")
+            self.sync(key)
+            self.assertEqual(self.outcome(eve, key, id=self.calls), outcome)
+            self.assertEqual(self.value(key), value)
+
+    def test_a_dry_run_does_not_make_a_report_new(self):
+        self.attached_agent("eve", "--on-state-request", "cat report")
+        for value, options in (1, []), (2, ["--dry-run"]), (1, []):
+            (self.directory / "report").write_text(json.dumps({"key": "vector/1", "value": value}))
+            if options:
+                self.put("vector/1", 9)
+            self.waggle("sync", "vector/1", *options)
+        self.assertEqual(self.value("vector/1"), 9)
+
     def test_a_put_after_a_read_is_a_separate_change(self):
         for key, steps in ("merge/1", ("put", "sync")), ("merge/2", ("sync", "put")):
             self.put(key, TODO)

@@ -201,6 +201,11 @@ class McpTest(McpCase):
         (task,) = self.call("task_read", action="task_list", stage="done")["tasks"]
         self.assertEqual(task["result"], "fine")
 
+    def test_the_outcome_of_an_offer_is_a_notice(self) -> None:
+        self.call("sync", action="offer", key="total", value=1)
+        notices = self.call("sync", action="sync", key="total")["notices"]
+        self.assertIn(("total", "taken"), [(one.get("key"), one.get("outcome")) for one in notices])
+
     def test_unsettled_offers_are_logged_at_exit(self) -> None:
         self.call("sync", action="offer", key="total", value=1)
         self.mcp.signal(signal.SIGTERM)

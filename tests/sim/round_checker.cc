@@ -67,9 +67,13 @@ void OfferChecker::on_command(const AgentSeen& agent, const Command& command) {
 void OfferChecker::on_delivery(const AgentSeen& agent, const Delivery& delivery) {
   if (const auto* queued = get_if<WriteQueued>(&delivery)) {
     Process& process = processes_[agent.id];
-    if (const auto call = process.calls.extract(queued->request))
-      process.standing[call.mapped().first] = call.mapped().second;
+    const auto call = process.calls.extract(queued->request);
+    if (!call) return;
+    const auto& [key, uses] = call.mapped();
+    if (std::exchange(process.standing[key], uses) != nullptr) process.withdrawn.insert(key);
+    if (uses != nullptr) process.withdrawn.erase(key);
   } else if (const auto* settled = get_if<OfferSettled>(&delivery)) {
+    if (processes_[agent.id].withdrawn.erase(settled->key) > 0) return;
     Uses* const uses = std::exchange(processes_[agent.id].standing[settled->key], nullptr);
     if (uses == nullptr)
       return truth_.found(

@@ -42,6 +42,7 @@ class OfferChecker final : public Checker {
   struct Process {
     std::map<RequestId, std::pair<Key, Uses*>> calls;  // null: a withdrawal
     std::map<Key, Uses*> standing;
+    std::set<Key> withdrawn;  // a round that has such an offer already may still use it
   };
 
   void spend(Uses& uses, const AgentId& agent, const Key& key);

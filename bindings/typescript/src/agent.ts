@@ -16,7 +16,7 @@ import type {
   StateRequestEvent,
 } from "./generated/types.js";
 import { HeldClaims } from "./held_claims.js";
-import { stoppingOnSignals } from "./interrupts.js";
+import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
@@ -112,6 +112,7 @@ export class Agent extends Client {
   static async connect(options: AgentOptions): Promise<Agent> {
     const agent = new Agent(options);
     await agent.start();
+    runAtExit(() => agent.reportUnsettledOffers(agent.connection.report), agent.connection.closed);
     return agent;
   }
 
@@ -278,14 +279,7 @@ export class Agent extends Client {
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
-    if (offers.size > 0) {
-      const keys = [...offers]
-        .sort()
-        .slice(0, 4)
-        .map((key, at) => (at < 3 ? `'${key}'` : "..."));
-      const count = `${offers.size} unsettled offer${offers.size > 1 ? "s" : ""}`;
-      this.warn(new WaggleError(`${this.id} closed with ${count}: ${keys.join(", ")}`));
-    }
+    this.reportUnsettledOffers((error) => this.warn(error));
     await this.returnTasks(tasks, this.membership.latest!.headers);
     await this.membership.leave();
   }
@@ -405,6 +399,14 @@ export class Agent extends Client {
     if (event.event === "rejoined") this.restoreSession(session.ended.signal);
     if (event.event === "change") this.unseenChanges.set(event, session);
     this.hub.emit(event);
+  }
+
+  private reportUnsettledOffers(report: (error: Error) => void): void {
+    const offers = [...this.calls.unsettledOffers].sort();
+    if (offers.length === 0) return;
+    const keys = offers.slice(0, 4).map((key, at) => (at < 3 ? `'${key}'` : "..."));
+    const count = `${offers.length} unsettled offer${offers.length > 1 ? "s" : ""}`;
+    report(new WaggleError(`${this.id} closed with ${count}: ${keys.join(", ")}`));
   }
 
   /** An exception from onError must not interrupt the caller. */

@@ -1,4 +1,5 @@
-// In Node, lets workers stop cleanly before SIGINT or SIGTERM ends the process.
+// In Node, lets workers stop cleanly before SIGINT or SIGTERM ends the process,
+// and agents warn at exit.
 
 interface NodeProcess {
   readonly pid: number;
@@ -19,6 +20,17 @@ const { process } = globalThis as { process?: NodeProcess };
 const running = new Set<Worker>();
 const stopped = new Set<Worker>();
 let deferred: string | undefined; // the signal that would have ended the process
+
+const atExit = new Set<() => void>();
+const onExit = () => atExit.forEach((action) => action());
+
+/** Calls `action` when the process exits, unless `until` is aborted first. */
+export function runAtExit(action: () => void, until: AbortSignal): void {
+  if (atExit.add(action).size === 1) process?.prependListener?.("exit", onExit);
+  until.addEventListener("abort", () => {
+    if (atExit.delete(action) && atExit.size === 0) process?.off?.("exit", onExit);
+  });
+}
 
 function onSignal(signal: string): void {
   const repeated = deferred !== undefined;
