@@ -31,6 +31,9 @@ def check_seed(seed, names, shortens):
         for number, fault in variation.faults:
             if number in [step.number for step in run.steps]:
                 print(f"  before step {number}: {fault}")
+        for number, fault, victim in variation.round_faults:
+            if number in [step.number for step in run.steps]:
+                print(f"  during step {number}: {fault} ({victim})")
         for step in run.steps:
             if step.number in variation.agent_restarts:
                 print(f"  at step {step.number}, {step.actor} restarts")

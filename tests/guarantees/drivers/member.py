@@ -24,6 +24,7 @@ class Channel:
         self._sending = threading.Lock()
         self._received = threading.Condition()
         self._replies = {}
+        self._settled_offers = []
         self._ended = False
         threading.Thread(target=self._read, daemon=True).start()
 
@@ -48,6 +49,11 @@ class Channel:
         with self._received:
             return call["id"] in self._replies
 
+    def take_settled_offers(self):
+        with self._received:
+            events, self._settled_offers = self._settled_offers, []
+        return events
+
     def kill(self):
         self._process.end()
 
@@ -60,7 +66,10 @@ class Channel:
             if not line.endswith("\n"):  # the process was killed while it wrote
                 continue
             event = json.loads(line)
-            if "id" in event and event.get("event") not in ("queued", "claim_waits"):
+            if event.get("event") == "offer_settled":
+                with self._received:
+                    self._settled_offers.append(event)
+            elif "id" in event and event.get("event") not in ("queued", "claim_waits"):
                 with self._received:
                     self._replies[event["id"]] = event
                     self._received.notify_all()
@@ -108,6 +117,10 @@ class MemberDriver(Driver):
         """Takes one of the functions that start() has returned."""
         channel, call = reply.args
         return channel.has_reply(call)
+
+    def take_settled_offers(self):
+        """Returns the new `offer_settled` events. Only JSON lines print them."""
+        return self._channel.take_settled_offers()
 
     def leave(self):
         self._channel.close()

@@ -11,6 +11,8 @@ from model.check import Mismatch, Run, summary, values_in
 from model.live import LiveSwarm
 from model.steps import CLIENT, EVENTS, WRITES, Step, keys_of
 
+from .offers import OfferLog, happens_within
+from .round_faults import PLACED_WITHIN, RoundFaults
 from .variations import Variation
 
 # What an application acts on. Revisions, tokens, times and prose may differ.
@@ -38,7 +40,7 @@ def answer_to(call, reply, across_front_ends=False):
 
 
 class VariedSwarm(LiveSwarm):
-    """Awaits each call, except the writes of an offline agent."""
+    """Awaits each call, except the writes of an offline agent and a round that waits for offers."""
 
     def __init__(self, case, setup, variation):
         super().__init__(case, replace(setup, detach=variation.detach), variation.service,
@@ -50,6 +52,11 @@ class VariedSwarm(LiveSwarm):
             member.slow_down()
         self._compares_front_ends = bool(variation.plain_front_end)
         self._reasons = (*NOT_HELD, IN_DOUBT) if self._compares_front_ends else NOT_HELD
+        self._round_faults = {number: fault for number, *fault in variation.round_faults}
+        self._rounds = RoundFaults(self._coordinator, self._members, self.round_is_open)
+        self._waiting = None  # the step whose round waits for an offer
+        self._logs = {name: OfferLog(member) for name, member in self._members.items()
+                      if member.actor.front_end == "json_lines"}
         self.refused = []  # the steps that the replica does not allow
 
     def disturb(self, step: Step) -> None:
@@ -62,12 +69,19 @@ class VariedSwarm(LiveSwarm):
     def take(self, step):
         """Returns the step's answer, if there is one, and the state after it."""
         [call] = step.calls
+        self._rounds.reconnect(step.actor)
+        if log := self._logs.get(step.actor):
+            log.await_outcomes()
         self.disturb(step)
-        answer = None
+        answer = reply = None
+        waiting, self._waiting = self._waiting, None
         if step.number in self._agent_restarts:
             self.start_step(replace(step, calls=({"op": "restart"},)))
         if call["op"] == "shift":
             answer = answer_to({"op": "sync"}, self._work_shift(call))
+        elif call["op"] == "sync":
+            self._start_round(step)
+            answer = None if self._waiting else self._finish_round(step)
         else:
             self.start_step(step)
             if call["op"] not in EVENTS and (reply := self._reply_unless_queued(step)):
@@ -76,7 +90,35 @@ class VariedSwarm(LiveSwarm):
                 hidden = call["op"] == "get" and answer["code"] == "denied"
                 if hidden or any(reason in reply.get("text", "") for reason in self._reasons):
                     self.refused.append(step)
+        if log:
+            log.note_call(step, reply)
+        if waiting:
+            answer = self._finish_round(waiting)
         return {"answer": answer, "state": values_in(self.finish_step(step.number).values())}
+
+    def finish(self):
+        """Returns the advance offers whose events the drivers can see, by their step."""
+        self._rounds.reconnect(*self._members)
+        for log in self._logs.values():
+            log.await_outcomes()
+        return {offer.step: offer for log in self._logs.values() for offer in log.offers.values()}
+
+    def _start_round(self, step):
+        call = dict(step.calls[0])
+        self._waiting = step if call.pop("waits", False) else None
+
+        def start():
+            self.start_step(replace(step, calls=(call,)), awaited=not self._round_faults)
+
+        self._rounds.start_round(start, step.actor, *self._round_faults.get(step.number, ()))
+        if self._waiting:
+            happens_within(PLACED_WITHIN, self.round_is_open)
+
+    def _finish_round(self, step):
+        [call], report = step.calls, self.reply((step.number, 0))
+        for log in () if call.get("dry_run") else self._logs.values():
+            log.note_round(report.get("result", report))
+        return answer_to(call, report, self._compares_front_ends)
 
     def _reply_unless_queued(self, step):
         member = self._members.get(step.actor)
@@ -98,13 +140,13 @@ class VariedSwarm(LiveSwarm):
 
 
 def run(setup, steps, variation):
-    """Returns what each step showed, and the steps that the replica refused."""
+    """Returns what each step showed, the offers, and the steps that the replica refused."""
     case = program.Case()
     case.setUp()
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(case.doCleanups)
         swarm = VariedSwarm(case, setup, variation)
-        return {step.number: swarm.take(step) for step in steps}, swarm.refused
+        return {step.number: swarm.take(step) for step in steps}, swarm.finish(), swarm.refused
 
 
 def plain_script(setup, steps, replica, varied, refused):
@@ -138,22 +180,38 @@ class Comparison:
 
     def compare(self, variation, setup, steps):
         try:
-            varied, refused = run(setup, steps, variation)
+            varied, offers, refused = run(setup, steps, variation)
             plain_steps = list(plain_script(setup, steps, variation.replica, varied, refused))
             plain_setup = with_front_end(setup, variation.plain_front_end)
             script = repr((plain_setup, plain_steps))
             if script not in self._plain:
                 unvaried = Variation(plain_front_end=variation.plain_front_end)
-                self._plain[script] = run(plain_setup, plain_steps, unvaried)[0]
+                self._plain[script] = run(plain_setup, plain_steps, unvaried)
         except AssertionError as error:
             return Run(setup, steps, error)
-        for number, plain in self._plain[script].items():
+        shown, plain_offers, _ = self._plain[script]
+        for number, plain in shown.items():
             for what in ("answer", "state"):
                 if number in varied and plain[what] != varied[number][what]:
                     return Run(setup, [step for step in steps if step.number <= number], Mismatch(
                         f"at step {number}, the {what} is\n    {text(varied[number][what])}\n"
                         f"  but in the plain run it is\n    {text(plain[what])}"))
-        return Run(setup, steps)
+        return Run(setup, steps, compare_offers(offers, plain_offers))
+
+
+def compare_offers(varied, plain):
+    """Returns the first mismatch, if there is one."""
+    for name, offers in (("varied", varied), ("plain", plain)):
+        for number, offer in sorted(offers.items()):
+            if len(offer.events) > 1 or offer.overdue:
+                return Mismatch(f"in the {name} run, the offer of step {number} does not have "
+                                f"exactly one outcome in time: {text(offer.events)}")
+    for number in sorted(varied.keys() & plain.keys()):
+        if varied[number].events != plain[number].events:
+            return Mismatch(
+                f"the offer of step {number} is settled as\n    {text(varied[number].events)}\n"
+                f"  but in the plain run as\n    {text(plain[number].events)}")
+    return None
 
 
 def text(value):

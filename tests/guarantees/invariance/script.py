@@ -2,15 +2,29 @@
 
 import random
 from dataclasses import replace
+from fnmatch import fnmatchcase
 
-from model.keys import DETACHABLE, FIELD_MAX, ZONES
+from model.keys import DETACHABLE, FIELD_MAX, ZONES, decides_early, kind_of, may_write
 from model.plan import Planner
 from model.steps import CLIENT, Step
 
 FRONT_ENDS = ("json_lines", "python", "commands")
-# Under lww, a round waits for every member. Otherwise timing would decide whose offer is late.
-EVERYONE_ANSWERS = "app/open/everyone/lww"
 SHIFTS = "app/open/shifts/counter"
+
+
+def may_offer(actor, key):
+    """A report replaces an advance offer, but an early decision need not call every handler."""
+    return not (actor.handler and decides_early(key))
+
+
+def may_report(key):
+    """Likewise, a fallback to lww would depend on the round that first called the handler."""
+    return not (decides_early(key) and "lww" in kind_of(key).strategies)
+
+
+def may_be_refused_late(name, key, value):
+    """The report of an early decision lists a refused offer only if it came in time."""
+    return decides_early(key) and not (may_write(name, key) and kind_of(key).allows(value))
 
 
 class ScriptPlanner(Planner):
@@ -38,6 +52,16 @@ class ScriptPlanner(Planner):
         step = super()._draw_step()
         return replace(step, calls=step.calls[:1])
 
+    def _draw_call(self, op, member, key):
+        call = super()._draw_call(op, member, key)
+        if op == "report":
+            call["values"] = {one: value for one, value in call["values"].items() if may_report(one)
+                              and not may_be_refused_late(member.name, one, value)}
+        if op == "offer" and call and (not may_offer(self.setup.actor(member.name), key)
+                                       or may_be_refused_late(member.name, key, call["value"])):
+            return None
+        return call
+
     def _draw_write(self, member, key):
         """Whether a put is invalid or outdated first depends on reads that a replica may refuse."""
         call = super()._draw_write(member, key)
@@ -50,6 +74,8 @@ class ScriptPlanner(Planner):
     def _draw_sync(self, key):
         call = super()._draw_sync(key)
         call.pop("min_offers", None)
+        if self._detaches:  # any offer may be refused, and a round over a glob hears of them all
+            call["keys"] = [one + "*" * one.endswith(("/fww", "/keep")) for one in call["keys"]]
         return call | {"timeout": "20s"}
 
 
@@ -100,6 +126,24 @@ def with_reads(steps, keys_to_read):
         yield step
 
 
+def with_withdrawals(steps, replica):
+    """Withdraws an offer before its agent overwrites a key that it does not hold.
+
+    The plain run reads before such a write, and the write would then not supersede the offer.
+    """
+    offered = set()
+    for step in steps:
+        [call] = step.calls
+        if call["op"] == "offer" and not fnmatchcase(call["key"], replica.subscription or "*"):
+            offered.add((step.actor, call["key"]))
+        for at, one in enumerate(call.get("entries", [call])):
+            if one["op"] in ("put", "delete") and (step.actor, one["key"]) in offered:
+                offered.remove((step.actor, one["key"]))
+                yield Step(step.number - 0.4 + at / 100, step.actor,
+                           ({"op": "withdraw", "key": one["key"]},))
+        yield step
+
+
 def shifts(seed):
     """An HTTP worker joins, offers its running total and leaves, under varying assigned names."""
     draw, total = random.Random(seed), 0
@@ -113,10 +157,7 @@ def draw_script(seed, planner_type=ScriptPlanner, front_ends=FRONT_ENDS):
     planner = planner_type(seed, front_ends, faulty_network=False)
     steps = []
     for step, shift in zip(planner.steps(), shifts(seed)):
-        [call] = step.calls
-        if call["op"] == "sync":
-            call = call | {"keys": [*call["keys"], EVERYONE_ANSWERS]}
-        steps.append(replace(step, calls=(call,)))
+        steps.append(step)
         if shift:
             steps.append(Step(step.number + 0.5, "kim", (shift,)))
     return planner.setup, steps

@@ -8,9 +8,13 @@ from model.steps import CLIENT, Step
 from replicas import REPLICAS, Replica
 from services import Cluster, Coordinator
 
-from .script import FrontEndPlanner, RestartPlanner, WholeValuePlanner, draw_script, with_reads
+from .round_faults import FAULTS, FAULTS_WHILE_WAITING
+from .round_script import MEMBERS, RoundPlanner
+from .script import (FrontEndPlanner, RestartPlanner, WholeValuePlanner, draw_script, with_reads,
+                     with_withdrawals)
 
 OTHER_FRONT_ENDS = ("python", "mcp", "mcp_http", "typescript", "commands")
+KILLS_MAX = 2  # during the rounds of one script, since they take most of its time
 
 
 @dataclass(frozen=True)
@@ -21,6 +25,7 @@ class Variation:
     agent_restarts: tuple = ()  # the numbers of the steps that their agents restart before
     slow_links: bool = False
     cuts: tuple = ()  # the numbers of the steps before which every agent loses its connections
+    round_faults: tuple = ()  # the number of a round's step, a fault and the member that it hits
     plain_front_end: str = ""  # if set, all members of the plain run have this one
     detach: bool = False  # see Setup
 
@@ -78,10 +83,31 @@ def links(seed):
     draw, (setup, steps) = random.Random(seed), draw_script(seed)
     setup = replace(setup, actors=tuple(replace(actor, proxied=actor.name != CLIENT)
                                         for actor in setup.actors))
-    return setup, steps, Variation(
-        draw.choice([REPLICAS["full"], Replica(subscription=SUBSCRIPTION)]), slow_links=True,
+    replica = draw.choice([REPLICAS["full"], Replica(subscription=SUBSCRIPTION)])
+    return setup, list(with_withdrawals(steps, replica)), Variation(
+        replica, slow_links=True,
         cuts=tuple(step.number for step in steps
                    if draw.random() < 0.12 and step.calls[0]["op"] not in ("leave", "go_offline")))
+
+
+def during_rounds(seed):
+    """Most rounds that follow an offer get a fault. The others may find a member still cut off."""
+    draw, planner = random.Random(seed), RoundPlanner(seed)
+    steps, faults, offering = planner.steps(), [], []
+    for step in steps:
+        [call] = step.calls
+        if call["op"] in ("offer", "report"):
+            offering.append(step.actor)
+        if call["op"] != "sync":
+            continue
+        if draw.random() < (0.9 if offering or "waits" in call else 0.2):
+            kills = sum(fault.startswith("kill") for _, fault, _ in faults)
+            possible = FAULTS_WHILE_WAITING if "waits" in call else FAULTS
+            fault = draw.choice([one for one in possible
+                                 if kills < KILLS_MAX or not one.startswith("kill")])
+            faults.append((step.number, fault, draw.choice(offering or MEMBERS)))
+        offering = []
+    return planner.setup, steps, Variation(round_faults=tuple(faults))
 
 
 def detached(seed):
@@ -91,7 +117,8 @@ def detached(seed):
 def of_common_script(vary):
     def draw(seed):
         setup, steps = draw_script(seed)
-        return setup, steps, vary(seed, steps)
+        variation = vary(seed, steps)
+        return setup, list(with_withdrawals(steps, variation.replica)), variation
     return draw
 
 
@@ -109,5 +136,6 @@ VARIATIONS = {
     "agent_restart": agent_restarts,
     "front_ends": front_ends,
     "links": links,
+    "during_rounds": during_rounds,
     "detached": detached,
 }

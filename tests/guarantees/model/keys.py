@@ -71,6 +71,11 @@ def kind_of(key):
     return KINDS[key.rpartition("/")[2]]
 
 
+def decides_early(key):
+    """Whether a round may decide the key before everyone has answered."""
+    return kind_of(key).strategies[0] in ("quorum", "fww", "keep")
+
+
 def may_read(name, key):
     return name != "bob" or not key.startswith("app/secret/")
 

@@ -58,31 +58,31 @@ class Participant:
         self.endpoint = network.endpoints[actor.front_end]
         self._coordinator = coordinator
         self._proxy_number = proxy_number
-        self._proxy = None
+        self.proxy = None
         self._slow = False
         self._report = case.directory / f"{actor.name}.report"
         self.report({"values": {}})
         self._replace_proxy()
-        case.addCleanup(lambda: self._proxy and self._proxy.close())
+        case.addCleanup(lambda: self.proxy and self.proxy.close())
         self.driver = DRIVERS[actor.front_end](
-            case, self, actor.name, REPLICAS["partial"] if actor.partial else replica, durable=True,
-            report=self._report if actor.handler else "")
+            case, self, actor.name, REPLICAS["partial"] if actor.partial else replica,
+            durable=actor.durable, report=self._report if actor.handler else "")
 
     def _replace_proxy(self):
         """Discards what a paused link holds."""
-        if self._proxy:
-            self._proxy.close()
+        if self.proxy:
+            self.proxy.close()
         if self.actor.proxied:
-            self._proxy, self.endpoint = self._coordinator.start_proxy(self._proxy_number)
+            self.proxy, self.endpoint = self._coordinator.start_proxy(self._proxy_number)
             if self._slow:
                 self.slow_down()
 
     def slow_down(self):
         self._slow = True
-        self._proxy.rate, self._proxy.delay = 50_000, 0.01
+        self.proxy.rate, self.proxy.delay = 50_000, 0.01
 
     def cut(self):
-        self._proxy.cut()
+        self.proxy.cut()
 
     def ask(self, op):
         return self.driver.start([{"op": op}])[0]
@@ -97,10 +97,10 @@ class Participant:
         draft.replace(self._report)
 
     def pause(self, call):
-        self.link, self._proxy.stalled = "paused", {"up", "down"}
+        self.link, self.proxy.stalled = "paused", {"up", "down"}
 
     def resume(self, call):
-        self.link, self._proxy.stalled = "online", set()
+        self.link, self.proxy.stalled = "online", set()
 
     def restart(self, call):
         self.driver.kill()
@@ -144,7 +144,7 @@ class LiveSwarm:
         self._await_members()
         self.finish_step(0)
 
-    def start_step(self, step):
+    def start_step(self, step, awaited=True):
         member, first = self._members.get(step.actor), step.calls[0]
         if first["op"] == "restart_coordinator":
             self._coordinator.kill_and_restart()
@@ -152,12 +152,12 @@ class LiveSwarm:
             getattr(member, first["op"])(first)
         else:
             calls = [self._resolve(call) for call in step.calls]
-            for position, reply in enumerate(self._start(member, calls)):
+            for position, reply in enumerate(self._start(member, calls, awaited)):
                 self._replies[step.number, position] = reply
         if first["op"] in EVENTS and first["op"] not in ("report", "pause"):
             self._await_members()
 
-    def _start(self, member, calls):
+    def _start(self, member, calls, awaited):
         if member is None:
             [call] = calls
             return [start_command(self._case, self._coordinator.endpoint, as_command(call))]
@@ -170,7 +170,7 @@ class LiveSwarm:
             if connection == "cut":
                 self._held.cut()
             return [None, *member.driver.start(calls[1:])]
-        if len(calls) > 1 or "min_offers" in calls[0]:
+        if len(calls) > 1 or "min_offers" in calls[0] or not awaited:
             return member.driver.start(calls)
         [reply] = member.driver.connect()(calls, None)
         return [lambda: reply]
@@ -188,9 +188,11 @@ class LiveSwarm:
     def check_running(self):
         self._coordinator.check_running()
 
+    def round_is_open(self):
+        return self._query("coordinator_status")["swarms"][0]["open_rounds"] > 0
+
     def await_round(self):
-        self._case.until(lambda: self._query("coordinator_status")["swarms"][0]["open_rounds"],
-                         "the round starts")
+        self._case.until(self.round_is_open, "the round starts")
 
     def finish_step(self, number):
         """Lets the connected replicas catch up. Returns the committed records by key."""

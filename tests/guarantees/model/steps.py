@@ -28,6 +28,7 @@ class Actor:
     partial: bool = False
     handler: bool = False  # whether it answers rounds with a report
     proxied: bool = False  # whether its link can be paused
+    durable: bool = True  # whether it has a data directory, if its front end supports one
 
     @property
     def remembers(self):
