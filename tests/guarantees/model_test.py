@@ -59,6 +59,36 @@ class AllowedResultsTest(program.Case):
             ("bob", "report", {"value": {"a": 0, "b": 1}}),
             ("eve", "sync", {}), ("eve", "sync", {})), [{"a": 1, "b": 1}])
 
+    def test_an_early_decision_spends_every_offer(self):
+        oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
+        self.assertEqual(self.results(
+            "quorum", ("ada", "offer", oak), ("bob", "offer", oak), ("eve", "offer", barn),
+            ("ada", "sync", {}), ("bob", "offer", barn), ("ada", "sync", {})), [oak["value"]])
+
+    def test_a_put_supersedes_an_offer_unless_the_key_was_read_in_between(self):
+        offer, put = ("ada", "offer", {"value": {"a": 2}}), ("ada", "put", {"value": {"a": 1}})
+        sync = ("bob", "sync", {})
+        self.assertEqual(self.results("crdt", offer, put, sync), [{"a": 1}])
+        self.assertEqual(self.results("crdt", offer, ("ada", "get", {}), put, sync), [{"a": 2}])
+
+    def test_a_put_is_merged_from_the_offer_before_it(self):
+        self.assertEqual(self.results(
+            "merge", ("ada", "put", {"value": {"a": 0, "b": 0}}),
+            ("ada", "offer", {"value": {"a": 1, "b": 0}}),
+            ("bob", "offer", {"value": {"a": 0, "b": 1}}), ("bob", "sync", {}),
+            ("ada", "put", {"value": {"a": 2, "b": 0}})), [{"a": 2, "b": 1}])
+
+    def test_a_changed_report_beats_a_repeated_one(self):
+        calm, fire, sync = {"value": {"a": 0}}, {"value": {"a": 1}}, ("eve", "sync", {})
+        self.assertEqual(self.results(
+            "lww", ("ada", "report", calm), ("bob", "report", calm), sync,
+            ("ada", "report", fire), sync, sync), [fire["value"]])
+
+    def test_a_repeated_report_does_not_undo_a_deletion(self):
+        self.assertEqual(self.results(
+            "merge-lww", ("ada", "report", {"value": {"a": 1}}), ("eve", "sync", {}),
+            ("eve", "delete", {}), ("eve", "sync", {})), [None])
+
     def test_a_waiting_round_ignores_replaced_offers(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
         self.assertEqual(self.results(

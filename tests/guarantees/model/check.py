@@ -90,10 +90,6 @@ def agrees(expected, found):
         if name == "outcomes":  # a round over a glob omits the keys that nobody offered
             return "outcome" in found and all(
                 found[name].get(key, "unchanged") in allowed for key, allowed in value.items())
-        if name == "late":
-            return value.isdisjoint(found["answered"])
-        if name == "in_time":
-            return value.issubset(found["answered"])
         return found.get(name) in value if isinstance(value, set) else found.get(name) == value
     return all(field_agrees(name, value) for name, value in expected.items())
 

@@ -47,10 +47,6 @@ def is_possible(setup, swarm, step):
     """Whether the step can be taken now, and has a result that does not depend on timing."""
     actor, member = setup.actor(step.actor), swarm.members[step.actor]
     paused = any(one.link == "paused" for one in swarm.members.values())
-    # The second of two rounds may ask a member before it has learned the result of the first.
-    if sum(call["op"] == "sync" for call in step.calls) > 1 and any(
-            one.offers for one in swarm.members.values() if one is not member):
-        return False
     earlier = [write.call for write in member.outbox]
     for call in step.calls:
         op = call["op"]

@@ -24,6 +24,7 @@ def run(swarm, step, choose, answer):
         flush(swarm, member, len(member.outbox))
     for key in swarm.history:
         member.confirm_read(key)
+    member.unread, member.reading = member.unread - member.reading, set()
     if swarm.waiting:
         rounds.continue_waiting(swarm)
     member.received = {key: seen.simplified() for key, seen in member.received.items()}
@@ -53,6 +54,11 @@ def start_call(swarm, member, call, later=()):
         swarm.answer(swarm.now, answer)
 
 
+def read(swarm, member, key):
+    (member.reading.add if member.confirms_reads else member.unread.discard)(key)
+    return swarm.read(member, key)
+
+
 def do_get(swarm, member, call):
     key = call["key"]
     if not may_read(member.name, key) and ("at" in call or member.remote or not member.remembers):
@@ -61,11 +67,11 @@ def do_get(swarm, member, call):
         return {**DONE, "value": shown(key, swarm.at(key, call["at"].step).value)}
     if not member.can_read(key):
         raise Refused("rejected")
-    return {**DONE, "value": swarm.read(member, key)}
+    return {**DONE, "value": read(swarm, member, key)}
 
 
 def do_list(swarm, member, call):
-    values = {key: swarm.read(member, key) for key in keys_of(call, swarm.history)
+    values = {key: read(swarm, member, key) for key in keys_of(call, swarm.history)
               if member.can_read(key)}
     return {**DONE, "values": {key: one for key, one in values.items() if one is not None}}
 

@@ -54,6 +54,7 @@ def do_offer(swarm, member, call):
     stamp = (call["timestamp"].step, float("inf")) if "timestamp" in call else swarm.now
     member.offers[key] = Offer(member.name, call["value"], stamp, base,
                                member.knows_own_write(key, base))
+    member.unread.add(key)
     return DONE
 
 
@@ -84,7 +85,7 @@ def do_sync(swarm, member, call):
     swarm.waiting = WaitingRound(swarm.now, member.name, call)
     for key in keys_of(call, swarm.history):
         for one in swarm.roster().values():
-            answer_of(swarm, one, key, swarm.now)
+            answer_of(swarm, one, call, key, swarm.now)
 
 
 def continue_waiting(swarm):
@@ -102,38 +103,52 @@ def continue_waiting(swarm):
     swarm.waiting = replace(round, refused=round.refused | refused)
 
 
-def answer_of(swarm, member, key, started):
+def answer_of(swarm, member, call, key, started):
     if key not in member.report:
         return member.offers.get(key)
-    value, earlier = member.report[key], member.reported.get(key)
-    if earlier and earlier.value == value:
-        base = earlier.base
-    else:
+    if not call.get("dry_run"):
+        member.offers.pop(key, None)
+    value, report = member.report[key], member.reported.get(key)
+    if not report or report.value != value:
         base = base_of(swarm, member, key, Seen(arrived(swarm, key)))
-    member.reported[key] = Offer(member.name, value, started, base,
-                                 member.knows_own_write(key, base), is_report=True)
+        report = Offer(member.name, value, started, base, is_report=True,
+                       since=(*started, *swarm.now), since_version=swarm.current(key).version)
+        member.unread.add(key)
+    stamp = report.since if compares_bases(key) else (*started, *swarm.now, *report.since)
+    member.reported[key] = replace(report, stamp=stamp,
+                                   after_own_write=member.knows_own_write(key, report.base))
     return member.reported[key]
 
 
+def compares_bases(key):
+    return kind_of(key).strategies[0] in ("merge", "vector")
+
+
+def is_superseded(swarm, key, offer):
+    """Whether it is a repeated report with which a fallback could undo a later write."""
+    current, (_, *otherwise) = swarm.current(key), kind_of(key).strategies
+    if not (offer.is_report and compares_bases(key) and offer.value != current.value
+            and current.version > max(offer.since_version, offer.base.base()[0])):
+        return False
+    if not otherwise:  # a report that has a base is rejected instead
+        return current.value is None and offer.base.base()[1] is None
+    return swarm.ancestor(key, offer.base) is None
+
+
 def run_round(swarm, call, started):
-    keys, roster = keys_of(call, swarm.history), swarm.roster()
-    offers = {key: [offer for member in roster.values()
-                    if (offer := answer_of(swarm, member, key, started))] for key in keys}
-    offering = {name for name, member in roster.items()
-                if any(key in member.offers and may_read(name, key) for key in keys)}
-    # These strategies can decide before everyone has answered. A late offer stays.
-    awaited = [key for key in keys
-               if offers[key] and kind_of(key).strategies[0] not in ("quorum", "fww", "keep")]
-    late = {name for name in sorted(offering)
-            if not any(may_read(name, key) for key in awaited) and swarm.choose([False, True])}
-    outcomes = {key: decide(swarm, call, key, offers[key], late) for key in keys}
-    return {"outcomes": outcomes, "late": late, "in_time": offering - late}
+    offers = {key: [offer for member in swarm.roster().values()
+                    if (offer := answer_of(swarm, member, call, key, started))]
+              for key in keys_of(call, swarm.history)}
+    return {"outcomes": {key: decide(swarm, call, key, offers[key]) for key in offers}}
 
 
-def decide(swarm, call, key, offers, late):
+def decide(swarm, call, key, offers):
+    """An early decision is the same, except that its report leaves out late refused offers."""
     roster = {name: one for name, one in swarm.roster().items() if may_read(name, key)}
     current = swarm.current(key)
     usable = [one for one in offers if swarm.usable(swarm.members[one.member], key)]
+    superseded = [one for one in usable if is_superseded(swarm, key, one)]
+    offers, usable = ([one for one in some if one not in superseded] for some in (offers, usable))
     holders = [name for name in roster if name not in {one.member for one in usable}]
     ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
     question = strategies.Question(current, usable, ancestors, holders, list(roster))
@@ -143,7 +158,7 @@ def decide(swarm, call, key, offers, late):
     changed = shown(key, record.value) != shown(key, current.value)
     if changed and not decision.merged:
         outcomes = {"resolved"}
-    if len(usable) < len(offers) or (late and "no_quorum" in outcomes):
+    if len(usable) < len(offers):
         outcomes |= {"rejected", "unchanged"}
     if not roster:
         outcomes.add("no_agents")
@@ -167,7 +182,7 @@ def decide(swarm, call, key, offers, late):
     stays = "no_quorum" in outcomes or (claimed and changed)
     for offer in offers:
         member = roster.get(offer.member)
-        if not member or offer.member in late or (stays and (claimed or offer in usable)):
+        if not member or (stays and (claimed or offer in usable)):
             continue
         member.offers.pop(key, None)
         weighed = usable if decision.outcomes == ("unchanged",) else decision.merged

@@ -15,6 +15,8 @@ class Offer:
     base: Seen
     after_own_write: bool = False  # whether that was the last that its author knew of the key
     is_report: bool = False
+    since: tuple = ()  # of a report: the time of the round in which its value last changed,
+    since_version: int = 0  # and the key's version then
 
 
 @dataclass(frozen=True)
@@ -69,7 +71,7 @@ def decide_if_valid(key, question, choose):
 
 
 def latest_first(offers, choose):
-    """Reports share the round's timestamp, and the manual gives them no order."""
+    """The manual gives no order to reports that changed in the same round."""
     orders = [order for order in itertools.permutations(offers)
               if all(a.stamp >= b.stamp for a, b in itertools.pairwise(order))]
     return choose(orders)

@@ -29,6 +29,8 @@ class Member:
     reported: dict = field(default_factory=dict)  # the offers that earlier reports became
     bases: dict = field(default_factory=dict)  # for offers, where they differ from `received`
     weighed: dict = field(default_factory=dict)  # the last offer that a round has merged from
+    unread: set = field(default_factory=set)  # keys that it has not read since offering them
+    reading: set = field(default_factory=set)  # keys that leave `unread` once a read is confirmed
     wrote_last: set = field(default_factory=set)  # keys that it has overwritten since reading them
     # Until the next read, where a refused edit began. None if other writes have blurred that.
     doubts: dict = field(default_factory=dict)

@@ -31,6 +31,10 @@ def write(swarm, member, call):
     member.outbox.append(write)
     for entry in write.entries:
         key = entry.call["key"]
+        if entry.call["op"] in OVERWRITES and key in member.unread:
+            entry.after_offer = True
+            entry.on_view = member.holds(key) and key not in member.received and not entry.seen.own
+            member.offers.pop(key, None)
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
         for known in (member.received, member.unconfirmed):
@@ -182,6 +186,9 @@ def judge(swarm, member, entry, alone):
     concurrent = version != current.version if kind.type == "register" else current in unseen
     changed = concurrent if kind.type == "register" else bool(unseen)
     checked = "if_version" in call or "if_unchanged" in call
+    if op == "put" and (offered := offer_before(swarm, member, entry)):
+        ancestor = swarm.ancestor(key, offered, of_put=True)
+        concurrent |= ancestor not in (None, current.value)
     entry.lost_history = op in EDITS and not seen.includes(current.origin)
     invalid = op == "put" and not kind.allows(call["value"])
     try:
@@ -214,6 +221,16 @@ def judge(swarm, member, entry, alone):
     if value is not None and not kind.allows(shown(key, value)):
         raise Refused("rejected")
     return value
+
+
+def offer_before(swarm, member, entry):
+    """What the writer knows if a weighed offer is the last of it, apart from patches."""
+    offered = member.weighed.get(entry.call["key"])
+    if not entry.after_offer or not offered or (
+            offered.record.version <= entry.seen.base()[0] and not entry.on_view):
+        return None
+    return offered.then(*(one for one in entry.seen.own
+                          if one.record and one.record.version > offered.record.version))
 
 
 def check_edit(swarm, member, entry, current):
