@@ -201,6 +201,15 @@ Verdict judge_delete(const Situation& s, bool expected) {
   return Verdict::applies(std::nullopt);
 }
 
+// True if the history of the edited text or list starts after the author's base, as after
+// `restore`.
+bool predates_sequence(const Entry& entry, const Record& current, const Author& author) {
+  const auto* edit = std::get_if<EditOp>(&op_at_path(entry.op));
+  const Sequence* const sequence =
+      edit != nullptr ? sequence_in(value_at(&current, field_path(entry.op), edit->type)) : nullptr;
+  return sequence != nullptr && !sequence->reaches(author.seen);
+}
+
 // The author with what else it knows of the key, if anything. One that names what must stand knows
 // of it, even if its cursor is older: a removal then drops the additions of that version.
 std::optional<Author> better_informed(const Entry& entry, const Record* current,
@@ -225,7 +234,8 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   // An expiry is nobody's write, so writing the key again conflicts with nothing.
   const bool recreates = !current->live() && grows(entry.op) && !is_edit(entry.op) &&
                          (has_expired(current) || (base.online && entry.saw_absent));
-  const bool appends = base.online && author.appends && register_in(current) == nullptr;
+  const bool appends = author.appends && register_in(current) == nullptr &&
+                       (base.online || predates_sequence(entry, *current, author));
   if (follows_put || (unconditional && (recreates || appends))) return informed(current->version);
   return std::nullopt;
 }
