@@ -159,6 +159,7 @@ void ReceivedVersions::tick() {
 }
 
 void ReceivedVersions::note_listing(const Listed& range) {
+  on_listed(range);
   Listing listing{
       range, {.seen = range.at, .absent = true, .read_as = kSeenEverything}, step_.now()};
   std::erase_if(keys_, [&](const auto& one) {

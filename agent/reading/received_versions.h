@@ -67,6 +67,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void set_listener(Listener listener) { listener_ = std::move(listener); }
   // Is called when the application reads a key, or is handed a version that is new to it.
   std::function<void(const Key&)> on_read = [](const Key&) {};
+  // The same for a listing, which also shows which keys are absent.
+  std::function<void(const Listed&)> on_listed = [](const Listed&) {};
 
   void note_read(const ReadCommand& command, const ReadDone& done);
   // Undoes note_read(), for a read that failed afterwards. `scan` is set for a listing.

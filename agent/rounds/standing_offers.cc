@@ -12,6 +12,10 @@ StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& rep
                                ReceivedVersions& received)
     : step_(step), link_(link), replica_(replica) {
   received.on_read = std::bind_front(&StandingOffers::note_read, this);
+  received.on_listed = [this](const Listed& range) {
+    for (const auto& [key, held] : offers_)
+      if (!held.read_since && range.covers(key)) note_read(key);
+  };
 }
 
 Status StandingOffers::add(const Key& key, Offer offer) {
@@ -66,6 +70,7 @@ StandingOffers::Held* StandingOffers::find(const Key& key) {
 }
 
 void StandingOffers::note_unread(const Key& key, Hlc id) {
+  if (Held* held = find(key)) held->read_since = false;
   if (unread_.size() == limits::kOffersPerAgent) older_unread_ = std::exchange(unread_, {});
   unread_[hash128(key.value()).low] = {id};
 }

@@ -30,6 +30,8 @@ void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing)
   const std::string row_key =
       fmt::format("{:016x}{:016x}", decision.asked.bits, hash128(out.view()).low);
   rows_.put(AuxTable::kEarlyDecisions, row_key, out.take());
+  // The caller is about to hear of the decision, and nothing else may show that it was made.
+  rows_.hasten();
   insert(row_key, std::move(decision), missing);
 }
 

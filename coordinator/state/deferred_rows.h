@@ -21,6 +21,8 @@ class DeferredRows {
   [[nodiscard]] std::vector<AuxRow> restore(AuxTable table);
   void put(AuxTable table, std::string key, std::string value);
   void erase(AuxTable table, std::string key);
+  // The current group stores the rows even if it has no others, unless the disk is full.
+  void hasten() { is_due_ = step_.writable(); }
   // Call it at the end of each group. A deleted swarm loses all of its rows.
   void store();
 
@@ -31,6 +33,7 @@ class DeferredRows {
   Ledger& ledger_;
   std::map<Place, std::string> pending_;  // empty: delete the row
   std::set<Place> stored_;
+  bool is_due_ = false;
 };
 
 }  // namespace waggle::coord

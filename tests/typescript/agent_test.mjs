@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 import * as waggle from "../../bindings/typescript/dist/index.js";
-import { aborted, PATIENCE, scenario, take, until } from "./fixture.mjs";
+import { aborted, PATIENCE, scenario, take, until, withProgram } from "./fixture.mjs";
 
 const range = (length) => Array.from({ length }, (_, index) => index);
 const wait = PATIENCE;
@@ -224,6 +224,14 @@ await scenario("closing warns once of the unsettled offers", async (swarm) => {
     swarm.errors.pop().message,
     "ada closed with 4 unsettled offers: 'c', 'd', 'e', ...",
   );
+});
+
+await scenario("exiting warns of the unsettled offers too", async (swarm) => {
+  const statements = `await ada.offer("k", 1); process.stdin.on("data", () => process.exit())`;
+  await withProgram(swarm, "1m", statements, async (child) => {
+    child.stdin.write("\n");
+    assert.match((await child.stderr.toArray()).join(""), /1 unsettled offer: 'k'/);
+  });
 });
 
 await scenario("handler calls that hang delay neither later calls nor the close", async (swarm) => {

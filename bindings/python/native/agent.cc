@@ -193,7 +193,8 @@ class NativeAgent : public ProcessBound {
       return {};
     const RecordPtr record = cache_->find(key);
     if (record == nullptr) return {};
-    note_received({Key(key), cache_->cursor(), false, record});
+    const Cursor cursor = cache_->cursor();
+    note_received({Key(key), {cursor.epoch, record->version}, false, record, {}, cursor.revision});
     return cli::value_json(*record->value).dump();
   }
 

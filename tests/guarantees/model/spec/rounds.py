@@ -106,18 +106,18 @@ def continue_waiting(swarm):
 def answer_of(swarm, member, call, key, started):
     if key not in member.report:
         return member.offers.get(key)
-    if not call.get("dry_run"):
-        member.offers.pop(key, None)
     value, report = member.report[key], member.reported.get(key)
     if not report or report.value != value:
         base = base_of(swarm, member, key, Seen(arrived(swarm, key)))
         report = Offer(member.name, value, started, base, is_report=True,
                        since=(*started, *swarm.now), since_version=swarm.current(key).version)
-        member.unread.add(key)
+        if kind_of(key).type == "register" and not call.get("dry_run"):
+            member.unread.add(key)
     stamp = report.since if compares_bases(key) else (*started, *swarm.now, *report.since)
-    member.reported[key] = replace(report, stamp=stamp,
-                                   after_own_write=member.knows_own_write(key, report.base))
-    return member.reported[key]
+    report = replace(report, stamp=stamp, after_own_write=member.knows_own_write(key, report.base))
+    if not call.get("dry_run"):
+        member.reported[key] = report
+    return report
 
 
 def compares_bases(key):
@@ -180,7 +180,7 @@ def decide(swarm, call, key, offers):
         if decision.outcomes == ("parked",):
             swarm.parked.add(key)
     stays = "no_quorum" in outcomes or (claimed and changed)
-    for offer in offers:
+    for offer in (*offers, *superseded):
         member = roster.get(offer.member)
         if not member or (stays and (claimed or offer in usable)):
             continue

@@ -58,7 +58,6 @@ class Entry:
     lost_history: bool = False  # of an edit: its value was replaced
     had_document: bool = False  # of a patch: the key existed in its writer's view
     after_offer: bool = False  # of a put or delete: the key was offered, and not read since
-    on_view: bool = False  # of such a write: the key was never received, so `seen` is the view
     replaced: Record = None  # the version that it met
     record: Record = None  # the version that it made
 

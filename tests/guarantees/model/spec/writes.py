@@ -33,7 +33,6 @@ def write(swarm, member, call):
         key = entry.call["key"]
         if entry.call["op"] in OVERWRITES and key in member.unread:
             entry.after_offer = True
-            entry.on_view = member.holds(key) and key not in member.received and not entry.seen.own
             member.offers.pop(key, None)
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
@@ -226,8 +225,7 @@ def judge(swarm, member, entry, alone):
 def offer_before(swarm, member, entry):
     """What the writer knows if a weighed offer is the last of it, apart from patches."""
     offered = member.weighed.get(entry.call["key"])
-    if not entry.after_offer or not offered or (
-            offered.record.version <= entry.seen.base()[0] and not entry.on_view):
+    if not entry.after_offer or not offered or offered.record.version <= entry.seen.base()[0]:
         return None
     return offered.then(*(one for one in entry.seen.own
                           if one.record and one.record.version > offered.record.version))
