@@ -4115,7 +4115,7 @@ export type SubscriptionExpiredEvent = {
   name: string;
 };
 
-/** A round has dealt with an offer */
+/** An offer has its outcome */
 export type OfferSettledEvent = {
   /** Name of the event */
   event: "offer_settled";
@@ -4125,9 +4125,11 @@ export type OfferSettledEvent = {
   key: string;
   /** True if the offer won */
   took: boolean;
+  /** What became of it; absent if an older or restored coordinator cannot say */
+  outcome?: "taken" | "merged" | "lost" | "parked" | "refused" | "superseded";
   /** The key's version after the round */
   version: number;
-  /** Round id */
+  /** Round id; all zeros if no round was involved */
   round: string;
   /** Why the offer could not be used */
   reason?: string;
