@@ -185,6 +185,8 @@ void PartialFollower::apply_batches() {
   if (!ready.front()->live() || in_interval_mode()) change.source = ChangeSource::kDelta;
   const bool new_history = !same_epoch() || rolled_back();
   if (new_history) {
+    const bool undone = rolled_back() || change.from.revision > link_.end_of(change.from.epoch);
+    if (undone && step_.options().stored) checkpoint_.discard(step_.rows());
     subscriptions_.forget_cursors();
     adopt_history(ready.front()->batch()->at, ready.back()->batch()->applied);
   }

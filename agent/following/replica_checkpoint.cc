@@ -23,4 +23,11 @@ void ReplicaCheckpoint::write(const Replica& replica, const HeldState& state,
     rows.emplace_back(ReplicaRow{key, replica.find(key)});
 }
 
+void ReplicaCheckpoint::discard(std::vector<Row>& rows) {
+  rows.emplace_back(ReplicaCursorRow{.cursor = {}, .wiped = true});
+  written_ = {};
+  changed_.clear();
+  rewrite_ = true;
+}
+
 }  // namespace waggle

@@ -16,6 +16,9 @@ class ReplicaCheckpoint {
   void note_change(const Key& key, const Replica& replica);
   // Adds the rows that bring the store up to `state`, if it differs.
   void write(const Replica& replica, const HeldState& state, std::vector<Row>& rows);
+  // Empties the store after a rollback. Its cursor would otherwise seem to include the writes that
+  // the new history acknowledges before the next checkpoint.
+  void discard(std::vector<Row>& rows);
   [[nodiscard]] const Cursor& stored() const { return written_.cursor; }
 
  private:
