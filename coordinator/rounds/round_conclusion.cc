@@ -383,13 +383,16 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   report.outcome = outcome;
   report.code = code;
   report.text = std::move(text);
-  if (round.result.committed && outcome == RoundOutcome::kUnchanged)
+  Swarm* const swarm = swarms_.find(round.request.swarm);
+  // A caller does not learn of a commit that may be in keys which it cannot read.
+  if (round.result.committed && outcome == RoundOutcome::kUnchanged && swarm != nullptr &&
+      !swarm->filter.visible_to(*caller_rights(*swarm, round)))
     report.outcome = RoundOutcome::kResolved;
   if (round.result.interrupted)
     add_text(report, "some keys were already settled before the coordinator restarted");
   else if (!report.text.empty() && (round.result.committed || !round.settling.through.empty()))
     add_text(report, "some keys were already settled");
-  if (const Swarm* swarm = swarms_.find(round.request.swarm)) report.head = swarm->ledger.head();
+  if (swarm != nullptr) report.head = swarm->ledger.head();
   report.elapsed_millis = (step_.now() - round.request.started).count;
   if (round.id) step_.round_durations().observe(report.elapsed_millis * 1000);
   redact_reports(round);
@@ -399,8 +402,7 @@ void RoundService::report(Round& round, RoundOutcome outcome, Code code, std::st
   if (!report.missing.empty() && step_.now() >= round.request.deadline)
     step_.count("rounds_timed_out");
   step_.count("rounds_reported");
-  if (Swarm* swarm = swarms_.find(round.request.swarm))
-    swarm->journal.record(round, report, step_.wall_millis());
+  if (swarm != nullptr) swarm->journal.record(round, report, step_.wall_millis());
   if (round.request.schedule)
     return scheduler_.finish(*round.request.schedule, report, step_.now(), step_.wall_millis());
   const MessagePtr message = make_message(std::move(report));
