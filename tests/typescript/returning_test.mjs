@@ -128,7 +128,8 @@ await scenario("a saved copy opens without the server, and catches up later", as
   const saved = (await swarm.client().localCopy()).save();
   await client.put("plan", "south");
   swarm.disconnect();
-  const impatient = swarm.client({ timeout: 200 });
+  // Each attempt must have time to fail, also on a busy machine.
+  const impatient = swarm.client({ timeout: 2000 });
   await assert.rejects(impatient.localCopy(), waggle.Unavailable);
   const copies = [
     await impatient.localCopy("*", { saved }),
