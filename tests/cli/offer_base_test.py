@@ -224,7 +224,9 @@ class Offers(OfferCase):
         self.put("merge", {**TODO, "api": "done"})
         self.call(self.bob, "put", key="merge", value={**TODO, "ui": "begun"})
         self.call(self.bob, "offer", key="merge", value={**TODO, "ui": "begun", "docs": "done"})
-        self.call(self.bob, "put", key="merge", value={**TODO, "ui": "done"})
+        # Without the read, the put would supersede the offer.
+        self.call(self.bob, "get", key="merge")
+        self.call(self.bob, "put", key="merge", value={"api": "done", "ui": "done"})
         self.assertEqual(self.sync("merge"), "resolved")
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
         self.assert_receipts_hold("merge")

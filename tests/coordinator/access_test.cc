@@ -264,7 +264,8 @@ BOOST_AUTO_TEST_CASE(a_guess_at_a_hidden_value_is_not_answered) {
   for (const bool all : {false, true}) {
     const RoundId round = all ? bench.ask_about_all("boss", 1) : bench.ask("boss", 2, {"open/y"});
     bench.answer("b", round,
-                 {bench.offers("own/x", all ? "1" : "2", 1), bench.offers("open/y", "2", 1)});
+                 {bench.offers("own/x", all ? "1" : "2", all ? 2 : 1),
+                  bench.offers("open/y", "2", all ? 2 : 1)});
     // That it is over is said, the same of a right guess and a wrong one.
     const auto* refused = bench.to<OfferResult>("b");
     BOOST_REQUIRE(refused != nullptr);
@@ -320,9 +321,10 @@ BOOST_AUTO_TEST_CASE(a_report_says_nothing_of_what_its_caller_may_not_read) {
   AccessBench bench(
       rules({rule({"*"}, {Act::kRead}, {"open/*"}), rule({"a"}, {Act::kWrite, Act::kSync}),
              rule({"boss"}, {Act::kRead, Act::kWrite, Act::kSync})}));
+  std::uint64_t offers = 0;
   const auto report = [&](const char* caller, RoundId round, const char* value) -> SyncReport {
     for (const char* who : {"a", "b"}) bench.say(who, round);
-    bench.say("boss", round, {bench.offers("own/x", value, 1)});
+    bench.say("boss", round, {bench.offers("own/x", value, ++offers)});
     bench.close();
     BOOST_REQUIRE(bench.to<SyncReport>(caller) != nullptr);
     return *bench.to<SyncReport>(caller);

@@ -96,8 +96,10 @@ class CoreBench {
     return hello;
   }
   // Says hello and reads the nonce; the peer has the agent's name.
-  Welcome join(const std::string& agent) {
-    receive(agent, hello(agent));
+  Welcome join(const std::string& agent, std::vector<Incarnation> incarnations = {}) {
+    Hello greeting = hello(agent);
+    greeting.incarnations = std::move(incarnations);
+    receive(agent, std::move(greeting));
     close();
     if (to<Welcome>(agent) == nullptr) close();  // the channel had to be opened first
     const Welcome welcome = *to<Welcome>(agent);

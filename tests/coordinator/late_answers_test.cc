@@ -169,29 +169,29 @@ BOOST_AUTO_TEST_CASE(a_large_amendment_takes_several_commits) {
   BOOST_TEST(bench.counter("rounds_amended") == 1u);
 }
 
-BOOST_AUTO_TEST_CASE(every_offer_for_an_amended_key_is_answered_anew) {
+BOOST_AUTO_TEST_CASE(an_amendment_gives_only_the_late_offer_an_outcome) {
   LateBench bench;
   const RoundId round = bench.lacking("l/x", {LateBench::offers("l/x", "mine", 1)});
   BOOST_REQUIRE(told(bench, "a") != nullptr);
   BOOST_TEST(told(bench, "a")->took);
   bench.late("b", round, {LateBench::offers("l/x", "later", 2)});
-  BOOST_REQUIRE(told(bench, "a") != nullptr);
-  BOOST_TEST(!told(bench, "a")->took);
+  BOOST_TEST((told(bench, "a") == nullptr));
   BOOST_REQUIRE(told(bench, "b") != nullptr);
   BOOST_TEST(told(bench, "b")->took);
   BOOST_TEST(told(bench, "b")->version.value() == 2u);
 }
 
-BOOST_AUTO_TEST_CASE(a_late_answer_within_the_outcome_changes_nothing_and_keeps_its_offer) {
+BOOST_AUTO_TEST_CASE(a_late_answer_within_the_outcome_changes_no_value_and_spends_its_offer) {
   for (Answer answer : {LateBench::offers("l/x", "earlier", 1), LateBench::offers("l/x", "mine", 9),
                         Answer{Key("l/x"), AnswerKind::kBehind, {}}}) {
     LateBench bench;
     const RoundId round = bench.lacking("l/x", {LateBench::offers("l/x", "mine", 5)});
-    bench.late("b", round, {std::move(answer)});
+    bench.late("b", round, {answer});
     BOOST_TEST(bench.head() == 1u);
-    BOOST_TEST(bench.last.persist.rows.empty());
     BOOST_TEST(!bench.amended());
-    BOOST_TEST((told(bench, "b") == nullptr));
+    const auto* outcome = told(bench, "b");
+    BOOST_TEST((outcome != nullptr) == (answer.kind == AnswerKind::kOffer));
+    if (outcome != nullptr) BOOST_TEST(outcome->took == (answer.offer.value.bytes == "mine"));
     BOOST_TEST(bench.counter("late_round_answers") == 1u);
     BOOST_TEST(bench.counter("rounds_amended") == 0u);
   }
@@ -422,8 +422,7 @@ BOOST_AUTO_TEST_CASE(a_late_vote_for_what_stood_before_brings_it_back) {
   bench.late("c", round, {});  // two of three hold what stood
   BOOST_TEST(bench.value("ql/x") == "stood");
   BOOST_TEST(bench.verified("ql/x") == "sound: holds holds");
-  BOOST_REQUIRE(told(bench, "a") != nullptr);
-  BOOST_TEST(!told(bench, "a")->took);
+  BOOST_TEST((told(bench, "a") == nullptr));
 }
 
 BOOST_AUTO_TEST_CASE(a_late_offer_of_what_stood_before_brings_it_back) {

@@ -8,7 +8,7 @@ BOOST_AUTO_TEST_CASE(an_offer_wins_over_its_base_even_if_its_clock_is_slow) {
   RoundBench bench({"a", "b"});
   bench.write("a", 1, "nest", "oak", 50);
   const auto offer = [&](std::uint64_t request, Revision based_on) {
-    Answer slow = RoundBench::offers("nest", "elm", 1);
+    Answer slow = RoundBench::offers("nest", "elm", request);
     slow.offer.based_on = based_on;
     const RoundId round = bench.ask("a", request, {"nest"});
     bench.say("a", round);

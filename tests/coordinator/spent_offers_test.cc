@@ -16,7 +16,9 @@ BOOST_AUTO_TEST_SUITE(spent_offers)
 
 struct Trio : RoundBench {
   explicit Trio(CoordinatorOptions options = with_quorum(), CoordinatorState state = {})
-      : RoundBench({"a", "b", "c"}, std::move(options), std::move(state)) {}
+      : RoundBench({}, std::move(options), std::move(state)) {
+    for (const char* member : {"a", "b", "c"}) welcomes[member] = join(member, {Incarnation(1)});
+  }
 
   // With the auxiliary rows of the last group.
   [[nodiscard]] CoordinatorState after_crash() const {

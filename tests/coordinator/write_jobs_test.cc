@@ -426,10 +426,10 @@ BOOST_FIXTURE_TEST_CASE(a_round_merges_and_validates_in_jobs_while_others_write,
 
 BOOST_FIXTURE_TEST_CASE(a_round_does_not_overwrite_a_write_during_its_job, JobBench) {
   offer("m/k", "a B c", "a b C", write_two_versions("m/k", "a b c", "A b c"));
-  write("a", text("m/k", "newer"));
+  write("a", text("m/k", large("Z b c")));
   finish_all();
-  BOOST_TEST(value("m/k") == "newer");
-  BOOST_TEST(counter("rounds_asked_again") == 1U);
+  BOOST_TEST((value("m/k") == large("Z B C")));
+  BOOST_TEST(counter("rounds_asked_again") == 0U);
 }
 
 BOOST_FIXTURE_TEST_CASE(each_offer_is_validated_once_and_an_invalid_one_is_refused, JobBench) {

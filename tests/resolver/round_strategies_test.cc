@@ -216,11 +216,12 @@ BOOST_AUTO_TEST_CASE(merge_joins_offers_each_with_what_it_began_from) {
 BOOST_AUTO_TEST_CASE(
     what_is_not_joined_by_stamp_never_overwrites_a_commit_that_was_not_asked_about) {
   const Record moved = record_of(text("Q"), 8);
-  for (const Strategy strategy :
-       {Strategy::kVector, Strategy::kMerge, Strategy::kCustom, Strategy::kManual})
+  for (const Strategy strategy : {Strategy::kVector, Strategy::kCustom, Strategy::kManual})
     check_rows({{"Z@9000 Z@9000", "moved"}, {"Z@9000 -", "moved"}, {"- -", "moved"}},
                chain_of(strategy), &moved);
   check_rows({{"Z@9000 -", "unchanged [fww]"}}, chain_of(Strategy::kFww), &moved);
+  check_rows({{"Z@9000/5 Z@9000/5", "rejected [merge otherwise keep]"}}, chain_of(Strategy::kMerge),
+             &moved);
 }
 
 BOOST_AUTO_TEST_CASE(stamps_within_the_window_hand_over) {
