@@ -388,8 +388,9 @@ bool Decider::add_offer(Strategy strategy, const RoundInput& input,
   if (strategy == Strategy::kCustom) {
     if (merger() == nullptr) return false;
     Result<std::string> joined = join_by(*merger(), value->bytes, offered.bytes);
-    if (joined) value->bytes = *std::move(joined);
-    return joined.has_value();
+    if (!joined) return false;
+    value->bytes = *std::move(joined);
+    return true;
   }
   const RecordPtr base = base_of(input);
   const Register* const began = register_in(base.get());
