@@ -14,6 +14,7 @@
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_service.h"
 #include "coordinator/rounds/skip_check.h"
+#include "crdt/stub.h"
 
 namespace waggle::coord {
 namespace {
@@ -309,8 +310,10 @@ void RoundService::note_early_decision(Swarm& swarm, const Round& round,
   if (!round.settling.early || round.request.all || asking.answered == asking.roster.size()) return;
   EarlyDecisions::Decision decision{
       round.id, asking.head, asking.hlc, HlcClock().tick(step_.wall_millis()), {}};
+  // No round decides a detached value, so a late offer must not be compared with one.
   for (const KeyReport& report : settlement.reports)
-    if (exit_code(report.outcome) == 0 || report.outcome == RoundOutcome::kRejected)
+    if ((exit_code(report.outcome) == 0 || report.outcome == RoundOutcome::kRejected) &&
+        !stub_of(register_in(swarm.ledger.find(report.key).get())))
       decision.keys.push_back(asked_key(swarm, report.key));
   std::vector<AgentId> missing;
   for (std::size_t place = 0; place < asking.roster.size(); ++place)
