@@ -15,7 +15,7 @@
 // The roster is fixed when the round is asked: see Members::roster(). Each member counts once, by
 // its first answer. One that is silent at a quarter of the time is asked once more by ROUTER, and
 // one that was awaited when it attaches. Rounds are not stored: after a restart the caller asks
-// again.
+// again, and gets the stored report if the round had committed (see RecentReports).
 //
 // A round with `min_offers` is the exception. Until that many members have usable offers, it polls:
 // new members join its roster, and those without an offer are asked again. A later answer replaces
