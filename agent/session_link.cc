@@ -422,19 +422,25 @@ bool SessionLink::silent_for(int heartbeats) const {
   return step_.now() - heard_ > Millis{heartbeat_millis_ * heartbeats};
 }
 
+// Calls that cannot be served offline fail from then on, so it must not wait for the next hello.
+Instant SessionLink::offline_at() const {
+  return state_ == Link::kJoining ? heard_ + Millis{heartbeat_millis_} : Instant::never();
+}
+
 Instant SessionLink::next_wake() const {
-  return std::min({welcomed() ? next_beat_ : hello_at_, attach_by_, leave_by_});
+  return std::min(
+      {welcomed() ? next_beat_ : std::min(hello_at_, offline_at()), attach_by_, leave_by_});
 }
 
 void SessionLink::tick() {
   if (step_.now() >= leave_by_) return end(Code::kCommitted, "left");
   if (welcomed()) return tick_session();
+  if (step_.now() >= offline_at())
+    report(Link::kLost, Code::kUnavailable, "no coordinator answers");
   if (step_.now() >= hello_at_) tick_joining();
 }
 
 void SessionLink::tick_joining() {
-  if (silent_for(1) && state_ == Link::kJoining)
-    report(Link::kLost, Code::kUnavailable, "no coordinator answers");
   if (silent_for(kSilentBeats)) {
     // After a protocol error, for example from another program on that port, ZeroMQ never
     // reconnects the socket (libzmq issue 4196).

@@ -92,6 +92,7 @@ class SessionLink final : public Component {
   static constexpr std::int64_t kHelloMillis = 1'000;
   static constexpr std::int64_t kAttachMillis = 2'000;
 
+  [[nodiscard]] Instant offline_at() const;
   void send_hello();
   void send_heartbeat(std::vector<Incarnation> writers);
   void store_identity();

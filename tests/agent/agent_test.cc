@@ -602,6 +602,16 @@ BOOST_AUTO_TEST_CASE(without_a_data_directory_no_row_is_made) {
   BOOST_TEST((bench.told<WriteQueued>() != nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(a_new_agent_is_offline_after_one_heartbeat_interval_of_silence) {
+  AgentBench bench;
+  bench.feed(Tick{});
+  bench.wait(4'999);
+  BOOST_TEST((bench.told<LinkChanged>() == nullptr));
+  bench.wait(1);
+  BOOST_REQUIRE(bench.told<LinkChanged>() != nullptr);
+  BOOST_TEST((bench.told<LinkChanged>()->link == Link::kLost));
+}
+
 // ZeroMQ does not connect a socket again after a fault of the protocol.
 BOOST_AUTO_TEST_CASE(an_agent_that_nobody_answers_dials_anew) {
   AgentBench bench;
