@@ -81,6 +81,11 @@ class ByteReader {
     rest_.remove_prefix(1);
     return first;
   }
+  // A value of an enumeration that counts from 0 to `last`.
+  template <typename Enum>
+  [[nodiscard]] Enum enumerator(Enum last) {
+    return static_cast<Enum>(number(std::to_underlying(last)));
+  }
   [[nodiscard]] std::int64_t signed_number();
   [[nodiscard]] std::uint64_t fixed64();
   // A count of things of at least `least` bytes each, so it can't exceed what is there.

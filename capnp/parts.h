@@ -167,7 +167,7 @@ constexpr EnumRange range_of(ClaimVerb) {
   return {0, 3, "claim verb"};
 }
 static_assert(range_of(Code{}).last == static_cast<std::uint8_t>(Code::kInternal));
-static_assert(range_of(Reason{}).last == static_cast<std::uint8_t>(Reason::kMailboxFull));
+static_assert(range_of(Reason{}).last == static_cast<std::uint8_t>(kLastReason));
 static_assert(range_of(ContentType{}).last == static_cast<std::uint8_t>(ContentType::kDetached));
 
 template <typename Enum>

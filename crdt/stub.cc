@@ -31,7 +31,7 @@ Register to_register(const Stub& stub) {
 
 std::optional<Stub> decode_stub(std::string_view bytes) {
   ByteReader in("stub", bytes);
-  const Stub stub{static_cast<ContentType>(in.number(std::to_underlying(ContentType::kSealed))),
+  const Stub stub{in.enumerator(ContentType::kSealed),
                   in.number(kStoredValueBytes),
                   {in.fixed64(), in.fixed64()},
                   in.number(),

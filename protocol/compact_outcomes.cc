@@ -71,7 +71,7 @@ bool is_compact_outcomes(std::string_view bytes) {
 Result<std::vector<Outcome>> decode_compact_outcomes(std::string_view bytes) {
   ByteReader in("outcomes", bytes);
   if (in.u8() != kCompactOutcomesTag) in.fail("unknown format");
-  Outcome next = plain_commit(static_cast<Level>(in.number(std::to_underlying(Level::kDurable))));
+  Outcome next = plain_commit(in.enumerator(Level::kDurable));
   std::vector<Outcome> outcomes;
   do {
     const std::uint64_t last = next.revision.value();

@@ -48,8 +48,7 @@ void OfferBases::restore() {
     ByteReader in("report base", row.value);
     const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
     Base base{revision(),
-              {static_cast<OfferBasis::Source>(
-                   in.number(std::to_underlying(OfferBasis::Source::kExplicit))),
+              {in.enumerator(OfferBasis::Source::kExplicit),
                revision(),
                {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
               {in.fixed64(), in.fixed64()}};

@@ -208,8 +208,8 @@ void SpentOffers::read_row(std::string_view bytes) {
     const Process process{Incarnation(in.fixed64()), AgentId(in.string(limits::kIdBytes))};
     outcome.took = (flags & kSpentTook) != 0;
     outcome.hlc = {in.fixed64()};
-    outcome.fate = static_cast<OfferFate>(in.number(std::to_underlying(OfferFate::kSuperseded)));
-    outcome.reason = static_cast<Reason>(in.number(std::to_underlying(Reason::kMailboxFull)));
+    outcome.fate = in.enumerator(OfferFate::kSuperseded);
+    outcome.reason = in.enumerator(kLastReason);
     outcome.text = outcome.fate == OfferFate::kRefused ? kUnusedOfferText : "";
     if (in.failed() || !check_key(outcome.key.value())) return step_.count("unreadable_round_rows");
     logged_bytes_ += spent_bytes(spent);

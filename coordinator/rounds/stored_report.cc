@@ -18,11 +18,6 @@ constexpr std::array kReportedCounts = {&KeyReport::offers,  &KeyReport::same,
                                         &KeyReport::behind,  &KeyReport::absent,
                                         &KeyReport::differs, &KeyReport::unused};
 
-template <typename Enum>
-Enum read_up_to(ByteReader& in, Enum last) {
-  return static_cast<Enum>(in.number(std::to_underlying(last)));
-}
-
 }  // namespace
 
 std::string encode_report(const SyncReport& report) {
@@ -58,8 +53,8 @@ MessagePtr decode_report(std::string_view bytes) {
   ByteReader in("round report", bytes);
   SyncReport report;
   report.round = RoundId(in.fixed64());
-  report.outcome = read_up_to(in, RoundOutcome::kRejected);
-  report.code = read_up_to(in, Code::kInternal);
+  report.outcome = in.enumerator(RoundOutcome::kRejected);
+  report.code = in.enumerator(Code::kInternal);
   report.text = in.string(in.remaining());
   report.head = Revision(in.number(limits::kNumberMax));
   report.elapsed_millis = in.signed_number();
@@ -71,14 +66,14 @@ MessagePtr decode_report(std::string_view bytes) {
   if (keys > kStoredKeyReports) add_text(report, "this repeated report lists only the first keys");
   report.keys.resize(std::min(keys, kStoredKeyReports));
   for (KeyReport& key : report.keys) {
-    key = {Key(in.string(limits::kKeyBytes)), read_up_to(in, RoundOutcome::kRejected),
+    key = {Key(in.string(limits::kKeyBytes)), in.enumerator(RoundOutcome::kRejected),
            std::string(in.string(in.remaining())), Revision(in.number(limits::kNumberMax)),
            AgentId(in.string(limits::kIdBytes))};
     for (const auto count : kReportedCounts)
       key.*count = static_cast<std::uint32_t>(in.number(UINT32_MAX));
     for (std::size_t left = in.number(limits::kUnusedOffersListed); left > 0; --left)
-      key.unused_offers.push_back({AgentId(in.string(limits::kIdBytes)),
-                                   read_up_to(in, Reason::kMailboxFull), kUnusedOfferText});
+      key.unused_offers.push_back(
+          {AgentId(in.string(limits::kIdBytes)), in.enumerator(kLastReason), kUnusedOfferText});
   }
   return in.failed() ? nullptr : make_message(std::move(report));
 }

@@ -54,6 +54,7 @@ enum class Reason : std::uint8_t {
   kUnknownRecipient = 28,
   kMailboxFull = 29,
 };
+inline constexpr Reason kLastReason = Reason::kMailboxFull;
 [[nodiscard]] std::string_view to_text(Reason reason);
 
 }  // namespace waggle

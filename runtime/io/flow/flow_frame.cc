@@ -58,7 +58,7 @@ Result<FlowFrame> decode_flow_frame(std::string_view bytes) {
   using Kind = FlowFrame::Kind;
   ByteReader in("flow frame", bytes.substr(kFlowMagic.size()));
   FlowFrame frame;
-  frame.kind = static_cast<Kind>(in.number(std::to_underlying(Kind::kCopy)));
+  frame.kind = in.enumerator(Kind::kCopy);
   frame.session = SessionId(in.fixed64());
   if (!frame.session) in.fail("expected a session");
   frame.number = in.number();
