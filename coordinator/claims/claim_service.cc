@@ -706,10 +706,10 @@ void ClaimService::on_withdrawn(const Session& session, RequestId request) {
 // claims.
 void ClaimService::on_key_revoked(const Identity& who) {
   std::vector<Claim> claims;
-  for (const Claim* claim : table_.held_with(who.key)) {
-    const Session* holder = step_.sessions().holder(ledger_.id(), claim->holder.agent);
-    if (holder == nullptr || holder->process != claim->holder.process) claims.push_back(*claim);
-  }
+  for (const Claim* claim : table_.held_with(who.key))
+    if (step_.sessions().of_process(ledger_.id(), claim->holder.agent, claim->holder.process) ==
+        nullptr)
+      claims.push_back(*claim);
   for (const Claim& claim : claims) {
     if (step_.may_delete()) {
       end(claim, ClaimEnd::kLost, "its holder's key was revoked");

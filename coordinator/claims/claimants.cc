@@ -91,8 +91,7 @@ bool Claimants::is_attended(const Claimant& claimant) const {
 
 bool Claimants::is_gone(const Claimant& claimant, const ClaimantNotes& notes) const {
   if (is_client_agent(claimant.agent)) return notes.attended && notes.lost;
-  const Session* session = step_.sessions().holder(swarm_, claimant.agent);
-  return session == nullptr || session->process != claimant.process;
+  return step_.sessions().of_process(swarm_, claimant.agent, claimant.process) == nullptr;
 }
 
 void Claimants::sweep() {

@@ -149,14 +149,14 @@ void OfferResults::send(StepContext& step) {
         return outcome.hlc != Hlc{} && last != nullptr && last->outcome.hlc >= outcome.hlc;
       });
     // The agent may have a new session since it answered. The caller's result precedes its report.
-    const Session* const session = step.sessions().holder(round_.request.swarm, process.second);
-    const bool is_connected = session != nullptr && session->process == process.first;
-    const bool broadcast = is_connected && may_broadcast &&
+    const Session* const session =
+        step.sessions().of_process(round_.request.swarm, process.second, process.first);
+    const bool broadcast = session != nullptr && may_broadcast &&
                            session->id != round_.request.caller_session &&
                            swarm_.publisher.include_result(*session, result);
     for (const OfferOutcome& outcome : result.outcomes)
       swarm_.spent_offers.add(process, {round_.id, outcome, broadcast});
-    if (!is_connected || broadcast) continue;
+    if (session == nullptr || broadcast) continue;
     result.round = round_.id;
     if (!result.merged.empty()) result.digest = round_.asking.answers[member].list->digest;
     send_offer_result(step, *session, std::move(result));

@@ -200,8 +200,8 @@ void RoundService::on_belated_answer(RoundId round, Swarm& swarm, const AgentId&
   for (const ListedAnswer& entry : answer.list->entries)
     settle_spent(swarm, {answer.process, agent}, round, *entry.answer, {}, outcomes);
   swarm.early_decisions.on_answer(agent, round);
-  if (const Session* session = swarm.members.session_of(agent);
-      session != nullptr && session->process == answer.process)
+  if (const Session* session =
+          step_.sessions().of_process(swarm.ledger.id(), agent, answer.process))
     send_offer_results(step_, *session, std::move(outcomes));
   on_late_answer(round, swarm.ledger.id(), agent, std::move(answer));
 }

@@ -128,8 +128,8 @@ void SpentOffers::evict() {
   ByAge absent;
   std::size_t absent_bytes = 0;
   for (auto member = members_.begin(); member != members_.end(); ++member) {
-    const Session* const session = step_.sessions().holder(ledger_.id(), member->first.second);
-    const bool is_absent = session == nullptr || session->process != member->first.first;
+    const auto& [process, agent] = member->first;
+    const bool is_absent = step_.sessions().of_process(ledger_.id(), agent, process) == nullptr;
     (is_absent ? absent : connected).emplace(member->second.last_used, member);
     if (is_absent) absent_bytes += member->second.bytes;
   }

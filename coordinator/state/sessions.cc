@@ -92,6 +92,11 @@ Session* Sessions::holder(const SwarmId& swarm, const AgentId& agent) {
   return found == holders_.end() ? nullptr : &by_id_.at(found->second);
 }
 
+Session* Sessions::of_process(const SwarmId& swarm, const AgentId& agent, Incarnation process) {
+  Session* const session = holder(swarm, agent);
+  return session != nullptr && session->process == process ? session : nullptr;
+}
+
 std::vector<SessionId> Sessions::expired(Instant now) const {
   std::vector<SessionId> expired;
   for (const auto& [id, session] : by_id_)

@@ -104,6 +104,8 @@ class Sessions {
   Session* by_nonce(const SwarmId& swarm, Nonce nonce);
   // The member or observer that holds the id at present.
   Session* holder(const SwarmId& swarm, const AgentId& agent);
+  // The same, but null unless it belongs to that process.
+  Session* of_process(const SwarmId& swarm, const AgentId& agent, Incarnation process);
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);
