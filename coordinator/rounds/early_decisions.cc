@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/limits.h"
+#include "protocol/detached.h"
 #include "protocol/shape.h"
 
 namespace waggle::coord {
@@ -19,11 +20,12 @@ void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing)
   out.fixed64(decision.asked.bits);
   out.fixed64(decision.decided.bits);
   out.number(decision.keys.size());
-  for (const AskedKey& key : decision.keys) {
+  for (const DecidedKey& key : decision.keys) {
     out.string(key.key.value());
     out.number(key.version.value());
     out.fixed64(key.content.high);
     out.fixed64(key.content.low);
+    out.number(key.detached ? 1 : 0);
   }
   out.number(missing.size());
   for (const AgentId& member : missing) out.string(member.value());
@@ -41,8 +43,9 @@ void EarlyDecisions::restore() {
     const auto revision = [&in] { return Revision(in.number(limits::kNumberMax)); };
     Decision decision{RoundId(in.fixed64()), revision(), {in.fixed64()}, {in.fixed64()}, {}};
     decision.keys.resize(in.number(limits::kRoundKeys));
-    for (AskedKey& key : decision.keys) {
-      key = {Key(in.string(limits::kKeyBytes)), revision(), {in.fixed64(), in.fixed64()}};
+    for (DecidedKey& key : decision.keys) {
+      key = {{Key(in.string(limits::kKeyBytes)), revision(), {in.fixed64(), in.fixed64()}},
+             in.number(1) == 1};
       if (!check_key(key.key.value())) in.fail("invalid key");
     }
     std::vector<AgentId> missing(in.count(1));
@@ -103,13 +106,11 @@ std::optional<SpentOffers::Spent> EarlyDecisions::outcome_of(const AgentId& memb
     if (offer.hlc.millis() > until || offer.based_on > decision.head) continue;
     const auto key = std::ranges::lower_bound(decision.keys, answer.key, {}, &AskedKey::key);
     if (key == decision.keys.end() || key->key != answer.key) continue;
-    const bool took = content_hash(offer.value) == key->content;
-    return {{decision.round,
-             {.key = answer.key,
-              .hlc = offer.id(),
-              .took = took,
-              .version = key->version,
-              .fate = took ? OfferFate::kTaken : OfferFate::kLost}}};
+    return {
+        {decision.round,
+         key->detached
+             ? refused_outcome(answer, key->version, Reason::kInvalid, kOnlyWholeWrites)
+             : compared_outcome(answer, content_hash(offer.value) == key->content, key->version)}};
   }
   return std::nullopt;
 }

@@ -18,12 +18,15 @@ namespace waggle::coord {
 
 class EarlyDecisions final : public SwarmService {
  public:
+  struct DecidedKey : AskedKey {
+    bool detached = false;  // a round cannot use any offer for it
+  };
   struct Decision {
     RoundId round;
     Revision head;  // at the asking
     Hlc asked;
-    Hlc decided;                 // by the wall clock, which `asked` can be ahead of
-    std::vector<AskedKey> keys;  // sorted, as the decision left them
+    Hlc decided;                   // by the wall clock, which `asked` can be ahead of
+    std::vector<DecidedKey> keys;  // sorted, as the decision left them
 
     [[nodiscard]] std::uint64_t latest_millis() const { return std::max(asked, decided).millis(); }
   };

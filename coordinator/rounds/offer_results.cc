@@ -10,12 +10,8 @@ namespace waggle::coord {
 
 OfferOutcome compare_offer(const Answer& answer, const Record* record) {
   const Register* const value = register_in(record);
-  const bool took = value != nullptr && *value == answer.offer.value;
-  return {.key = answer.key,
-          .hlc = answer.offer.id(),
-          .took = took,
-          .version = record != nullptr && record->live() ? record->version : Revision{},
-          .fate = took ? OfferFate::kTaken : OfferFate::kLost};
+  return compared_outcome(answer, value != nullptr && *value == answer.offer.value,
+                          record != nullptr && record->live() ? record->version : Revision{});
 }
 
 std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& named,
@@ -32,8 +28,7 @@ std::optional<OfferOutcome> OfferResults::outcome_of(const Settlement::Named& na
     if (!entry->stamped_by_round) return std::nullopt;
     outcome.fate = OfferFate::kSuperseded;
   } else if (unused != nullptr) {
-    outcome = {named.key,    offer.id(),         false, outcome.version, unused->reason,
-               unused->text, OfferFate::kRefused};
+    outcome = refused_outcome(*entry->answer, outcome.version, unused->reason, unused->text);
   } else if (is_in(named.parked)) {
     // It keeps standing if the conflict had no room for it.
     if (!swarm_.conflicts.inbox().holds(named.key, round_.asking.roster[member], offer.value))

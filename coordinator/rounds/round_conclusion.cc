@@ -310,11 +310,11 @@ void RoundService::note_early_decision(Swarm& swarm, const Round& round,
   if (!round.settling.early || round.request.all || asking.answered == asking.roster.size()) return;
   EarlyDecisions::Decision decision{
       round.id, asking.head, asking.hlc, HlcClock().tick(step_.wall_millis()), {}};
-  // No round decides a detached value, so a late offer must not be compared with one.
-  for (const KeyReport& report : settlement.reports)
-    if ((exit_code(report.outcome) == 0 || report.outcome == RoundOutcome::kRejected) &&
-        !stub_of(register_in(swarm.ledger.find(report.key).get())))
-      decision.keys.push_back(asked_key(swarm, report.key));
+  for (const KeyReport& report : settlement.reports) {
+    if (exit_code(report.outcome) != 0 && report.outcome != RoundOutcome::kRejected) continue;
+    const bool detached = stub_of(register_in(swarm.ledger.find(report.key).get())).has_value();
+    decision.keys.push_back({asked_key(swarm, report.key), detached});
+  }
   std::vector<AgentId> missing;
   for (std::size_t place = 0; place < asking.roster.size(); ++place)
     if (!asking.answers[place].list) missing.push_back(asking.roster[place]);

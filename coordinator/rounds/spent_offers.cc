@@ -26,6 +26,20 @@ std::size_t spent_bytes(const SpentOffers::Spent& spent) {
 
 }  // namespace
 
+OfferOutcome compared_outcome(const Answer& answer, bool is_equal, Revision version) {
+  return {.key = answer.key,
+          .hlc = answer.offer.id(),
+          .took = is_equal,
+          .version = version,
+          .fate = is_equal ? OfferFate::kTaken : OfferFate::kLost};
+}
+
+OfferOutcome refused_outcome(const Answer& answer, Revision version, Reason reason,
+                             std::string text) {
+  return {answer.key,      answer.offer.id(),  false, version, reason,
+          std::move(text), OfferFate::kRefused};
+}
+
 void send_offer_result(StepContext& step, const Session& session, OfferResult result) {
   std::vector<OfferOutcome>& outcomes = result.outcomes;
   auto first = outcomes.begin();

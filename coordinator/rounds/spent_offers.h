@@ -26,6 +26,11 @@ namespace waggle::coord {
 // Replaces the text of a refusal in a stored row, because that can quote a value that is purged.
 inline constexpr const char* kUnusedOfferText = "the round could not use the offer";
 
+// The outcome of an offer that was compared with its key's value at `version`: taken or lost.
+[[nodiscard]] OfferOutcome compared_outcome(const Answer& answer, bool is_equal, Revision version);
+[[nodiscard]] OfferOutcome refused_outcome(const Answer& answer, Revision version, Reason reason,
+                                           std::string text);
+
 // Sends as many messages as the outcomes need, and none for an empty result.
 void send_offer_result(StepContext& step, const Session& session, OfferResult result);
 using OutcomesByRound = std::map<RoundId, std::vector<OfferOutcome>>;

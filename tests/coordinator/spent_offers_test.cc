@@ -6,6 +6,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/detached.h"
 #include "protocol/messages/updates.h"
 #include "tests/coordinator/bench_of_rounds.h"
 
@@ -78,6 +79,20 @@ BOOST_FIXTURE_TEST_CASE(a_late_answer_spends_its_offer_without_a_disk_sync, Trio
   answer("c", decide_without_c(), {offers("q/x", "barn", 0)});
   BOOST_TEST(fate("c") == "lost");
   BOOST_TEST(last.persist.rows.empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_late_offer_for_a_detached_value_is_refused_also_after_a_restart) {
+  Trio before;
+  Mutation detached = Trio::put(1, "q/x", "oak", before.welcomes.at("a"), before.head());
+  detached.entries.front().metadata[kDetachMetadata] = kDetachWanted;
+  (void)before.submit("a", before.welcomes.at("a"), {std::move(detached)});
+  const RoundId round = before.ask("a", 1, {"q/x"});
+  for (const char* member : {"a", "b"}) before.answer(member, round);
+  Trio restarted(Trio::with_quorum(), before.after_crash());
+  for (Trio* bench : {&before, &restarted}) {
+    bench->answer("c", round, {Trio::offers("q/x", "oak", 0)});
+    BOOST_TEST(bench->fate("c") == "refused");
+  }
 }
 
 BOOST_FIXTURE_TEST_CASE(an_offer_made_after_an_early_decision_stands, Trio) {
