@@ -85,9 +85,14 @@ UnusedOffer typed_offer_for_register(const RoundInput& input) {
                       to_text(*input.offer.hints.crdt))};
 }
 
-// With a fallback, the next strategy decides between the deletion and the offer instead.
+// With a fallback, the next strategy decides between the deletion and the offer instead. Without
+// the deletion's timestamp lww cannot, so `late_write` decides, as it does for a put.
 bool is_outdated_by_deletion(const RoundQuestion& q, const RoundInput& input) {
   const Strategy strategy = q.policy->strategy;
+  if (input.kind == AnswerKind::kOffer && input.may_predate_deletion &&
+      q.policy->uses(Strategy::kLww) && strategy != Strategy::kQuorum &&
+      q.policy->late_write == LateWrite::kConflict)
+    return true;
   const bool uses_base = strategy == Strategy::kMerge ||
                          (strategy == Strategy::kVector && input.offer.hints.clock.empty());
   return uses_base && q.policy->otherwise == Strategy::kKeep && misses_deletion(q, input);

@@ -166,8 +166,13 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
       input.kind = AnswerKind::kBehind;
   };
   if (question.present == nullptr) {
-    for (RoundInput& input : question.answers)
-      if (input.offer.based_on) leave_out_if_outdated(input, floor);
+    for (RoundInput& input : question.answers) {
+      if (!input.offer.based_on) continue;
+      const OfferBasis& basis = input.offer.basis;
+      input.may_predate_deletion =
+          basis.since == Hlc{} && basis.since_head && basis.since_head < floor;
+      leave_out_if_outdated(input, floor);
+    }
     return;
   }
   const Record& present = *question.present;

@@ -69,8 +69,9 @@ std::optional<Join> join_counter_totals(ValueType type, const Record* current,
   std::int64_t sum = 0;
   auto next = shares.begin();
   for (std::size_t i = 0; i < inputs.size(); ++i) {
-    const auto& [agent, kind, offer, earlier_offer] = inputs[i];
-    if (kind != AnswerKind::kOffer) continue;
+    const AgentId& agent = inputs[i].agent;
+    const Offer& offer = inputs[i].offer;
+    if (inputs[i].kind != AnswerKind::kOffer) continue;
     const std::optional<std::int64_t> total = small_total(offer.value);
     if (!total || !fits_type(offer.hints.crdt.value_or(type), type)) return std::nullopt;
     // The roster is usually in the same order as the shares.

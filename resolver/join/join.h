@@ -20,6 +20,8 @@ struct RoundInput {
   Offer offer;  // with kOffer
   // The author's own value from which a merge starts, if that never became a version of the key.
   RecordPtr earlier_offer = {};
+  // The key was deleted, possibly after the offer was made, and the time of that is forgotten.
+  bool may_predate_deletion = false;
 };
 
 // The totals for a counter that are lower than the same agents' previous ones.

@@ -9,6 +9,7 @@ STRATEGIES = ("crdt", "lww", "fww", "keep", "merge", "manual", "quorum", "vector
 POLICIES = "".join(f'[[policy]]\nprefix = "{s}"\nstrategy = "{s}"\n' for s in STRATEGIES)
 POLICIES += "".join(f'[[policy]]\nprefix = "{s}-lww"\nstrategy = "{s}"\notherwise = "lww"\n'
                     for s in ("merge", "vector"))
+POLICIES += '[[policy]]\nprefix = "late"\nlate_write = "apply"\n'
 TODO = {"api": "todo", "ui": "todo"}
 
 
@@ -102,6 +103,18 @@ class Outcomes(OfferCase):
         self.call(self.ada, "offer", key=key, value=TODO | {"api": "ada"})
         self.sync(key)
         self.assertEqual(self.outcome(self.ada, key, id=self.calls), "lost")
+
+    def test_only_an_offer_made_after_a_clear_creates_the_key_again(self):
+        expected = {"lww/1": "refused", "merge-lww/1": "refused", "late/1": "taken"}
+        for key in *expected, "lww/2":
+            self.put(key, TODO)
+            self.offer(self.ada, key, api="before")
+        self.out("clear", "--yes")
+        self.ada.ask(op="delta")
+        self.call(self.ada, "offer", key="lww/2", value="after")
+        for key, outcome in (expected | {"lww/2": "taken"}).items():
+            self.sync(key)
+            self.assertEqual(self.outcome(self.ada, key), outcome, key)
 
     def test_a_put_supersedes_an_offer(self):
         self.put("merge/1", TODO)
