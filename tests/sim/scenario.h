@@ -9,8 +9,8 @@
 //   start c | start a1
 //   crash c | crash a1              power fails
 //   kill a1                         the disk keeps all
-//   die-after-storing a1            its next batch is stored and nobody is told; restarts within 2
-//   s agent a1 put KEY TEXT           delete KEY, incr KEY N, add KEY E..., remove KEY E..., clear,
+//   die-after-storing a1            crashes once its next batch is stored; restarts within 2 s
+//   agent a1 put KEY TEXT           delete KEY, incr KEY N, add KEY E..., remove KEY E..., clear,
 //            group KEY N KEY N ...  increments of several counters at once
 //            cas KEY TEXT           put, expecting the version that the view shows
 //            offer KEY TEXT         withdraw KEY, sync KEY... | sync all, catch-up

@@ -1,4 +1,4 @@
-"""Follows what each agent is told about its advance offers."""
+"""Tracks the outcome of each agent's advance offers."""
 
 import time
 from dataclasses import dataclass, field
