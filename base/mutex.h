@@ -21,6 +21,7 @@ namespace waggle {
 class WAGGLE_LOCK_ANNOTATION(capability("mutex")) Mutex {
  private:
   friend class MutexLock;
+  friend class MutexUnlock;
   std::mutex mutex_;
 };
 
@@ -33,6 +34,22 @@ class WAGGLE_LOCK_ANNOTATION(scoped_lockable) MutexLock : public std::unique_loc
 
   void lock() WAGGLE_LOCK_ANNOTATION(acquire_capability()) { unique_lock::lock(); }
   void unlock() WAGGLE_LOCK_ANNOTATION(release_capability()) { unique_lock::unlock(); }
+};
+
+// Releases a held mutex for its scope. Unlike MutexLock::unlock(), the analysis accepts it in a
+// function that the lock's owner calls.
+class WAGGLE_LOCK_ANNOTATION(scoped_lockable) MutexUnlock {
+ public:
+  explicit MutexUnlock(Mutex& mutex) WAGGLE_LOCK_ANNOTATION(release_capability(mutex))
+      : mutex_(mutex.mutex_) {
+    mutex_.unlock();
+  }
+  ~MutexUnlock() WAGGLE_LOCK_ANNOTATION(release_capability()) { mutex_.lock(); }
+  MutexUnlock(const MutexUnlock&) = delete;
+  MutexUnlock& operator=(const MutexUnlock&) = delete;
+
+ private:
+  std::mutex& mutex_;
 };
 
 }  // namespace waggle

@@ -10,19 +10,20 @@ ClientWorker::ClientWorker(ClientOptions options, std::function<void()> wake)
       thread_([this](const std::stop_token& stop) { work(stop); }) {}
 
 void ClientWorker::add(RequestId id, Request request, FenceSource fences) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   waiting_.push_back({id, std::move(request), std::move(fences)});
   added_.notify_one();
 }
 
 std::vector<ClientWorker::Finished> ClientWorker::take() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::exchange(finished_, {});
 }
 
 void ClientWorker::work(const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
-  while (added_.wait(lock, stop, [this] { return !waiting_.empty(); }) && !stop.stop_requested()) {
+  MutexLock lock(mutex_);
+  const auto has_job = [this]() WAGGLE_REQUIRES(mutex_) { return !waiting_.empty(); };
+  while (added_.wait(lock, stop, has_job) && !stop.stop_requested()) {
     const Job job = std::move(waiting_.front());
     waiting_.pop_front();
     lock.unlock();

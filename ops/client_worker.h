@@ -7,10 +7,10 @@
 #include <deque>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "ops/call_runner.h"
 
 namespace waggle::cli {
@@ -38,10 +38,10 @@ class ClientWorker final : public CallRunner {
   std::unique_ptr<RequestClient> client_;  // connected on first use
   std::unique_ptr<ClientExecutor> executor_;
 
-  std::mutex mutex_;  // guards both queues
+  Mutex mutex_;
   std::condition_variable_any added_;
-  std::deque<Job> waiting_;
-  std::vector<Finished> finished_;
+  std::deque<Job> waiting_ WAGGLE_GUARDED_BY(mutex_);
+  std::vector<Finished> finished_ WAGGLE_GUARDED_BY(mutex_);
   std::jthread thread_;  // last, so that it stops before the other members are destroyed
 };
 

@@ -20,20 +20,20 @@ StateHandler RunningHandlers::watch(std::shared_ptr<RunningHandlers> running,
 }
 
 void RunningHandlers::begin(const StateRequested& request) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   deadlines_[request.round] = Clock::now() + std::chrono::milliseconds(request.remaining_millis);
   forget_expired();
 }
 
 void RunningHandlers::end(RoundId round) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   deadlines_.erase(round);
   forget_expired();
 }
 
 bool RunningHandlers::any() {
   if (!maybe_any_) return false;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   forget_expired();
   return maybe_any_;
 }

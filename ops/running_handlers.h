@@ -7,9 +7,9 @@
 #include <chrono>
 #include <map>
 #include <memory>
-#include <mutex>
 
 #include "base/ids.h"
+#include "base/mutex.h"
 #include "runtime/state_responder.h"
 
 namespace waggle::cli {
@@ -28,11 +28,11 @@ class RunningHandlers {
  private:
   using Clock = std::chrono::steady_clock;
 
-  void forget_expired();  // REQUIRES: the mutex is held
+  void forget_expired() WAGGLE_REQUIRES(mutex_);
 
   std::atomic<bool> maybe_any_ = false;  // spares most calls the mutex
-  std::mutex mutex_;
-  std::map<RoundId, Clock::time_point> deadlines_;  // guarded by mutex_
+  Mutex mutex_;
+  std::map<RoundId, Clock::time_point> deadlines_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::cli

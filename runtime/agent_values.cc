@@ -73,7 +73,7 @@ Result<Stub> AgentValues::queue(const Key& key, ValueSource& chunks) {
     (void)setup_.store->erase_queued(stub.id, stub.id + 1);
     return std::unexpected(std::move(stored.error()));
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   queued_.emplace(stub.id, Queued{key, Clock::now() + kUnusedValueKept});
   return stub;
 }
@@ -112,14 +112,14 @@ Result<ContentType> AgentValues::read(const Key& key, const Stub& stub, const Va
 }
 
 void AgentValues::on_upload_wanted(const UploadWanted& wanted) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (wanted_) return;  // the core repeats it
   wanted_ = wanted;
   start_thread();
 }
 
 void AgentValues::collect(const Outbox& outbox) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto value = queued_.begin(); value != queued_.end();) {
     const std::uint64_t id = value->first;
     const bool in_outbox = std::ranges::any_of(
@@ -138,12 +138,12 @@ void AgentValues::collect(const Outbox& outbox) {
 
 void AgentValues::stop() {
   std::jthread ending;  // joined after the mutex is released
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   stopped_ = true;
   ending = std::move(thread_);
 }
 
-// Or wakes it. REQUIRES: the mutex is held.
+// Or wakes it.
 void AgentValues::start_thread() {
   if (!stopped_ && !thread_.joinable())
     thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
@@ -151,9 +151,9 @@ void AgentValues::start_thread() {
 }
 
 void AgentValues::run(const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
-  while (changed_.wait(lock, stop, [this] { return wanted_ || !unused_.empty(); }) &&
-         !stop.stop_requested()) {
+  MutexLock lock(mutex_);
+  const auto has_work = [this]() WAGGLE_REQUIRES(mutex_) { return wanted_ || !unused_.empty(); };
+  while (changed_.wait(lock, stop, has_work) && !stop.stop_requested()) {
     const std::vector<std::uint64_t> unused = std::exchange(unused_, {});
     const std::optional<UploadWanted> wanted = wanted_;
     lock.unlock();

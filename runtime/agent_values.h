@@ -15,11 +15,11 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "protocol/calls/writes.h"
 #include "protocol/row.h"
 #include "runtime/transfer_options.h"
@@ -70,19 +70,19 @@ class AgentValues {
 
   [[nodiscard]] Result<Stub> queue(const Key& key, ValueSource& chunks);
   [[nodiscard]] Result<std::string> read_queued(const Stub& stub, std::uint32_t index) const;
-  void start_thread();
+  void start_thread() WAGGLE_REQUIRES(mutex_);
   void run(const std::stop_token& stop);
   [[nodiscard]] Status upload(const UploadWanted& wanted, const std::stop_token& stop);
 
   const Setup setup_;
   std::atomic<bool> offline_ = false;
-  std::mutex mutex_;  // guards what follows
+  Mutex mutex_;
   std::condition_variable_any changed_;
-  std::map<std::uint64_t, Queued> queued_;  // by id
-  std::vector<std::uint64_t> unused_;
-  std::optional<UploadWanted> wanted_;  // stays set during its upload
-  bool stopped_ = false;
-  std::jthread thread_;  // last, so that it stops first
+  std::map<std::uint64_t, Queued> queued_ WAGGLE_GUARDED_BY(mutex_);  // by id
+  std::vector<std::uint64_t> unused_ WAGGLE_GUARDED_BY(mutex_);
+  std::optional<UploadWanted> wanted_ WAGGLE_GUARDED_BY(mutex_);  // stays set during its upload
+  bool stopped_ WAGGLE_GUARDED_BY(mutex_) = false;
+  std::jthread thread_ WAGGLE_GUARDED_BY(mutex_);  // last, so that it stops first
 };
 
 }  // namespace waggle

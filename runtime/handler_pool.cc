@@ -4,10 +4,11 @@
 #include <condition_variable>
 #include <deque>
 #include <list>
-#include <mutex>
 #include <system_error>
 #include <thread>
 #include <utility>
+
+#include "base/mutex.h"
 
 namespace waggle {
 
@@ -27,28 +28,30 @@ struct HandlerPool::State : std::enable_shared_from_this<State> {
   explicit State(const Limits& given) : limits(given) {}
 
   // The oldest idle worker takes the next call, so that a handler normally keeps its thread.
-  Workers::iterator first_idle() { return std::ranges::find(workers, false, &Worker::busy); }
+  Workers::iterator first_idle() WAGGLE_REQUIRES(mutex) {
+    return std::ranges::find(workers, false, &Worker::busy);
+  }
 
-  [[nodiscard]] std::size_t running() const {
+  [[nodiscard]] std::size_t running() const WAGGLE_REQUIRES(mutex) {
     return static_cast<std::size_t>(std::ranges::count(workers, true, &Worker::busy));
   }
 
   // When the first waiting call may start.
-  [[nodiscard]] Clock::time_point next_start() const {
+  [[nodiscard]] Clock::time_point next_start() const WAGGLE_REQUIRES(mutex) {
     Clock::time_point start;
     for (const Worker& worker : workers)
       if (worker.busy) start = std::max(start, worker.started + waiting.front().patience);
     return start;
   }
 
-  Call take_oldest() {
+  Call take_oldest() WAGGLE_REQUIRES(mutex) {
     Call call = std::move(waiting.front().call);
     waiting.pop_front();
     waiting_bytes -= call.bytes;
     return call;
   }
 
-  void add_worker_if_needed() {
+  void add_worker_if_needed() WAGGLE_REQUIRES(mutex) {
     if (waiting.empty() || first_idle() != workers.end() || workers.size() >= limits.running)
       return;
     const auto worker = workers.emplace(workers.end());
@@ -60,7 +63,7 @@ struct HandlerPool::State : std::enable_shared_from_this<State> {
   }
 
   void work(Workers::iterator self) {
-    std::unique_lock lock(mutex);
+    MutexLock lock(mutex);
     self->thread = std::this_thread::get_id();
     while (!stopping.stop_requested() && first_idle() == self) {
       if (waiting.empty()) {
@@ -68,37 +71,38 @@ struct HandlerPool::State : std::enable_shared_from_this<State> {
       } else if (const Clock::time_point start = next_start(); Clock::now() < start) {
         changed.wait_until(lock, start);
       } else {
-        run_oldest(*self, lock);
+        run_oldest(*self);
         changed.notify_all();
       }
     }
     workers.erase(self);
   }
 
-  void run_oldest(Worker& worker, std::unique_lock<std::mutex>& lock) {
+  void run_oldest(Worker& worker) WAGGLE_REQUIRES(mutex) {
     Call call = take_oldest();
     const Clock::time_point now = Clock::now();
     if (now >= call.deadline) return;
     worker = {worker.thread, true, now, call.deadline};
     add_worker_if_needed();
-    lock.unlock();
-    if (const Completion complete = std::exchange(call.run, nullptr)(stopping.get_token())) {
-      const std::lock_guard guard(completing);
-      if (!stopping.stop_requested()) complete();
+    {
+      const MutexUnlock unlocked(mutex);
+      if (const Completion complete = std::exchange(call.run, nullptr)(stopping.get_token())) {
+        const MutexLock guard(completing);
+        if (!stopping.stop_requested()) complete();
+      }
     }
-    lock.lock();
     worker.busy = false;
   }
 
   const Limits limits;
   std::stop_source stopping;
-  std::mutex completing;  // held while a completion runs
+  Mutex completing;  // held while a completion runs
 
-  std::mutex mutex;  // guards what follows
+  Mutex mutex;
   std::condition_variable changed;
-  Workers workers;  // oldest first
-  std::deque<Waiting> waiting;
-  std::size_t waiting_bytes = 0;
+  Workers workers WAGGLE_GUARDED_BY(mutex);  // oldest first
+  std::deque<Waiting> waiting WAGGLE_GUARDED_BY(mutex);
+  std::size_t waiting_bytes WAGGLE_GUARDED_BY(mutex) = 0;
 };
 
 HandlerPool::HandlerPool(const Limits& limits) : state_(std::make_shared<State>(limits)) {}
@@ -109,7 +113,7 @@ HandlerPool::~HandlerPool() {
 
 std::size_t HandlerPool::add(Call call) {
   State& state = *state_;
-  const std::lock_guard lock(state.mutex);
+  const MutexLock lock(state.mutex);
   if (state.stopping.stop_requested()) return 0;
   const Clock::time_point now = Clock::now();
   while (!state.waiting.empty() && state.waiting.front().call.deadline <= now) state.take_oldest();
@@ -127,12 +131,12 @@ std::size_t HandlerPool::add(Call call) {
 }
 
 std::size_t HandlerPool::unfinished() const {
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   return state_->waiting.size() + state_->running();
 }
 
 bool HandlerPool::exhausted() const {
-  const std::lock_guard lock(state_->mutex);
+  const MutexLock lock(state_->mutex);
   const auto overdue = [now = Clock::now()](const State::Worker& worker) {
     return worker.busy && worker.deadline <= now;
   };
@@ -143,21 +147,21 @@ bool HandlerPool::wait_until_idle(Clock::duration timeout) const {
   const auto is_another_call = [](const State::Worker& worker) {
     return worker.busy && worker.thread != std::this_thread::get_id();
   };
-  std::unique_lock lock(state_->mutex);
-  return state_->changed.wait_for(lock, timeout, [&] {
+  MutexLock lock(state_->mutex);
+  return state_->changed.wait_for(lock, timeout, [&]() WAGGLE_REQUIRES(state_->mutex) {
     return state_->waiting.empty() && std::ranges::none_of(state_->workers, is_another_call);
   });
 }
 
 void HandlerPool::stop() {
   State& state = *state_;
-  std::unique_lock lock(state.mutex);
+  MutexLock lock(state.mutex);
   state.stopping.request_stop();
   state.waiting.clear();
   state.waiting_bytes = 0;
   state.changed.notify_all();
   lock.unlock();
-  const std::lock_guard last_completion(state.completing);
+  const MutexLock last_completion(state.completing);
 }
 
 }  // namespace waggle

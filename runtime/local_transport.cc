@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <mutex>
 #include <optional>
 #include <utility>
 
+#include "base/mutex.h"
 #include "protocol/messages/session.h"
 #include "runtime/io/system_clock.h"
 
@@ -21,20 +21,20 @@ struct LocalTransport::Shared {
   using Opened = std::optional<Result<std::unique_ptr<LocalPort>>>;
 
   void notify() {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     if (wake && !std::exchange(woken, true)) wake();
   }
 
   Opened exchange(Opened next) {
-    const std::lock_guard lock(mutex);
+    const MutexLock lock(mutex);
     woken = false;
     return std::exchange(opened, std::move(next));
   }
 
-  std::mutex mutex;
-  std::function<void()> wake;
-  bool woken = false;
-  Opened opened;
+  Mutex mutex;
+  std::function<void()> wake WAGGLE_GUARDED_BY(mutex);
+  bool woken WAGGLE_GUARDED_BY(mutex) = false;
+  Opened opened WAGGLE_GUARDED_BY(mutex);
 };
 
 LocalTransport::LocalTransport(PortOpener open_port, std::function<SessionId()> session,
@@ -49,7 +49,7 @@ void LocalTransport::hang_up() {
   port_.reset();
   hello_.reset();
   retry_at_ = Instant::never();
-  const std::lock_guard lock(shared_->mutex);
+  const MutexLock lock(shared_->mutex);
   shared_->wake = nullptr;
 }
 

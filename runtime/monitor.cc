@@ -69,7 +69,7 @@ Transport& Monitor::watch(Transport& transport, const Coordinator& core) {
   meter_.attach(transport, core);
   last_progress_ = monotonic_now();
   window_.clear();  // a new core counts from zero
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   latest_.reset();
   history_.clear();
   return meter_;
@@ -92,7 +92,7 @@ void Monitor::sample(const Host& host, const CoordinatorRuntimeOptions& options,
 
   counters.clear();
   for (const auto& [name, count] : next.measured) counters.push_back({name, count});
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   latest_ = std::make_shared<const MonitorSample>(std::move(next));
   extend_history(*latest_);
 }
@@ -133,7 +133,7 @@ void Monitor::add_recent_counts(MonitorSample& sample) {
 }
 
 Observation Monitor::observe() const {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const std::shared_ptr<const MonitorSample> latest = latest_;
   Observation observation;
   if (!history_.empty()) observation.histories[{}] = history_;

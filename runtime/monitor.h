@@ -5,10 +5,10 @@
 
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "runtime/monitor_sample.h"
 
 namespace waggle {
@@ -27,7 +27,7 @@ class Monitor {
 
  private:
   void add_recent_counts(MonitorSample& sample);
-  void extend_history(const MonitorSample& sample);
+  void extend_history(const MonitorSample& sample) WAGGLE_REQUIRES(mutex_);
 
   const Coordinator* core_ = nullptr;
   TrafficMeter meter_;
@@ -35,9 +35,9 @@ class Monitor {
   std::uint64_t batches_ = 0;
   Instant last_progress_;
 
-  mutable std::mutex mutex_;  // guards the following
-  std::shared_ptr<const MonitorSample> latest_;
-  MetricHistory history_;
+  mutable Mutex mutex_;
+  std::shared_ptr<const MonitorSample> latest_ WAGGLE_GUARDED_BY(mutex_);
+  MetricHistory history_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle

@@ -54,7 +54,7 @@ Result<std::vector<IdentityPtr>> ServerKeys::load() {
 Result<std::vector<IdentityPtr>> ServerKeys::reload() {
   if (!secret_)
     return failed(Code::kRejected, "there are no keys to reload: authentication is not enabled");
-  const std::lock_guard lock(reloading_);
+  const MutexLock lock(reloading_);
   Result<std::vector<IdentityPtr>> revoked = load();
   if (!revoked) return revoked;
   std::string names;

@@ -5,10 +5,10 @@
 
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "protocol/event.h"
 #include "runtime/io/sockets/zap.h"
 
@@ -47,7 +47,7 @@ class ServerKeys {
   std::string authorized_file_;
   AccessLogger log_;
   Admission admission_;
-  std::mutex reloading_;  // so that the last read of the file wins
+  Mutex reloading_;  // so that the last read of the file wins
 };
 
 }  // namespace waggle

@@ -16,7 +16,7 @@ TaskOutcome outcome_of_loss(std::string_view text) {
 }  // namespace
 
 std::stop_source RunningTasks::add(const std::string& id, std::uint64_t token) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto& [earlier, state] : by_token_)
     if (state.id == id) state.superseded = true;
   State& state = by_token_[token] = {.id = id};
@@ -27,23 +27,23 @@ std::stop_source RunningTasks::add(const std::string& id, std::uint64_t token) {
 }
 
 RunningTasks::State RunningTasks::state(std::uint64_t token) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return by_token_.at(token);
 }
 
 void RunningTasks::remove(std::uint64_t token) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   by_token_.erase(token);
 }
 
 void RunningTasks::note_report(std::string_view id, TaskOutcome outcome) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto& [token, state] : by_token_)
     if (state.id == id && !state.superseded && !state.reported) state.reported = outcome;
 }
 
 void RunningTasks::note_loss(std::uint64_t token, std::string_view text) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const TaskOutcome outcome = outcome_of_loss(text);
   const auto found = by_token_.find(token);
   if (found == by_token_.end()) {

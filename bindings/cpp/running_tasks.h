@@ -7,7 +7,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -15,6 +14,8 @@
 #include <utility>
 
 #include <waggle/tasks.h>
+
+#include "base/mutex.h"
 
 namespace waggle {
 
@@ -42,10 +43,10 @@ class RunningTasks {
 
  private:
   const Warn warn_;
-  mutable std::mutex mutex_;
-  std::map<std::uint64_t, State> by_token_;
+  mutable Mutex mutex_;
+  std::map<std::uint64_t, State> by_token_ WAGGLE_GUARDED_BY(mutex_);
   // A loss can arrive before the thread that got the grant has added it.
-  std::deque<std::pair<std::uint64_t, TaskOutcome>> recent_losses_;
+  std::deque<std::pair<std::uint64_t, TaskOutcome>> recent_losses_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle

@@ -41,7 +41,7 @@ void SnapshotSchedule::run(const SnapshotDirectory& directory, const std::stop_t
     pause = done ? std::clamp(until_due, kSnapshotPollMin, kSnapshotPollMax)
                  : std::min(Millis{settings_.interval_millis}, kSnapshotRetry);
     if (!done) log_error("ALARM: a scheduled snapshot failed: " + done.error().text);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     failures_ += done ? 0 : 1;
     failures_in_a_row_ = done ? 0 : failures_in_a_row_ + 1;
   }
@@ -82,13 +82,13 @@ Status SnapshotSchedule::find_newest(const SnapshotDirectory& directory,
     if (seconds > unix_seconds_now() + kSnapshotSkewSeconds || damaged_.contains(seconds)) continue;
     if (seconds == newest_) return {};
     // Its writer has verified it, so it counts while it is verified again.
-    set_newest(seconds);
+    newest_ = seconds;
     Status verified = taker_.verify(path, stop);
     if (verified || stop.stop_requested()) return verified;
     if (verified.error().code != Code::kNotFound) log_error("ALARM: " + verified.error().text);
     damaged_.insert(seconds);
   }
-  set_newest(0);
+  newest_ = 0;
   return {};
 }
 
@@ -98,7 +98,7 @@ Status SnapshotSchedule::save(const SnapshotDirectory& directory, const std::sto
   const std::string path = directory.path_for(seconds);
   const std::string previous = newest_ == 0 ? "" : directory.path_for(newest_);
   if (Status saved = taker_.save(path, previous, origin_, stop); !saved) return saved;
-  set_newest(seconds);
+  newest_ = seconds;
   Status deleted = delete_oldest(directory);
   say("saved the snapshot " + path);
   return deleted;
@@ -122,18 +122,13 @@ Millis SnapshotSchedule::time_until_due() const {
   return {newest_ * 1000 + settings_.interval_millis - SystemClock().now().wall_millis};
 }
 
-void SnapshotSchedule::set_newest(std::int64_t seconds) {
-  const std::lock_guard lock(mutex_);
-  newest_ = seconds;
-}
-
 StatusCounters SnapshotSchedule::counters() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   StatusCounters counters = {{"snapshot_interval_seconds", settings_.interval_millis / 1000},
                              {"snapshot_failures", failures_},
                              {"snapshot_failures_in_a_row", failures_in_a_row_}};
-  if (newest_ != 0)
-    counters["snapshot_age_seconds"] = std::max<std::int64_t>(unix_seconds_now() - newest_, 0);
+  if (const std::int64_t newest = newest_; newest != 0)
+    counters["snapshot_age_seconds"] = std::max<std::int64_t>(unix_seconds_now() - newest, 0);
   return counters;
 }
 

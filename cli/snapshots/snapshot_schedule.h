@@ -3,14 +3,15 @@
 // Takes a snapshot whenever the newest good one is an interval old. The directory is the only
 // record, so the schedule survives a restart, and nodes that share a directory take turns.
 
+#include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
 #include <utility>
 
+#include "base/mutex.h"
 #include "base/time.h"
 #include "cli/snapshots/snapshot_directory.h"
 #include "cli/snapshots/snapshot_taker.h"
@@ -38,7 +39,6 @@ class SnapshotSchedule {
   [[nodiscard]] Status save(const SnapshotDirectory& directory, const std::stop_token& stop);
   [[nodiscard]] Status delete_oldest(const SnapshotDirectory& directory);
   [[nodiscard]] Millis time_until_due() const;
-  void set_newest(std::int64_t seconds);
 
   const Config::Snapshots settings_;
   const SnapshotTaker taker_;
@@ -46,11 +46,11 @@ class SnapshotSchedule {
   Instant due_since_ = Instant::never();  // while another process holds the directory's lock
   // Snapshots are identified by their Unix time in seconds.
   std::set<std::int64_t> damaged_;
+  std::atomic<std::int64_t> newest_ = 0;  // 0: there is no good snapshot
 
-  mutable std::mutex mutex_;  // guards the rest, which only the schedule's thread changes
-  std::int64_t newest_ = 0;   // 0: there is no good snapshot
-  std::uint64_t failures_ = 0;
-  std::uint64_t failures_in_a_row_ = 0;
+  mutable Mutex mutex_;
+  std::uint64_t failures_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t failures_in_a_row_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace waggle::cli

@@ -125,13 +125,13 @@ Gateway::Gateway(GatewayOptions options, Permissions permissions)
 
 void Gateway::set_permissions(Permissions permissions) {
   change_watch_.on_rules_changed();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   permissions_ = std::make_shared<const Permissions>(std::move(permissions));
   members_.set_permissions(*permissions_);
 }
 
 std::shared_ptr<const Permissions> Gateway::permissions() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return permissions_;
 }
 
@@ -358,7 +358,7 @@ Response Gateway::serve_metrics(const IdentityPtr& who, const Target& target) co
   metrics.gauge("waggle_http_operations", "Operations in progress.", slots_.count(kShort) + waits);
   metrics.gauge("waggle_http_waits", "Operations in progress that were asked to wait.", waits);
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const auto& [status, count] : responses_by_status_)
       metrics.counter("waggle_http_responses_total", "HTTP responses.", count,
                       {{"status", std::to_string(status)}});
@@ -393,7 +393,7 @@ void Gateway::on_response(const Connection& connection, Response& response) {
   const int status = response.status;
   options_.log_request(fmt::format("HTTP {} {} from {}: {}", printable(request.method, 16),
                                    logged_path(request), connection.peer(), status));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ++responses_by_status_[status];
 }
 

@@ -6,8 +6,8 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 
+#include "base/mutex.h"
 #include "gateway/http/api/caller.h"
 #include "gateway/http/api/change_watch.h"
 #include "gateway/http/api/request_slots.h"
@@ -71,9 +71,9 @@ class Gateway final : public Handler {
   ChangeWatch change_watch_;
   Uploads uploads_{options_.settings};
 
-  mutable std::mutex mutex_;  // guards the rest
-  std::shared_ptr<const Permissions> permissions_;
-  std::map<int, std::uint64_t> responses_by_status_;
+  mutable Mutex mutex_;
+  std::shared_ptr<const Permissions> permissions_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<int, std::uint64_t> responses_by_status_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

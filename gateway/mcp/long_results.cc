@@ -36,7 +36,7 @@ Json LongResults::fit(Json result, const std::string& owner, ReadHandler on_read
   } else {
     note.set("text", "long fields are previews; result_read returns the whole result in parts");
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   bytes_ += kept.bytes();
   kept_.push_back(std::move(kept));
   evict();
@@ -51,7 +51,7 @@ void LongResults::evict() {
 }
 
 Json LongResults::read(const Arguments& arguments, const std::string& owner) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   evict();
   const auto kept = std::ranges::find(kept_, arguments.text("result_id"), &Kept::id);
   if (kept == kept_.end() || kept->owner != owner)

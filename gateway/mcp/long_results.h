@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gateway/mcp/result_pages.h"
 #include "ops/arguments.h"
 
@@ -42,11 +42,11 @@ class LongResults {
     ReadHandler on_read;
   };
 
-  void evict();
+  void evict() WAGGLE_REQUIRES(mutex_);
 
-  std::mutex mutex_;       // guards the rest
-  std::deque<Kept> kept_;  // oldest first
-  std::size_t bytes_ = 0;
+  Mutex mutex_;
+  std::deque<Kept> kept_ WAGGLE_GUARDED_BY(mutex_);  // oldest first
+  std::size_t bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace waggle::gateway::mcp

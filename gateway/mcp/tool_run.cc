@@ -41,14 +41,14 @@ void ToolRun::start(const AgentId& agent) {
   if (steps_.is_action()) observed_ = nullptr;
   slot_ = std::make_shared<Slot>();
   call_ = port_.start(steps_.next_call(agent), [slot = slot_](const Reply& reply) {
-    const std::lock_guard lock(slot->mutex);
+    const MutexLock lock(slot->mutex);
     slot->reply = reply;
   });
 }
 
 void ToolRun::take_reply() {
   if (!slot_) return;
-  std::unique_lock lock(slot_->mutex);
+  MutexLock lock(slot_->mutex);
   std::optional<Reply> reply = std::exchange(slot_->reply, std::nullopt);
   lock.unlock();
   if (!reply) return;

@@ -7,9 +7,9 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <optional>
 
+#include "base/mutex.h"
 #include "gateway/mcp/call_steps.h"
 #include "gateway/mcp/reception.h"
 
@@ -55,8 +55,8 @@ class ToolRun {
  private:
   // Each step has its own, because an abandoned one may still answer.
   struct Slot {
-    std::mutex mutex;
-    std::optional<Reply> reply;
+    Mutex mutex;
+    std::optional<Reply> reply WAGGLE_GUARDED_BY(mutex);
   };
 
   void start(const AgentId& agent);

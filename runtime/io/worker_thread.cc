@@ -9,7 +9,7 @@ WorkerThread::WorkerThread() : thread_([this] { run(); }) {}
 WorkerThread::~WorkerThread() {
   if (watch_ != nullptr) watch_->forget(wake_.fd());
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping_ = true;
   }
   changed_.notify_one();
@@ -18,7 +18,7 @@ WorkerThread::~WorkerThread() {
 
 void WorkerThread::start(JobPtr job) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::erase_if(queued_, [](const JobPtr& queued) { return queued.use_count() == 1; });
     queued_.push_back(std::move(job));
   }
@@ -26,12 +26,12 @@ void WorkerThread::start(JobPtr job) {
 }
 
 std::vector<JobPtr> WorkerThread::take_finished() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return std::exchange(finished_, {});
 }
 
 bool WorkerThread::idle() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return queued_.empty() && !running_ && finished_.empty();
 }
 
@@ -42,14 +42,14 @@ void WorkerThread::attach(FdWatch* watch) {
 }
 
 bool WorkerThread::has_work() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return !finished_.empty();
 }
 
 void WorkerThread::run() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return stopping_ || !queued_.empty(); });
+    changed_.wait(lock, [this]() WAGGLE_REQUIRES(mutex_) { return stopping_ || !queued_.empty(); });
     if (stopping_) return;
     JobPtr job = std::move(queued_.front());
     queued_.pop_front();

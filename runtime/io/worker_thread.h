@@ -7,10 +7,10 @@
 
 #include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "runtime/io/host.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/polling/wake_fd.h"
@@ -40,12 +40,12 @@ class WorkerThread final : public Worker, public PollSource {
   WakeFd wake_;
   FdWatch* watch_ = nullptr;
 
-  std::mutex mutex_;  // guards the members up to `stopping_`
+  Mutex mutex_;
   std::condition_variable changed_;
-  std::deque<JobPtr> queued_;
-  std::vector<JobPtr> finished_;
-  bool running_ = false;
-  bool stopping_ = false;
+  std::deque<JobPtr> queued_ WAGGLE_GUARDED_BY(mutex_);
+  std::vector<JobPtr> finished_ WAGGLE_GUARDED_BY(mutex_);
+  bool running_ WAGGLE_GUARDED_BY(mutex_) = false;
+  bool stopping_ WAGGLE_GUARDED_BY(mutex_) = false;
 
   std::thread thread_;  // last, because it uses the others
 };

@@ -5,9 +5,9 @@
 // Normally the GIL does that. But some calls wait for the object's own thread, and once that thread
 // depends on Python code, they must not hold the GIL meanwhile. A mutex then takes its place.
 
-#include <mutex>
 #include <optional>
 
+#include "base/mutex.h"
 #include "bindings/python/native/support.h"
 
 namespace waggle::python {
@@ -20,12 +20,12 @@ class CallGate : private ProcessBound {
     explicit Pass(CallGate& gate) {
       if (!gate.uses_mutex_ || gate.inherited()) return;
       released_.emplace();
-      lock_ = std::unique_lock(gate.mutex_);
+      lock_.emplace(gate.mutex_);
     }
 
    private:
     std::optional<WithoutGil> released_;
-    std::unique_lock<std::mutex> lock_;  // unlocked before the GIL is taken again
+    std::optional<MutexLock> lock_;  // unlocked before the GIL is taken again
   };
 
   // Call it with the GIL held and without a Pass.
@@ -33,7 +33,7 @@ class CallGate : private ProcessBound {
 
  private:
   bool uses_mutex_ = false;
-  std::mutex mutex_;
+  Mutex mutex_;
 };
 
 }  // namespace waggle::python

@@ -2,12 +2,12 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <mutex>
 #include <utility>
 #include <variant>
 
 #include <fmt/format.h>
 
+#include "base/mutex.h"
 #include "base/text.h"
 #include "features/realtime/checks.h"
 
@@ -39,14 +39,15 @@ class SimulationCalls {
   using Call = std::variant<realtime::Input, Blend>;
 
   Expected<std::string> ask(Call call, realtime::Scene* scene) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     if (phase_ == Phase::kAbandoned)
       return refused("an earlier call of the Python simulation has still not returned");
     call_ = std::move(call);
     scene_ = scene;
     phase_ = Phase::kAsked;
     changed_.notify_all();
-    changed_.wait_for(lock, kCallPatience, [this] { return phase_ == Phase::kAnswered; });
+    changed_.wait_for(lock, kCallPatience,
+                      [this]() WAGGLE_REQUIRES(mutex_) { return phase_ == Phase::kAnswered; });
     scene_ = nullptr;
     const Phase reached = phase_;
     phase_ = reached == Phase::kRunning ? Phase::kAbandoned : Phase::kIdle;
@@ -57,15 +58,16 @@ class SimulationCalls {
 
   // Empty after close().
   std::optional<Call> take() {
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return closed_ || phase_ == Phase::kAsked; });
+    MutexLock lock(mutex_);
+    changed_.wait(lock,
+                  [this]() WAGGLE_REQUIRES(mutex_) { return closed_ || phase_ == Phase::kAsked; });
     if (closed_) return std::nullopt;
     phase_ = Phase::kRunning;
     return std::move(call_);
   }
 
   void answer(Expected<std::string> answer) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     answer_ = std::move(answer);
     phase_ = phase_ == Phase::kRunning ? Phase::kAnswered : Phase::kIdle;
     changed_.notify_all();
@@ -73,14 +75,14 @@ class SimulationCalls {
 
   template <typename Use>
   auto with_scene(Use use) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (scene_ == nullptr)
       throw CodedError(Code::kTimeout, "the step took too long, so its input was refused");
     return use(*scene_);
   }
 
   void close() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     closed_ = true;
     changed_.notify_all();
   }
@@ -92,13 +94,13 @@ class SimulationCalls {
     return std::unexpected(Failure{StatusCode::kUnavailable, std::move(text)});
   }
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  Phase phase_ = Phase::kIdle;
-  bool closed_ = false;
-  Call call_;
-  realtime::Scene* scene_ = nullptr;
-  Expected<std::string> answer_;
+  Phase phase_ WAGGLE_GUARDED_BY(mutex_) = Phase::kIdle;
+  bool closed_ WAGGLE_GUARDED_BY(mutex_) = false;
+  Call call_ WAGGLE_GUARDED_BY(mutex_);
+  realtime::Scene* scene_ WAGGLE_GUARDED_BY(mutex_) = nullptr;
+  Expected<std::string> answer_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 NativeSimulation::NativeSimulation(const std::string& text)

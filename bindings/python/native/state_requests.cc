@@ -12,14 +12,14 @@ Offers parse_offers(std::string_view calls) {
 }
 
 void StateRequests::on_request(std::function<void()> wake) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   wake_ = std::move(wake);
 }
 
 Offers StateRequests::ask(const StateRequested& request, const std::stop_token& stop) {
   const auto deadline =
       std::chrono::steady_clock::now() + std::chrono::milliseconds(request.remaining_millis);
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto open = open_.emplace(++number_, Open{request, deadline}).first;
   if (wake_) wake_();
   answered_.wait_until(lock, stop, deadline, [&] { return open->second.answer.has_value(); });
@@ -28,7 +28,7 @@ Offers StateRequests::ask(const StateRequested& request, const std::stop_token& 
 }
 
 Json::Array StateRequests::take() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Json::Array events;
   for (auto& [number, open] : open_) {
     if (std::exchange(open.taken, true)) continue;
@@ -44,7 +44,7 @@ Json::Array StateRequests::take() {
 }
 
 void StateRequests::answer(std::uint64_t number, Offers offers) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto open = open_.find(number);
   if (open == open_.end()) return;
   open->second.answer.emplace(std::move(offers));

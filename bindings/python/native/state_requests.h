@@ -7,11 +7,11 @@
 #include <condition_variable>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <vector>
 
 #include "base/json/json_document.h"
+#include "base/mutex.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/event.h"
 
@@ -40,11 +40,11 @@ class StateRequests {
     std::optional<Offers> answer = {};
   };
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable_any answered_;
-  std::function<void()> wake_;
-  std::uint64_t number_ = 0;
-  std::map<std::uint64_t, Open> open_;  // by number
+  std::function<void()> wake_ WAGGLE_GUARDED_BY(mutex_);
+  std::uint64_t number_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::map<std::uint64_t, Open> open_ WAGGLE_GUARDED_BY(mutex_);  // by number
 };
 
 }  // namespace waggle::python

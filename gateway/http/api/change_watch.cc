@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -52,11 +53,10 @@ class PollResult {
 
 }  // namespace
 
-// A member of its swarm's group for as long as it lives. It has the lock, except while it waits.
+// A member of its swarm's group for as long as it lives. Make and destroy it with the mutex held.
 struct ChangeWatch::Waiter {
   Waiter(ChangeWatch& owner, const SwarmId& swarm, Reader& waiting)
       : watch(owner),
-        lock(owner.mutex_),
         entry(owner.groups_.try_emplace(swarm).first),
         position(group().waiters.insert(group().waiters.end(), this)),
         reader(waiting) {
@@ -65,7 +65,6 @@ struct ChangeWatch::Waiter {
   }
 
   ~Waiter() {
-    if (!lock) lock.lock();
     std::list<Waiter*>& waiters = group().waiters;
     waiters.erase(position);
     if (waiters.empty()) {
@@ -80,7 +79,6 @@ struct ChangeWatch::Waiter {
   [[nodiscard]] Group& group() const { return entry->second; }
 
   ChangeWatch& watch;
-  std::unique_lock<std::mutex> lock;
   std::map<SwarmId, Group>::iterator entry;
   std::list<Waiter*>::iterator position;
   Reader& reader;
@@ -90,23 +88,23 @@ struct ChangeWatch::Waiter {
 
 void ChangeWatch::wait(const SwarmId& swarm, Reader& reader, Instant deadline, const Poll& poll,
                        const std::function<bool()>& is_gone) {
+  const MutexLock lock(mutex_);
   Waiter waiter(*this, swarm, reader);
   Group& group = waiter.group();
   while (!waiter.due && monotonic_now() < deadline) {
     const bool polls = group.poller == &waiter;
     if (polls && monotonic_now() >= group.next_poll) {
-      poll_for(group, poll, waiter.lock);
+      poll_for(group, poll);
       continue;
     }
     const Millis left = (polls ? std::min(deadline, group.next_poll) : deadline) - monotonic_now();
-    waiter.lock.unlock();
+    const MutexUnlock unlocked(mutex_);
     if (is_gone()) return;
     waiter.signal.wait_interruptibly(std::chrono::milliseconds(left.count));
-    waiter.lock.lock();
   }
 }
 
-void ChangeWatch::poll_for(Group& group, const Poll& poll, std::unique_lock<std::mutex>& lock) {
+void ChangeWatch::poll_for(Group& group, const Poll& poll) {
   // Ask for the oldest cursor and the longest common prefix.
   Cursor since = group.poller->reader.cursor;
   std::string prefix = group.poller->reader.prefix;
@@ -119,23 +117,26 @@ void ChangeWatch::poll_for(Group& group, const Poll& poll, std::unique_lock<std:
   }
   while (!is_utf8(prefix)) prefix.pop_back();
 
-  lock.unlock();
-  const Result<Changes> changes = poll(since, prefix);
-  const PollResult result(changes, prefix);
-  lock.lock();
+  Result<Changes> changes;
+  std::optional<PollResult> result;
+  {
+    const MutexUnlock unlocked(mutex_);
+    changes = poll(since, prefix);
+    result.emplace(changes, prefix);
+  }
 
   const Instant now = monotonic_now();
   group.next_poll = now + kPollInterval;
   for (Waiter* waiter : group.waiters) {
     if (waiter->due) continue;
     const bool old_rules = waiter->reader.fetched_at < rules_apply_at_ && rules_apply_at_ <= now;
-    waiter->due = old_rules || result.apply(waiter->reader);
+    waiter->due = old_rules || result->apply(waiter->reader);
     if (waiter->due) waiter->signal.notify();
   }
 }
 
 void ChangeWatch::on_rules_changed() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   rules_apply_at_ = monotonic_now() + kRulesDelay;
 }
 

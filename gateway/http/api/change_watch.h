@@ -8,9 +8,9 @@
 #include <functional>
 #include <list>
 #include <map>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "gateway/namespace.h"
@@ -50,11 +50,11 @@ class ChangeWatch {
   };
 
   // Unlocks while it polls.
-  void poll_for(Group& group, const Poll& poll, std::unique_lock<std::mutex>& lock);
+  void poll_for(Group& group, const Poll& poll) WAGGLE_REQUIRES(mutex_);
 
-  std::mutex mutex_;  // also guards the readers that wait
-  std::map<SwarmId, Group> groups_;
-  Instant rules_apply_at_;
+  Mutex mutex_;  // also guards the readers that wait
+  std::map<SwarmId, Group> groups_ WAGGLE_GUARDED_BY(mutex_);
+  Instant rules_apply_at_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

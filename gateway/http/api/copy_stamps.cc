@@ -10,18 +10,18 @@ constexpr std::size_t kCachedViewsMax = 16'384;
 }  // namespace
 
 void CopyStamps::set_rules(AccessRulesPtr rules) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   rules_ = std::move(rules);
   views_.clear();
 }
 
 void CopyStamps::note_purge(const SwarmId& swarm) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ++purges_[swarm];
 }
 
 CopyStamp CopyStamps::current(const SwarmId& swarm, const AgentId& reader) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   CopyStamp stamp;
   if (const auto found = purges_.find(swarm); found != purges_.end()) stamp.purges = found->second;
   if (rules_ == nullptr) return stamp;

@@ -5,10 +5,10 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <utility>
 
 #include "base/ids.h"
+#include "base/mutex.h"
 #include "gateway/namespace.h"
 #include "protocol/access.h"
 
@@ -29,10 +29,10 @@ class CopyStamps {
   [[nodiscard]] CopyStamp current(const SwarmId& swarm, const AgentId& reader);
 
  private:
-  std::mutex mutex_;  // guards the rest
-  AccessRulesPtr rules_;
-  std::map<SwarmId, std::uint64_t> purges_;
-  std::map<std::pair<SwarmId, AgentId>, std::uint64_t> views_;  // a cache
+  Mutex mutex_;
+  AccessRulesPtr rules_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<SwarmId, std::uint64_t> purges_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<std::pair<SwarmId, AgentId>, std::uint64_t> views_ WAGGLE_GUARDED_BY(mutex_);  // a cache
 };
 
 }  // namespace waggle::gateway::http

@@ -21,18 +21,18 @@ RequestSlots::RequestSlots(std::size_t connections)
       lasting_max_(std::min(connections * 3 / 4, total_max_ - 1)) {}
 
 std::size_t RequestSlots::count(Use use) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return used_[static_cast<std::size_t>(use)];
 }
 
 RequestSlots::Slot::~Slot() {
   if (!use_) return;
-  const std::lock_guard lock(slots_.mutex_);
+  const MutexLock lock(slots_.mutex_);
   --slots_.used(*use_);
 }
 
 Status RequestSlots::Slot::use_for(Use use) {
-  const std::lock_guard lock(slots_.mutex_);
+  const MutexLock lock(slots_.mutex_);
   const std::size_t lasting = slots_.used(Use::kWait) + slots_.used(Use::kStream);
   if (!use_ && lasting + slots_.used(Use::kShort) >= slots_.total_max_)
     return too_many("requests in progress", slots_.total_max_);

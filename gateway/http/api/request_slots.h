@@ -6,9 +6,9 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "gateway/namespace.h"
 
@@ -40,12 +40,14 @@ class RequestSlots {
   [[nodiscard]] std::size_t count(Use use) const;
 
  private:
-  [[nodiscard]] std::size_t& used(Use use) { return used_[static_cast<std::size_t>(use)]; }
+  [[nodiscard]] std::size_t& used(Use use) WAGGLE_REQUIRES(mutex_) {
+    return used_[static_cast<std::size_t>(use)];
+  }
 
   const std::size_t total_max_;
   const std::size_t lasting_max_;  // waits and streams together
-  mutable std::mutex mutex_;
-  std::array<std::size_t, 3> used_{};
+  mutable Mutex mutex_;
+  std::array<std::size_t, 3> used_ WAGGLE_GUARDED_BY(mutex_){};
 };
 
 }  // namespace waggle::gateway::http

@@ -32,7 +32,7 @@ bool may_hold_value(const Json& body) {
 
 OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& request, Instant now,
                                         const CopyStamp& stamp) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   evict(now);
   const auto [found, added] = entries_.try_emplace(key, Entry{request, stamp});
   if (added) return {};
@@ -54,7 +54,7 @@ OrResponse<void> ResponseCache::reserve(const ChainHash& key, const ChainHash& r
 }
 
 void ResponseCache::store(const ChainHash& key, const Response& response, Instant now) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   entries_.at(key).response = response;
   expiries_.emplace_back(now + kRetention, key);
   bytes_ += kEntryOverheadBytes + response.body.size();
@@ -62,7 +62,7 @@ void ResponseCache::store(const ChainHash& key, const Response& response, Instan
 }
 
 void ResponseCache::release(const ChainHash& key) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   entries_.erase(key);
 }
 

@@ -5,11 +5,11 @@
 #include <cstddef>
 #include <deque>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <utility>
 
 #include "base/hash.h"
+#include "base/mutex.h"
 #include "base/time.h"
 #include "gateway/http/api/copy_stamps.h"
 #include "gateway/http/transport/message.h"
@@ -40,13 +40,14 @@ class ResponseCache {
     std::optional<Response> response{};  // empty while the request runs
   };
 
-  void evict(Instant now);
+  void evict(Instant now) WAGGLE_REQUIRES(mutex_);
 
   const std::size_t bytes_max_;
-  std::mutex mutex_;
-  std::map<ChainHash, Entry> entries_;
-  std::deque<std::pair<Instant, ChainHash>> expiries_;  // of stored responses, oldest first
-  std::size_t bytes_ = 0;
+  Mutex mutex_;
+  std::map<ChainHash, Entry> entries_ WAGGLE_GUARDED_BY(mutex_);
+  // Of stored responses, oldest first.
+  std::deque<std::pair<Instant, ChainHash>> expiries_ WAGGLE_GUARDED_BY(mutex_);
+  std::size_t bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace waggle::gateway::http

@@ -44,7 +44,7 @@ Status Uploads::add(const Caller& caller, std::string_view part, Instant now) {
     return failed(Code::kRejected,
                   fmt::format("the upload exceeds {} bytes (http.body_bytes)", body_bytes_));
 
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   std::erase_if(uploads_, [now](const auto& entry) { return entry.second.expires <= now; });
   const Name name{caller.who ? caller.who->key : "", at->id};
   const std::uint64_t cost = bytes.size() + kPartOverheadBytes;
@@ -64,7 +64,7 @@ Status Uploads::add(const Caller& caller, std::string_view part, Instant now) {
 Result<std::string> Uploads::take(const Caller& caller, std::string_view header) {
   const Result<UploadPosition> end = parse_upload_position(header);
   if (!end) return failed(Code::kRejected, "Waggle-Upload: " + end.error().text);
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto found = uploads_.extract({caller.who ? caller.who->key : "", end->id});
   lock.unlock();
   std::string body;

@@ -5,11 +5,11 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/mutex.h"
 #include "base/time.h"
 #include "gateway/http/api/caller.h"
 #include "gateway/http/settings.h"
@@ -34,8 +34,8 @@ class Uploads {
   };
 
   const std::uint64_t body_bytes_;
-  std::mutex mutex_;  // guards the rest
-  std::map<Name, Upload> uploads_;
+  Mutex mutex_;
+  std::map<Name, Upload> uploads_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

@@ -135,7 +135,10 @@ Response McpRoute::initialize(const mcp::RpcRequest& request, const Caller& call
   const Result<SessionPtr> session = McpSession::open(host_, caller, options);
   if (!session) return mcp_refusal(request.id, session.error());
   const std::string& id = (*session)->member().secret();
-  store(by_id_, mcp_session_key(id), *session);
+  {
+    const MutexLock lock(mutex_);
+    store(by_id_, mcp_session_key(id), *session);
+  }
   (*session)->initialize(request);
   Response response = respond(request, caller, **session);
   response.headers["Mcp-Session-Id"] = id;
@@ -175,7 +178,7 @@ OrResponse<McpRoute::SessionPtr> McpRoute::find_session(const RequestHead& head,
         400, request_id, R"(the header Mcp-Session-Id is missing; "initialize" returns it)"));
   SessionPtr session;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (const auto found = by_id_.find(mcp_session_key(id)); found != by_id_.end())
       session = found->second;
   }
@@ -194,7 +197,7 @@ Result<McpRoute::SessionPtr> McpRoute::shared_session(const Caller& caller,
                        member.observer, member.ttl.count, member.id, options.root})
           .dump();
   while (true) {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const auto [entry, is_new] = shared_.try_emplace(key);
     if (is_new) break;
     if (SessionPtr session = entry->second) {
@@ -210,13 +213,13 @@ Result<McpRoute::SessionPtr> McpRoute::shared_session(const Caller& caller,
   McpOptions shared = options;
   shared.member.explicit_tokens = true;
   Result<SessionPtr> session = McpSession::open(host_, caller, std::move(shared));
+  const MutexLock lock(mutex_);
   store(shared_, key, session.value_or(nullptr));
   return session;
 }
 
 // A null session removes the entry.
 void McpRoute::store(Sessions& sessions, const std::string& key, SessionPtr session) {
-  const std::lock_guard lock(mutex_);
   std::erase_if(sessions, [&](const auto& entry) {
     return entry.first == key || (entry.second != nullptr && !entry.second->member().alive());
   });

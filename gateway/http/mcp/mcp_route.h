@@ -6,9 +6,9 @@
 
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 
+#include "base/mutex.h"
 #include "gateway/http/mcp/mcp_session.h"
 #include "gateway/http/members/member_routes.h"
 
@@ -37,7 +37,8 @@ class McpRoute {
   OrResponse<SessionPtr> find_session(const RequestHead& head, const Caller& caller,
                                       const Json& request_id);
   Result<SessionPtr> shared_session(const Caller& caller, const McpOptions& options);
-  void store(Sessions& sessions, const std::string& key, SessionPtr session);
+  void store(Sessions& sessions, const std::string& key, SessionPtr session)
+      WAGGLE_REQUIRES(mutex_);
   [[nodiscard]] const mcp::Protocol& protocol(const MemberOptions& options) const {
     return options.observer ? read_only_ : read_write_;
   }
@@ -48,9 +49,10 @@ class McpRoute {
   const mcp::Protocol read_only_;
 
   // The host limits the number of live sessions, and store() drops the others.
-  std::mutex mutex_;  // guards the rest
-  Sessions by_id_;    // by the hash of the id, so that the time of a lookup reveals nothing
-  Sessions shared_;   // null while it is being opened
+  Mutex mutex_;
+  // By the hash of the id, so that the time of a lookup reveals nothing.
+  Sessions by_id_ WAGGLE_GUARDED_BY(mutex_);
+  Sessions shared_ WAGGLE_GUARDED_BY(mutex_);  // null while it is being opened
 };
 
 }  // namespace waggle::gateway::http

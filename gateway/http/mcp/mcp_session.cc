@@ -49,14 +49,14 @@ Result<std::shared_ptr<McpSession>> McpSession::open(MemberHost& host, const Cal
   session->root_ = std::move(options.root);
   options.member.follows_proposals = false;
   options.member.on_event = [shared = session->shared_](const Json& event) {
-    const std::lock_guard lock(shared->mutex);
+    const MutexLock lock(shared->mutex);
     shared->notices.add(event);
   };
   Result<std::shared_ptr<Member>> member = host.open(caller, std::move(options.member));
   if (!member) return std::unexpected(member.error());
   session->member_ = *std::move(member);
   const Revision head = session->member_->state().joined_at.revision;
-  const std::lock_guard lock(session->shared_->mutex);
+  const MutexLock lock(session->shared_->mutex);
   warn_of_recent_restore(head, session->shared_->notices);
   return session;
 }
@@ -75,7 +75,7 @@ mcp::Client McpSession::client() const {
 
 void McpSession::initialize(const mcp::RpcRequest& request) {
   accepts_batches_ = mcp::negotiates_batches(request);
-  const std::lock_guard lock(shared_->mutex);
+  const MutexLock lock(shared_->mutex);
   shared_->notices.introduce(member_->agent());
 }
 
@@ -86,7 +86,7 @@ std::optional<McpSession::Answer> McpSession::run(const Caller& caller, const Js
   const auto running = std::make_shared<Running>();
   running->id = id;
   const auto held = member_->hold();
-  std::unique_lock lock(shared_->mutex);
+  MutexLock lock(shared_->mutex);
   const auto entry = shared_->running.insert(shared_->running.end(), running);
   lock.unlock();
   mcp::ToolRun run(call, port_for(running));
@@ -138,7 +138,7 @@ mcp::ToolRun::Port McpSession::port_for(const std::shared_ptr<Running>& running)
 }
 
 void McpSession::cancel(const Json& id) {
-  const std::lock_guard lock(shared_->mutex);
+  const MutexLock lock(shared_->mutex);
   for (const std::shared_ptr<Running>& running : shared_->running) {
     if (running->id != id) continue;
     running->cancelled = true;

@@ -6,10 +6,10 @@
 #include <chrono>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 
+#include "base/mutex.h"
 #include "gateway/http/members/member_host.h"
 #include "gateway/http/transport/message.h"
 #include "gateway/mcp/protocol.h"
@@ -61,10 +61,10 @@ class McpSession {
   };
   // The member's callbacks may outlive the session.
   struct Shared {
-    std::mutex mutex;
-    mcp::Notices notices;
-    mcp::LostClaims lost_claims;
-    std::list<std::shared_ptr<Running>> running;
+    Mutex mutex;
+    mcp::Notices notices WAGGLE_GUARDED_BY(mutex);
+    mcp::LostClaims lost_claims WAGGLE_GUARDED_BY(mutex);
+    std::list<std::shared_ptr<Running>> running WAGGLE_GUARDED_BY(mutex);
   };
 
   [[nodiscard]] mcp::ToolRun::Port port_for(const std::shared_ptr<Running>& running) const;

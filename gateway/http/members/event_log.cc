@@ -34,7 +34,7 @@ EventLog::Entry gap_entry(std::uint64_t last_id) {
 
 void EventLog::append(const Json& event, const CopyStamp& stamp) {
   Entry entry{0, *event.find("event")->text(), event.dump(), stamp, monotonic_now()};
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (entry.name == "lagged" && unread_bytes_ > 0 && entries_.back().name == "lagged") return;
   entry.id = ++last_id_;
   bytes_ += logged_bytes(entry);
@@ -44,25 +44,25 @@ void EventLog::append(const Json& event, const CopyStamp& stamp) {
 }
 
 std::uint64_t EventLog::append_reply(std::string data) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   replies_.emplace(++last_id_, std::move(data));
   return last_id_;
 }
 
 void EventLog::replace_reply(std::uint64_t id, std::string data) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   replies_.at(id) = std::move(data);
 }
 
 bool EventLog::replace_unread_reply(std::uint64_t id, std::string data) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (id <= last_read_) return false;
   replies_.at(id) = std::move(data);
   return true;
 }
 
 void EventLog::confirm(std::uint64_t id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   replies_.erase(replies_.begin(), replies_.upper_bound(id));
 }
 
@@ -82,27 +82,27 @@ void EventLog::trim(Instant now) {
 }
 
 std::uint64_t EventLog::last_id() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return last_id_;
 }
 
 bool EventLog::is_backlogged() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return unread_bytes_ > kBacklogBytes;
 }
 
 std::uint64_t EventLog::begin_reading() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return ++reader_;
 }
 
 bool EventLog::is_reader(std::uint64_t reader) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return reader == reader_;
 }
 
 std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopyStamp& current) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const bool was_backlogged = unread_bytes_ > kBacklogBytes;
   auto next = entries_.end();
   while (next != entries_.begin() && std::prev(next)->id > id) --next;
@@ -110,7 +110,9 @@ std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopySt
   for (std::size_t bytes = 0; bytes < kEventPageBytes; bytes += logged_bytes(page.back())) {
     const auto reply = replies_.upper_bound(id);
     const std::uint64_t reply_id = reply != replies_.end() ? reply->first : UINT64_MAX;
-    const auto event_is_next = [&] { return next != entries_.end() && next->id < reply_id; };
+    const auto event_is_next = [&]() WAGGLE_REQUIRES(mutex_) {
+      return next != entries_.end() && next->id < reply_id;
+    };
     std::uint64_t gap_end = last_dropped_ < reply_id ? last_dropped_ : 0;
     while (event_is_next() && next->stamp != current && !is_event_without_values(next->name))
       gap_end = (next++)->id;

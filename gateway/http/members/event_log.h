@@ -8,12 +8,12 @@
 #include <functional>
 #include <list>
 #include <map>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/json/json_document.h"
+#include "base/mutex.h"
 #include "base/time.h"
 #include "gateway/http/api/copy_stamps.h"
 
@@ -52,18 +52,18 @@ class EventLog {
   [[nodiscard]] std::vector<Entry> read_after(std::uint64_t id, const CopyStamp& current);
 
  private:
-  void trim(Instant now);  // REQUIRES: the mutex is held
+  void trim(Instant now) WAGGLE_REQUIRES(mutex_);
 
   const std::function<void()> on_drained_;
-  mutable std::mutex mutex_;  // guards the rest
-  std::list<Entry> entries_;
-  std::map<std::uint64_t, std::string> replies_;  // by id
-  std::uint64_t last_id_ = 0;
-  std::uint64_t last_dropped_ = 0;
-  std::uint64_t last_read_ = 0;
-  std::uint64_t reader_ = 0;
-  std::size_t bytes_ = 0;
-  std::size_t unread_bytes_ = 0;
+  mutable Mutex mutex_;
+  std::list<Entry> entries_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<std::uint64_t, std::string> replies_ WAGGLE_GUARDED_BY(mutex_);  // by id
+  std::uint64_t last_id_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t last_dropped_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t last_read_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t reader_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::size_t bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::size_t unread_bytes_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace waggle::gateway::http

@@ -51,12 +51,12 @@ bool Member::belongs_to(const Caller& caller) const {
 }
 
 Member::State Member::state() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return state_;
 }
 
 void Member::update_state(const std::function<void(State&)>& change) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   change(state_);
   for (WakeSignal* signal : holders_)
     if (signal != nullptr) signal->notify();
@@ -64,12 +64,12 @@ void Member::update_state(const std::function<void(State&)>& change) {
 
 std::shared_ptr<void> Member::hold(WakeSignal* changed) {
   const auto release = [changed](Member* self) {
-    const std::lock_guard lock(self->mutex_);
+    const MutexLock lock(self->mutex_);
     self->holders_.erase(self->holders_.find(changed));
     if (!self->options_.sequenced) self->expires_ = monotonic_now() + self->ttl_.load();
   };
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     holders_.insert(changed);
     expires_ = monotonic_now() + ttl_.load();
   }
@@ -78,22 +78,22 @@ std::shared_ptr<void> Member::hold(WakeSignal* changed) {
 
 std::shared_ptr<void> Member::open_stream() {
   const auto close_stream = [](Member* self) {
-    const std::lock_guard lock(self->mutex_);
+    const MutexLock lock(self->mutex_);
     if (--self->streams_ == 0) self->disconnected_at_ = monotonic_now();
   };
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ++streams_;
   disconnected_at_.reset();
   return {this, close_stream};
 }
 
 void Member::note_request() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   disconnected_at_.reset();
 }
 
 bool Member::expire_if_disconnected() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!disconnected_at_ || !holders_.empty()) return state_.ending.has_value();
   expires_ = std::min(expires_, *disconnected_at_ + kReturnTime);
   return true;
@@ -104,7 +104,7 @@ void Member::notify() {
 }
 
 void Member::postpone_expiry(Millis time) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   expires_ = std::min(expires_ + time, monotonic_now() + ttl_.load());
 }
 
@@ -127,7 +127,7 @@ std::uint64_t Member::replace_reader() {
 }
 
 void Member::post(Task task, const ResultHandler& on_refusal) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   std::optional<Error> refusal = state_.ending;
   if (!refusal && on_refusal && tasks_.size() >= kMemberTasksMax)
     refusal = Error{Code::kOverloaded, "too many calls of this member are open; retry later"};
@@ -191,7 +191,7 @@ void Member::on_event(const Json& event) {
 }
 
 bool Member::has_expired(Instant now) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const bool in_use = !holders_.empty() && !(options_.sequenced && state_.joined);
   return !in_use && now >= expires_ && !state_.ending;
 }
@@ -218,7 +218,7 @@ void Member::start(MemberServices& services) {
 void Member::run_tasks() {
   std::vector<Task> tasks;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     tasks.swap(tasks_);
   }
   for (const Task& task : tasks) task(*running_);
@@ -246,7 +246,7 @@ bool Member::step(MemberServices& services, Instant now) {
   if (running_->failure()) close(*running_->failure());
   const Cursor joined_at = before.joined ? before.joined_at : running_->cursor();
   if (!running_->connected() || !before.connected)
-    update_state([this, joined_at](State& state) {
+    update_state([this, joined_at](State& state) WAGGLE_REQUIRES(mutex_) {
       state.joined_at = joined_at;
       if (!state.joined) expires_ = monotonic_now() + ttl_.load();
       state.joined = running_->joined();

@@ -9,12 +9,12 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gateway/http/api/caller.h"
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/event_log.h"
@@ -148,13 +148,13 @@ class Member {
   std::optional<Instant> finish_by_;
   bool expired_ = false;
 
-  mutable std::mutex mutex_;  // guards the rest
-  State state_;
-  std::vector<Task> tasks_;
-  std::multiset<WakeSignal*> holders_;  // may contain null
-  Instant expires_;
-  std::size_t streams_ = 0;
-  std::optional<Instant> disconnected_at_;
+  mutable Mutex mutex_;
+  State state_ WAGGLE_GUARDED_BY(mutex_);
+  std::vector<Task> tasks_ WAGGLE_GUARDED_BY(mutex_);
+  std::multiset<WakeSignal*> holders_ WAGGLE_GUARDED_BY(mutex_);  // may contain null
+  Instant expires_ WAGGLE_GUARDED_BY(mutex_);
+  std::size_t streams_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::optional<Instant> disconnected_at_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

@@ -1,11 +1,11 @@
 #include "gateway/http/members/member_call.h"
 
 #include <chrono>
-#include <mutex>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/mutex.h"
 #include "base/text.h"
 #include "gateway/http/api/operation_call.h"
 #include "gateway/http/members/member_stream.h"
@@ -27,6 +27,7 @@ class PendingResponse {
 
   // Takes over the reservation of that key.
   void store_in(ResponseCache& cache, const ChainHash& key) {
+    const MutexLock lock(mutex_);
     cache_ = &cache;
     key_ = key;
   }
@@ -34,7 +35,7 @@ class PendingResponse {
   void set(Response response, ObservedPtr observed = {}) {
     const bool did_nothing = response.status == status_of(Code::kOverloaded) ||
                              response.status == status_of(Code::kUnavailable);
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (ResponseCache* const cache = std::exchange(cache_, nullptr); cache != nullptr) {
       if (did_nothing) {
         cache->release(key_);
@@ -50,7 +51,7 @@ class PendingResponse {
 
   // Keeps the response from being stored. False if it is too late, so that a retry would get it.
   bool give_up() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (ResponseCache* const cache = std::exchange(cache_, nullptr)) cache->release(key_);
     return !stored_;
   }
@@ -58,24 +59,24 @@ class PendingResponse {
   // Returns early if the request is interrupted.
   std::optional<Response> wait(Millis time) {
     arrived_.wait_interruptibly(std::chrono::milliseconds(time.count));
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return std::exchange(response_, std::nullopt);
   }
 
   // Call it when the response goes to the application.
   ReceivedCommand received() {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return observed_ && !response_ ? received_reads(*observed_, shown_whole) : ReceivedCommand();
   }
 
  private:
-  ResponseCache* cache_ = nullptr;
-  ChainHash key_{};
-  bool stored_ = false;
   WakeSignal arrived_;
-  std::mutex mutex_;
-  std::optional<Response> response_;
-  ObservedPtr observed_;
+  Mutex mutex_;
+  ResponseCache* cache_ WAGGLE_GUARDED_BY(mutex_) = nullptr;
+  ChainHash key_ WAGGLE_GUARDED_BY(mutex_){};
+  bool stored_ WAGGLE_GUARDED_BY(mutex_) = false;
+  std::optional<Response> response_ WAGGLE_GUARDED_BY(mutex_);
+  ObservedPtr observed_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 OrResponse<void> reserve_member_key(const Member& member, const Json& call, const std::string& key,

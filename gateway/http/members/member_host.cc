@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/mutex.h"
 #include "base/text.h"
 #include "gateway/http/auth/tokens.h"
 #include "gateway/http/members/member_services.h"
@@ -64,7 +65,7 @@ class MemberHost::Wakeups {
  public:
   void add(std::uint64_t number) {
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       numbers_.insert(number);
     }
     added_.notify();
@@ -72,14 +73,14 @@ class MemberHost::Wakeups {
 
   std::set<std::uint64_t> take(Millis wait) {
     added_.wait_for(std::chrono::milliseconds(wait.count));
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return std::exchange(numbers_, {});
   }
 
  private:
   WakeSignal added_;
-  std::mutex mutex_;
-  std::set<std::uint64_t> numbers_;
+  Mutex mutex_;
+  std::set<std::uint64_t> numbers_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 MemberHost::MemberHost(const Settings& settings)
@@ -119,7 +120,7 @@ Result<std::shared_ptr<Member>> MemberHost::open(const Caller& caller, MemberOpt
 
 bool MemberHost::await_vacancy(const Caller& caller, const AgentId& id,
                                const MemberOptions& options) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto found = names_.find({caller.swarm(), id});
   if (found == names_.end()) return true;
   const std::shared_ptr<Member> holder = found->second;
@@ -135,7 +136,7 @@ bool MemberHost::await_vacancy(const Caller& caller, const AgentId& id,
 
 Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const AgentId& id,
                                                 const MemberOptions& options) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (members_.size() >= members_max_)
     return failed(Code::kOverloaded, "too many members; retry later or raise http.members");
   if (!services_) services_ = std::make_unique<MemberServices>(caller.backend, result_bytes_);
@@ -153,19 +154,19 @@ Result<std::shared_ptr<Member>> MemberHost::add(const Caller& caller, const Agen
 std::shared_ptr<Member> MemberHost::find(const std::string& secret) const {
   // Only hashes are compared, so timing reveals nothing about a secret.
   const std::string hash = token_hash(secret);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = numbers_.find(hash);
   return found != numbers_.end() ? members_.at(found->second) : nullptr;
 }
 
 void MemberHost::revoke_unless(const std::function<bool(const IdentityPtr&)>& is_valid) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [number, member] : members_)
     if (!is_valid(member->who())) member->close({Code::kDenied, "the token was revoked"});
 }
 
 std::size_t MemberHost::size() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return members_.size();
 }
 
@@ -184,7 +185,7 @@ void MemberHost::run(const std::stop_token& stop) {
 }
 
 void MemberHost::wake_due(Instant now, Millis delay) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [number, member] : members_) {
     if (delay > kHostPause) member->postpone_expiry(delay);
     if (member->is_due(now)) wakeups_->add(number);
@@ -192,12 +193,13 @@ void MemberHost::wake_due(Instant now, Millis delay) {
 }
 
 void MemberHost::step(std::uint64_t number, Instant now) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const auto found = members_.find(number);
   if (found == members_.end()) return;
   const std::shared_ptr<Member> member = found->second;
+  MemberServices& services = *services_;
   lock.unlock();
-  if (member->step(*services_, now)) return;
+  if (member->step(services, now)) return;
   // The name must be free by the time that anyone learns of the end.
   lock.lock();
   names_.erase({member->swarm(), member->agent()});

@@ -7,11 +7,11 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
 
+#include "base/mutex.h"
 #include "gateway/http/members/member.h"
 #include "gateway/http/settings.h"
 
@@ -50,13 +50,14 @@ class MemberHost {
   const std::uint64_t result_bytes_;
   const std::shared_ptr<Wakeups> wakeups_;
 
-  mutable std::mutex mutex_;  // guards the rest
-  std::unique_ptr<MemberServices> services_;
-  std::map<std::uint64_t, std::shared_ptr<Member>> members_;
-  std::map<std::string, std::uint64_t> numbers_;  // by the hash of the secret
-  std::map<Name, std::shared_ptr<Member>> names_;
-  std::uint64_t last_number_ = 0;
-  std::jthread thread_;
+  mutable Mutex mutex_;
+  std::unique_ptr<MemberServices> services_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<std::uint64_t, std::shared_ptr<Member>> members_ WAGGLE_GUARDED_BY(mutex_);
+  // By the hash of the secret.
+  std::map<std::string, std::uint64_t> numbers_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<Name, std::shared_ptr<Member>> names_ WAGGLE_GUARDED_BY(mutex_);
+  std::uint64_t last_number_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::jthread thread_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

@@ -3,11 +3,11 @@
 #include <cstddef>
 #include <exception>
 #include <list>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <vector>
 
+#include "base/mutex.h"
 #include "runtime/following_port.h"
 
 namespace waggle::gateway::http {
@@ -31,8 +31,8 @@ class MemberServices::PooledCalls final : public CallRunner {
     const IdentityPtr who;
     const std::function<void()> wake;
     std::atomic<bool> abandoned = false;
-    std::mutex mutex;
-    std::vector<Finished> finished;  // guarded by mutex
+    Mutex mutex;
+    std::vector<Finished> finished WAGGLE_GUARDED_BY(mutex);
   };
 
   PooledCalls(MemberServices& services, std::shared_ptr<Shared> shared,
@@ -46,7 +46,7 @@ class MemberServices::PooledCalls final : public CallRunner {
                                   request = std::move(request), fences = std::move(fences)] {
       if (shared->abandoned) return;
       Result<Reply> reply = run(services, *shared, request, fences);
-      const std::lock_guard lock(shared->mutex);
+      const MutexLock lock(shared->mutex);
       shared->finished.emplace_back(id, std::move(reply));
       shared->wake();
     });
@@ -54,7 +54,7 @@ class MemberServices::PooledCalls final : public CallRunner {
   }
 
   std::vector<Finished> take() override {
-    std::unique_lock lock(shared_->mutex);
+    MutexLock lock(shared_->mutex);
     std::vector<Finished> finished = std::exchange(shared_->finished, {});
     lock.unlock();
     for (Lane* lane : {&others_, &waiting_reads_}) {

@@ -10,7 +10,7 @@ constexpr std::size_t kPoolThreadsMax = 32;
 }  // namespace
 
 void BlockingPool::add(std::function<void()> job) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (jobs_.size() >= idle_ && threads_.size() < kPoolThreadsMax) {
     threads_.emplace_back([this](const std::stop_token& stop) { work(stop); });
     ++idle_;
@@ -20,8 +20,8 @@ void BlockingPool::add(std::function<void()> job) {
 }
 
 void BlockingPool::work(const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
-  while (added_.wait(lock, stop, [this] { return !jobs_.empty(); })) {
+  MutexLock lock(mutex_);
+  while (added_.wait(lock, stop, [this]() WAGGLE_REQUIRES(mutex_) { return !jobs_.empty(); })) {
     const std::function<void()> job = std::move(jobs_.front());
     jobs_.pop_front();
     --idle_;

@@ -7,10 +7,10 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
-#include <mutex>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gateway/namespace.h"
 
 namespace waggle::gateway::http {
@@ -23,11 +23,11 @@ class BlockingPool {
  private:
   void work(const std::stop_token& stop);
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable_any added_;
-  std::deque<std::function<void()>> jobs_;
-  std::size_t idle_ = 0;
-  std::vector<std::jthread> threads_;
+  std::deque<std::function<void()>> jobs_ WAGGLE_GUARDED_BY(mutex_);
+  std::size_t idle_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::vector<std::jthread> threads_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle::gateway::http

@@ -49,7 +49,7 @@ class FiberLoop::Task final : public Fiber {
 
   void unpark() override {
     if (queued.exchange(true)) return;
-    const std::lock_guard lock(loop_.mutex_);
+    const MutexLock lock(loop_.mutex_);
     loop_.ready_.push_back(this);
     if (std::exchange(loop_.sleeping_, false)) loop_.wake_.wake();
   }
@@ -87,7 +87,7 @@ FiberLoop::~FiberLoop() {
 
 void FiberLoop::spawn(int socket, std::function<void()> body, std::function<void()> on_end) {
   auto task = std::make_unique<Task>(*this, socket, std::move(body), std::move(on_end));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   spawned_.push_back(std::move(task));
   if (std::exchange(sleeping_, false)) wake_.wake();
 }
@@ -113,7 +113,7 @@ void FiberLoop::run(const std::stop_token& stop) {
 }
 
 void FiberLoop::wait_for_events() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   sleeping_ = ready_.empty() && spawned_.empty();
   const int timeout = sleeping_ ? millis_until_due() : 0;
   lock.unlock();
@@ -150,7 +150,7 @@ int FiberLoop::millis_until_due() const {
 }
 
 void FiberLoop::run_ready() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const std::vector<Task*> batch = std::exchange(ready_, {});
   lock.unlock();
   for (Task* const task : batch) {
@@ -167,7 +167,7 @@ void FiberLoop::run_ready() {
 void FiberLoop::finish(Task& task) {
   epoll_ctl(epoll_.fd(), EPOLL_CTL_DEL, task.socket, nullptr);
   if (task.queued) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     std::erase(ready_, &task);
   }
   task.on_end();

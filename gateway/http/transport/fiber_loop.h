@@ -7,12 +7,12 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <set>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gateway/http/transport/blocking_pool.h"
 #include "runtime/io/keys/key_file.h"
 #include "runtime/io/polling/fiber.h"
@@ -47,10 +47,10 @@ class FiberLoop {
   WakeFd wake_;
   std::atomic<bool> interrupt_requested_ = false;
 
-  std::mutex mutex_;  // guards the next three
-  std::list<std::unique_ptr<Task>> spawned_;
-  std::vector<Task*> ready_;
-  bool sleeping_ = false;
+  Mutex mutex_;
+  std::list<std::unique_ptr<Task>> spawned_ WAGGLE_GUARDED_BY(mutex_);
+  std::vector<Task*> ready_ WAGGLE_GUARDED_BY(mutex_);
+  bool sleeping_ WAGGLE_GUARDED_BY(mutex_) = false;
 
   // Only the loop's thread uses these.
   std::list<std::unique_ptr<Task>> tasks_;

@@ -129,8 +129,8 @@ Listener::~Listener() {
   shutdown(fd_, SHUT_RDWR);
   acceptor_.join();
 
-  std::unique_lock lock(mutex_);
-  const auto all_finished = [this] { return clients_.empty(); };
+  MutexLock lock(mutex_);
+  const auto all_finished = [this]() WAGGLE_REQUIRES(mutex_) { return clients_.empty(); };
   for (const auto& client : clients_) client->interrupt(SHUT_RD);
   client_finished_.wait_for(lock, kFinishWait, all_finished);
   for (const auto& client : clients_) client->interrupt(SHUT_RDWR);
@@ -138,7 +138,7 @@ Listener::~Listener() {
 }
 
 void Listener::set_tls(TlsContext tls) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   tls_ = std::move(tls);
 }
 
@@ -165,7 +165,7 @@ void Listener::accept_all(const std::stop_token& stop) {
 }
 
 void Listener::admit(OpenFile socket, std::string peer) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   if (is_reserved_descriptor(socket.fd()) || !make_room(lock)) {
     const bool plain = !tls_;  // a TLS handshake would hold up this thread
     lock.unlock();
@@ -176,7 +176,7 @@ void Listener::admit(OpenFile socket, std::string peer) {
   Client& client =
       *added.emplace_back(std::make_unique<Client>(std::move(socket), std::move(peer), *this));
   const auto remove = [this, position = added.begin()] {
-    const std::lock_guard guard(mutex_);
+    const MutexLock guard(mutex_);
     clients_.erase(position);
     client_finished_.notify_all();
   };
@@ -185,8 +185,10 @@ void Listener::admit(OpenFile socket, std::string peer) {
   clients_.splice(clients_.end(), added);
 }
 
-bool Listener::make_room(std::unique_lock<std::mutex>& lock) {
-  const auto has_room = [this] { return clients_.size() < settings_.connections; };
+bool Listener::make_room(MutexLock& lock) {
+  const auto has_room = [this]() WAGGLE_REQUIRES(mutex_) {
+    return clients_.size() < settings_.connections;
+  };
   const auto idle_since = [](const auto& client) { return client->connection.idle_since(); };
   const Instant deadline = monotonic_now() + Connection::kFirstRequestGrace;
   while (!has_room()) {

@@ -8,10 +8,10 @@
 #include <cstdint>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <thread>
 #include <vector>
 
+#include "base/mutex.h"
 #include "gateway/http/transport/blocking_pool.h"
 #include "gateway/http/transport/connection.h"
 #include "gateway/http/transport/url.h"
@@ -44,7 +44,7 @@ class Listener {
 
   void accept_all(const std::stop_token& stop);
   void admit(OpenFile socket, std::string peer);
-  [[nodiscard]] bool make_room(std::unique_lock<std::mutex>& lock);
+  [[nodiscard]] bool make_room(MutexLock& lock) WAGGLE_REQUIRES(mutex_);
   void serve(Client& client);
 
   const int fd_;
@@ -52,10 +52,10 @@ class Listener {
   Handler& handler_;
   std::atomic<std::uint64_t> request_bytes_ = 0;
 
-  std::mutex mutex_;  // guards tls_ and clients_
+  Mutex mutex_;
   std::condition_variable client_finished_;
-  TlsContext tls_;
-  std::list<std::unique_ptr<Client>> clients_;
+  TlsContext tls_ WAGGLE_GUARDED_BY(mutex_);
+  std::list<std::unique_ptr<Client>> clients_ WAGGLE_GUARDED_BY(mutex_);
 
   BlockingPool pool_;
   std::vector<std::unique_ptr<FiberLoop>> loops_;

@@ -6,12 +6,13 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <system_error>
 #include <thread>
 
 #include <netdb.h>
+
+#include "base/mutex.h"
 
 namespace waggle {
 namespace {
@@ -21,12 +22,12 @@ constexpr std::size_t kRememberedHosts = 1'024;
 
 // Shared with the thread that resolves the name, which may outlive every caller.
 struct HostLookup {
-  std::mutex mutex;
+  Mutex mutex;
   std::condition_variable finished;
   const std::chrono::steady_clock::time_point wait_until =
       std::chrono::steady_clock::now() + kFirstLookupWait;
-  bool running = false;
-  bool ipv6_only = false;
+  bool running WAGGLE_GUARDED_BY(mutex) = false;
+  bool ipv6_only WAGGLE_GUARDED_BY(mutex) = false;
 };
 
 // Unset if the name cannot be resolved.
@@ -44,12 +45,12 @@ std::optional<bool> resolves_to_ipv6_only(const std::string& host) {
 
 std::shared_ptr<HostLookup> lookup_of(const std::string& host) {
   struct Table {
-    std::mutex mutex;
-    std::map<std::string, std::shared_ptr<HostLookup>> hosts;
+    Mutex mutex;
+    std::map<std::string, std::shared_ptr<HostLookup>> hosts WAGGLE_GUARDED_BY(mutex);
   };
   // Never destroyed, because an agent's thread may dial while the process exits.
   static auto* const table = new Table;
-  const std::scoped_lock lock(table->mutex);
+  const MutexLock lock(table->mutex);
   if (table->hosts.size() >= kRememberedHosts) table->hosts.clear();
   std::shared_ptr<HostLookup>& lookup = table->hosts[host];
   if (!lookup) lookup = std::make_shared<HostLookup>();
@@ -66,7 +67,7 @@ bool start_lookup(const std::string& host, const std::shared_ptr<HostLookup>& lo
   try {
     std::thread([host, lookup] {
       const std::optional<bool> ipv6_only = resolves_to_ipv6_only(host);
-      const std::scoped_lock lock(lookup->mutex);
+      const MutexLock lock(lookup->mutex);
       lookup->ipv6_only = ipv6_only.value_or(lookup->ipv6_only);
       lookup->running = false;
       lookup->finished.notify_all();
@@ -84,9 +85,10 @@ bool needs_ipv6(const std::string& host) {
   if (host.starts_with('[')) return true;
   if (host.find_first_not_of("0123456789.") == std::string::npos) return false;
   const std::shared_ptr<HostLookup> lookup = lookup_of(host);
-  std::unique_lock lock(lookup->mutex);
+  MutexLock lock(lookup->mutex);
   if (!lookup->running) lookup->running = start_lookup(host, lookup);
-  lookup->finished.wait_until(lock, lookup->wait_until, [&] { return !lookup->running; });
+  lookup->finished.wait_until(lock, lookup->wait_until,
+                              [&]() WAGGLE_REQUIRES(lookup->mutex) { return !lookup->running; });
   return lookup->ipv6_only;
 }
 

@@ -8,7 +8,7 @@ namespace waggle {
 
 void WakeSignal::notify() {
   // The lock is held to the end, because the waiter may destroy this object once it sees the flag.
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (std::exchange(set_, true)) return;
   if (parked_ != nullptr) parked_->unpark();
   changed_.notify_one();
@@ -17,7 +17,7 @@ void WakeSignal::notify() {
 bool WakeSignal::wait(std::chrono::milliseconds timeout, bool interruptible) {
   Fiber* const fiber = Fiber::current();
   const auto deadline = Fiber::Clock::now() + timeout;
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   while (!set_ && Fiber::Clock::now() < deadline) {
     if (fiber == nullptr) {
       changed_.wait_until(lock, deadline);

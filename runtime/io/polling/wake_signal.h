@@ -6,7 +6,8 @@
 
 #include <chrono>
 #include <condition_variable>
-#include <mutex>
+
+#include "base/mutex.h"
 
 namespace waggle {
 
@@ -26,10 +27,10 @@ class WakeSignal {
  private:
   bool wait(std::chrono::milliseconds timeout, bool interruptible);
 
-  std::mutex mutex_;
+  Mutex mutex_;
   std::condition_variable changed_;
-  Fiber* parked_ = nullptr;
-  bool set_ = false;
+  Fiber* parked_ WAGGLE_GUARDED_BY(mutex_) = nullptr;
+  bool set_ WAGGLE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace waggle
