@@ -139,6 +139,8 @@ def angle_fault(folder, path, header):
         return None
     if header.startswith("waggle/") and not is_within(folder, ("cli", "bindings")):
         return "the public headers stand above this folder"
+    if (folder, path, header) == ("base", "mutex.h", "mutex"):
+        return None
     if is_within(folder, PURE) and (header in IMPURE_HEADERS or header.startswith(IMPURE_PREFIXES)):
         return "no thread, clock, random device, stream or file here"
     return third_party_fault(folder, path, header)
@@ -156,6 +158,8 @@ def component_fault(path, header):
 
 
 def quoted_fault(folder, path, header):
+    if header == "base/mutex.h" and is_within(folder, PURE):
+        return "no thread, clock, random device, stream or file here"
     top = header.split("/")[0]
     if folder == "include" and path.startswith("waggle/"):
         if top == "waggle" and ".." not in header.split("/"):
@@ -281,6 +285,7 @@ PLANTED = [
     ("base/c.h", '#include "a.h"'),
     ("base/d.h", '#include "base/../agent/a.h"'),
     ("base/e.h", "#include HEADER"),
+    ("agent/locks.cc", '#include "base/mutex.h"'),
     ("base/deep/f.h", "  #  include   <mutex>"),
 ] + [
     (f"{folder}/impure_{header}.cc", f"#include <{header}>")
