@@ -15,6 +15,14 @@
 #include "runtime/io/addresses/address_family.h"
 #include "runtime/io/random.h"
 
+// ThreadSanitizer does not see how libzmq passes a frame to the thread that frees it.
+#ifdef WAGGLE_TSAN
+#include <sanitizer/tsan_interface.h>
+#define WAGGLE_TELL_TSAN(call) call
+#else
+#define WAGGLE_TELL_TSAN(call)
+#endif
+
 namespace waggle {
 
 namespace {
@@ -90,10 +98,14 @@ int Frame::connection() const {
 Frame Frame::adopt(std::string bytes) {
   constexpr std::size_t kCopiedBytesMax = std::size_t{8} << 10;
   if (bytes.size() <= kCopiedBytesMax) return Frame(bytes);
-  const auto release = [](void* /*data*/, void* hint) { delete static_cast<std::string*>(hint); };
+  const auto release = [](void* /*data*/, void* hint) {
+    WAGGLE_TELL_TSAN(__tsan_acquire(hint));
+    delete static_cast<std::string*>(hint);
+  };
   auto* const owned = new std::string(std::move(bytes));
   Frame frame;
   frame.message_ = zmq::message_t(owned->data(), owned->size(), release, owned);
+  WAGGLE_TELL_TSAN(__tsan_release(owned));
   return frame;
 }
 
@@ -103,6 +115,7 @@ Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
     std::shared_ptr<std::atomic<std::size_t>> total;
   };
   const auto release = [](void* /*data*/, void* hint) {
+    WAGGLE_TELL_TSAN(__tsan_acquire(hint));
     const std::unique_ptr<Counted> counted(static_cast<Counted*>(hint));
     *counted->total -= counted->frame.size();
   };
@@ -110,6 +123,7 @@ Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
   auto* const counted = new Counted{*this, std::move(total)};
   Frame copy;
   copy.message_ = zmq::message_t(counted->frame.message_.data(), size(), release, counted);
+  WAGGLE_TELL_TSAN(__tsan_release(counted));
   return copy;
 }
 
