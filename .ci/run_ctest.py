@@ -1,11 +1,12 @@
 """Runs CTest with the given arguments, and then lists what was skipped and why.
 
-If WAGGLE_FAIL_ON_SKIP is 1, a skip fails the run.
+If WAGGLE_FAIL_ON_SKIP is 1, a skip fails the run. A sanitizer's report always does.
 """
 
 import argparse
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -32,6 +33,9 @@ SKIP_PATTERNS = (
     r"^[#ℹ] ((?:skipped|todo) [1-9]\d*)$",  # node:test
     r"^ +Tests .*?(\d+ (?:skipped|todo))",  # Vitest
 )
+# The sanitizers log harmless warnings too, for example when a test kills a process as it exits.
+SANITIZER_ERROR = re.compile(
+    r"(?:ERROR|FATAL|SUMMARY): \w+Sanitizer|WARNING: ThreadSanitizer|runtime error:|CHECK failed")
 
 
 def skip_reasons(entry: ElementTree.Element) -> list[str]:
@@ -51,15 +55,30 @@ def run_ctest(*arguments: str | Path) -> int:
     return ctest.returncode if ctest.returncode >= 0 else 128 - ctest.returncode
 
 
+def print_sanitizer_reports(folder: Path) -> bool:
+    """Returns True if there is one. tests/CMakeLists.txt names each file TEST.PID."""
+    logs = {path: path.read_text(errors="replace") for path in sorted(folder.glob("*"))}
+    reports = {path: text for path, text in logs.items() if SANITIZER_ERROR.search(text)}
+    for path, text in reports.items():
+        print(f"\nSanitizer report {path}:\n{text}")
+    if reports:
+        print(f"The run fails, because {len(reports)} processes wrote a sanitizer report.")
+    return bool(reports)
+
+
 def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
         parser.add_argument("--test-dir", type=Path, default=Path())
         parser.add_argument("--output-junit", type=Path, default=Path(scratch, "results.xml"))
         options, others = parser.parse_known_args()
+        reports = options.test_dir / "sanitizer_reports"
+        shutil.rmtree(reports, ignore_errors=True)
         status = run_ctest("--test-dir", options.test_dir, "--output-junit", options.output_junit,
                            "--test-output-size-passed", OUTPUT_BYTES,
                            "--test-output-size-failed", OUTPUT_BYTES, *others)
+        if print_sanitizer_reports(reports):
+            status = status or 1
         results = options.test_dir / options.output_junit
         if not results.exists():  # CTest was interrupted, or only listed the tests
             return status

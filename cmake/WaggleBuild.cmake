@@ -22,7 +22,8 @@ add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 add_compile_options("$<$<CONFIG:Release>:-fno-semantic-interposition;-fvisibility-inlines-hidden>")
 add_link_options("$<$<CONFIG:Release>:LINKER:-Bsymbolic-functions>")
 
-add_compile_options(-Wall -Wextra -Wshadow "$<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>")
+add_compile_options(-Wall -Wextra -Wshadow "$<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>"
+                    "$<$<COMPILE_LANG_AND_ID:CXX,Clang>:-Wthread-safety>")
 if(WAGGLE_WERROR)
   add_compile_options(-Werror)
   if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -43,6 +44,9 @@ if(WAGGLE_SANITIZE)
   add_compile_options("-fsanitize=${WAGGLE_SANITIZE}" -fno-sanitize-recover=all
                       -fno-omit-frame-pointer)
   add_link_options("-fsanitize=${WAGGLE_SANITIZE}")
+  if(WAGGLE_SANITIZE MATCHES "thread")
+    add_compile_definitions(WAGGLE_TSAN)
+  endif()
 endif()
 
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

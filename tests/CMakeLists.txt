@@ -22,6 +22,14 @@ set(python_path "${CMAKE_CURRENT_SOURCE_DIR}/cli")
 if(TARGET waggle_python)
   set(python "${Python_EXECUTABLE}")
   string(APPEND python_path ":${PROJECT_BINARY_DIR}/bindings/python")
+  if(WAGGLE_SANITIZE)
+    find_package(Python 3.11 REQUIRED COMPONENTS Interpreter Development.Embed)
+    add_executable(sanitized_python sanitized_python.cc)
+    target_link_libraries(sanitized_python PRIVATE Python::Python)
+    # The sanitizers look up __cxa_throw at the start, so libstdc++ must be loaded by then.
+    target_link_options(sanitized_python PRIVATE LINKER:--no-as-needed)
+    set(python "${CMAKE_CURRENT_BINARY_DIR}/sanitized_python")
+  endif()
 endif()
 
 # waggle_add_test(<name> COMMAND <word>... [LABEL <label>] [ENVIRONMENT <VAR=value>...])
@@ -35,8 +43,17 @@ function(waggle_add_test name)
   endif()
   # The timeout only ends a test that hangs.
   set(timeout 900)
+  set(changes "PATH=path_list_prepend:${PROJECT_BINARY_DIR}/tests/bin")
   if(WAGGLE_SANITIZE)
     set(timeout 6000)
+    # A test may ignore how a process ends, so reports go to files, which .ci/run_ctest.py checks.
+    set(log "log_path='${PROJECT_BINARY_DIR}/sanitizer_reports/${name}'")
+    set(suppressions "suppressions='${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp'")
+    list(APPEND arg_ENVIRONMENT "WAGGLE_SANITIZE=${WAGGLE_SANITIZE}")
+    # The caller's options come last, and win. Forked children of the Python tests start threads.
+    list(APPEND changes "ASAN_OPTIONS=string_prepend:${log}:"
+      "UBSAN_OPTIONS=string_prepend:${log}:print_stacktrace=1:"
+      "TSAN_OPTIONS=string_prepend:${log}:${suppressions}:die_after_fork=0:")
   endif()
   # Signals are left to the sanitizers and to CTest, which name them better than Boost.Test.
   list(APPEND arg_ENVIRONMENT BOOST_TEST_CATCH_SYSTEM_ERRORS=no
@@ -45,7 +62,7 @@ function(waggle_add_test name)
   add_test(NAME ${name} COMMAND ${arg_COMMAND})
   set_tests_properties(${name} PROPERTIES
     LABELS ${arg_LABEL} TIMEOUT ${timeout} ENVIRONMENT "${arg_ENVIRONMENT}"
-    ENVIRONMENT_MODIFICATION "PATH=path_list_prepend:${PROJECT_BINARY_DIR}/tests/bin")
+    ENVIRONMENT_MODIFICATION "${changes}")
   # Some scripts run as copies in the build tree, so only the file name counts.
   foreach(word IN LISTS arg_COMMAND)
     get_filename_component(file "${word}" NAME)
@@ -192,6 +209,7 @@ waggle_add_test(structure_test_catches_planted_faults LABEL fast COMMAND ${struc
 waggle_add_test(new_files_test LABEL fast
   COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/new_files_test.py")
 waggle_add_test(run_ctest_test COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/run_ctest_test.py")
+waggle_add_test(lint_test COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py")
 
 # Tests without an entry count as skipped.
 file(GLOB_RECURSE scripts *_test.py *[._]test.mjs)

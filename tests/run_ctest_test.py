@@ -1,4 +1,4 @@
-"""How `./dev test` and CI treat skipped tests."""
+"""How `./dev test` and CI treat skipped tests and the reports of sanitizers."""
 
 import os
 import re
@@ -54,6 +54,16 @@ class Skips(unittest.TestCase):
         files = [path for path in Path(__file__).parent.rglob("*_test.cc")
                  if silent.search(path.read_text())]
         self.assertEqual(files, [], "print a line 'skipped: REASON' instead")
+
+    def test_a_sanitizer_report_fails_the_run_although_its_test_passed(self) -> None:
+        for fails, text in ((True, "WARNING: ThreadSanitizer: data race"),
+                            (True, "==7==ERROR: LeakSanitizer: detected memory leaks"),
+                            (True, "a.cc:1:2: runtime error: signed integer overflow"),
+                            (False, "==7==Unable to get registers from thread 8.")):
+            with self.subTest(text):
+                status, report = self.run_entry(
+                    "sh", "-c", f"mkdir sanitizer_reports; echo '{text}' >sanitizer_reports/a.7")
+                self.assertEqual((status, text in report), (int(fails), fails))
 
     def test_a_failed_test_fails_the_run(self) -> None:
         self.assertNotEqual(self.run_entry("false", strict=False)[0], 0)

@@ -1,8 +1,7 @@
 # Builds the native module and links the Python sources next to it, so that this folder of the
 # build tree can go on PYTHONPATH. setup.py takes the binaries from there.
 option(WAGGLE_BUILD_PYTHON "Build the Python package if pybind11 is found" ${PROJECT_IS_TOP_LEVEL})
-# An ordinary interpreter cannot load a sanitized library.
-if(NOT WAGGLE_BUILD_PYTHON OR WAGGLE_SANITIZE)
+if(NOT WAGGLE_BUILD_PYTHON OR WAGGLE_FUZZ)
   return()
 endif()
 

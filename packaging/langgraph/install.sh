@@ -24,10 +24,22 @@ case "${2:-}" in
     python)
         # The native module was built for this interpreter's version.
         python="$(sed -n 's/^Python_EXECUTABLE:[A-Z]*=//p' "$build/CMakeCache.txt")"
+        # Only this interpreter can load a sanitized module. It borrows the candidate's packages.
+        sanitized="$build/tests/sanitized_python"
+        [[ ! -x $sanitized ]] || unset PYTHONPATH
+        wrap_sanitized() {
+            folders="$("$1" -c 'import site; print(*site.getsitepackages(), sep=":")')"
+            # shellcheck disable=SC2016
+            printf '#!/usr/bin/env bash\nPYTHONPATH="${PYTHONPATH:+$PYTHONPATH:}"%q exec %q "$@"\n' \
+                "$folders" "$sanitized" >"$target.new"
+            chmod +x "$target.new"
+            mv "$target.new" "$target.sanitized"
+            echo "$target.sanitized"
+        }
         find_langgraph() {
             for candidate in "$python" "$target/bin/python"; do
                 if "$candidate" -c 'from langgraph.graph import StateGraph' 2>/dev/null; then
-                    echo "$candidate"
+                    if [[ -x $sanitized ]]; then wrap_sanitized "$candidate"; else echo "$candidate"; fi
                     exit 0
                 fi
             done

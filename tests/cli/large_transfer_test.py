@@ -71,7 +71,8 @@ class Transfers(LargeCase):
         with open(self.directory / "big", "wb") as big:
             for _ in range(32):
                 big.write(DATA)
-        most = self.peak_of("claim", "run", "idle", "--", "sleep", "1") + 32 * MIB
+        idle = self.peak_of("claim", "run", "idle", "--", "sleep", "1")
+        most = idle + program.MEMORY_FACTOR * 32 * MIB
         for words in (["put", "k", "--file", "big"], ["get", "k"], ["export"]):
             with open(self.directory / "out", "wb") as out:
                 self.assertLess(self.peak_of("state", *words, stdout=out), most, words)

@@ -28,6 +28,10 @@ REQUEST_TIMEOUT = "35s"  # for requests that are not meant to time out
 SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time
 LONG_HEARTBEAT = "30s"     # for tests that suspend a process, or that any reconnect would disturb
 
+SANITIZERS = os.environ.get("WAGGLE_SANITIZE", "")
+# Scales a bound on memory: ThreadSanitizer adds shadow memory to every page that is used.
+MEMORY_FACTOR = 4 if "thread" in SANITIZERS else 1
+
 
 def without_quarantine(test):
     """For a test that measures memory: AddressSanitizer keeps 256 MiB of freed blocks."""

@@ -48,7 +48,8 @@ class StoreAccess(program.Case):
         # UndefinedBehaviorSanitizer reads a vptr through a pipe, and calls it invalid without one.
         suppressions = self.directory / "ubsan.supp"
         suppressions.write_text("vptr:*\n")
-        without_vptr_check = ["env", f"UBSAN_OPTIONS=suppressions={suppressions}"]
+        options = os.environ.get("UBSAN_OPTIONS", "") + f":suppressions={suppressions}"
+        without_vptr_check = ["env", f"UBSAN_OPTIONS={options}"]
         for limit in range(5, 40):
             code, text = self.run_under([*without_vptr_check, "prlimit", f"--nofile={limit}"],
                                         "doctor", "--store", self.store)

@@ -1,8 +1,5 @@
-set(tsan "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp")
-
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
-waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle
-  LABEL integration ENVIRONMENT ${tsan})
+waggle_test(NAME api_test SPLIT api SOURCES ${tests} LIBS waggle LABEL integration)
 
 # A project of a user: installed, found and built from outside.
 waggle_add_test(api_consumer_test

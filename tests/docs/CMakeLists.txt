@@ -9,5 +9,4 @@ add_custom_command(OUTPUT "${examples}"
   COMMENT "Extracting the manual's C++ examples"
   VERBATIM)
 
-waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABEL integration
-  ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp")
+waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABEL integration)

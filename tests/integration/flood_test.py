@@ -63,7 +63,7 @@ class Flood(program.Case):
         descriptors, memory = self.descriptors(coordinator), self.memory(coordinator)
         crowd = self.crowd_before(coordinator, *key)
         self.until(lambda: crowd.look()[2] > DESCRIPTORS // 2, "the crowd is there")
-        self.assertLess(self.memory(coordinator) - memory, 64 << 20)
+        self.assertLess(self.memory(coordinator) - memory, program.MEMORY_FACTOR * 64 << 20)
         highest = 0
         for number in range(3):
             for agent in agents:

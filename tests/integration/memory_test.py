@@ -15,6 +15,7 @@ MOST = 3000
 REFUSING_AFTER = 3  # seconds without an answer
 
 
+@unittest.skipIf(program.SANITIZERS, "a sanitizer reports a failed allocation and ends the process")
 class OutOfMemory(program.Case):
     heartbeat = program.SHORT_HEARTBEAT
 

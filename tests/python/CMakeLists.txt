@@ -1,3 +1,7 @@
 if(TARGET waggle_python)
-  waggle_python_tests(python "PYTHONPATH=${python_path}:${PROJECT_SOURCE_DIR}/tests/integration")
+  set(environment "PYTHONPATH=${python_path}:${PROJECT_SOURCE_DIR}/tests/integration")
+  if(WAGGLE_SANITIZE MATCHES "address")
+    list(APPEND environment PYTHONMALLOC=malloc)  # so that the use of a freed object is seen
+  endif()
+  waggle_python_tests(python ${environment})
 endif()

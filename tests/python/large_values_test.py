@@ -12,7 +12,7 @@ import threading
 import time
 
 import waggle
-from program import PATIENCE, Case, main
+from program import MEMORY_FACTOR, PATIENCE, Case, main, without_quarantine
 from proxy import NEAR, Proxy
 
 MIB = 1 << 20
@@ -325,6 +325,7 @@ class LargeValuesTest(SwarmCase):
         revision = ada.put("secret/k", "small", detach=True).revision
         self.assertEqual(bob.get_record("secret/k", at_least=revision).value, "small")
 
+    @without_quarantine
     def test_a_file_is_streamed_with_bounded_memory(self):
         source, target = self.directory / "source", self.directory / "target"
         with source.open("wb") as file:
@@ -332,7 +333,7 @@ class LargeValuesTest(SwarmCase):
                 file.write(LARGE)
         grown = subprocess.check_output(
             [sys.executable, "-c", MEASURE_MEMORY, self.endpoint, source, target], timeout=PATIENCE)
-        self.assertLess(int(grown), 48)
+        self.assertLess(int(grown), MEMORY_FACTOR * 48)
         with source.open("rb") as sent, target.open("rb") as received:
             self.assertEqual(hashlib.file_digest(sent, "sha1").digest(),
                              hashlib.file_digest(received, "sha1").digest())

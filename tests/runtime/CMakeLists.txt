@@ -1,6 +1,4 @@
 add_subdirectory(io)
 
 file(GLOB sources CONFIGURE_DEPENDS *.cc)
-waggle_test(NAME runtime_test SOURCES ${sources} LIBS waggle fmt::fmt
-  LABEL integration
-  ENVIRONMENT "TSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/runtime/io/tsan.supp")
+waggle_test(NAME runtime_test SOURCES ${sources} LIBS waggle fmt::fmt LABEL integration)

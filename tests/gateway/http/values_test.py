@@ -149,7 +149,7 @@ class Writing(ValueCase):
         for _ in range(count):
             expected.update(DATA)
         self.assertEqual(hashlib.file_digest(response, "sha256").digest(), expected.digest())
-        self.assertLess(peak() - before, count * len(DATA) / 2)  # sanitizers need some
+        self.assertLess(peak() - before, program.MEMORY_FACTOR * count * len(DATA) / 2)
 
 
 class Uploading(ValueCase):
