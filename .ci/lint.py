@@ -1,12 +1,16 @@
-"""Lints the files added since the baseline commit. Run it through `./dev lint`."""
+"""Lints the files added since the baseline commit, and checks all C++ for compiler warnings.
+
+Run it through `./dev lint`.
+"""
 
 import argparse
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -17,18 +21,36 @@ BUILD = Path("build/tidy")
 NODE_TOOLS = Path("build/javascript")
 # These take most of clang-tidy's time. `./dev tidy` runs them.
 SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier")
+BARE_MUTEX = re.compile(r"(?<!unique_lock<)\bstd::(recursive_|timed_)*mutex\b")
+MAY_USE_STD_MUTEX = ("base/mutex.h", "bench", "examples", "include", "tests")
 
 Command = list[str | Path]
+Selection = Callable[[Path], bool]
 
 
-def tidy_commands(files: list[Path]) -> Iterator[Command]:
+def compiler_commands(files: list[Path], selected: Selection) -> Iterator[Command]:
+    """The flags have -Werror, and errors pass the line filter, so older files may not warn."""
     only_these = json.dumps([{"name": str(path)} for path in files])
-    for number, unit in enumerate(tidy_units.group(files, BUILD)):
-        source = BUILD / f"lint_{number}.cc"
-        source.write_text("".join(f'#include "{path}"\n' for path in unit.files))
-        yield ["clang-tidy-22", "--quiet", "--warnings-as-errors=*", "--header-filter=.*",
-               "--checks=" + ",".join(f"-{check}" for check in SLOW_CHECKS),
-               f"--line-filter={only_these}", source, "--", *unit.flags]
+    for unit in tidy_units.group(files, selected, BUILD):
+        sanitized = not unit.files[0].is_relative_to("bench")
+        if unit.has_new_files:
+            yield ["clang-tidy-22", "--quiet", "--warnings-as-errors=*", "--header-filter=.*",
+                   "--checks=" + ",".join(f"-{check}" for check in SLOW_CHECKS),
+                   f"--line-filter={only_these}", unit.source, "--", *unit.flags,
+                   "-Wno-unnecessary-virtual-specifier",  # which clang 19 does not have
+                   *([] if sanitized else ["-Wno-error"])]
+        elif sanitized:
+            yield ["clang++-19", "-fsyntax-only", *unit.flags, unit.source]
+
+
+def uses_checked_mutexes(path: Path) -> bool:
+    if new_files.language(path) != "c++" or any(map(path.is_relative_to, MAY_USE_STD_MUTEX)):
+        return True
+    lines = [number for number, line in enumerate(path.read_text().splitlines(), 1)
+             if BARE_MUTEX.search(line.partition("//")[0])]
+    for number in lines:
+        print(f"{path}:{number}: use Mutex of base/mutex.h, which the compiler can check")
+    return not lines
 
 
 def web_commands(files: list[Path]) -> Iterator[Command]:
@@ -43,7 +65,7 @@ def web_commands(files: list[Path]) -> Iterator[Command]:
         yield [tools / "eslint", "--config", NODE_TOOLS / "eslint.config.js", *scripts]
 
 
-def commands(files: list[Path]) -> Iterator[Command]:
+def commands(files: list[Path], selected: Selection) -> Iterator[Command]:
     def written_in(language: str, tests: bool = True) -> list[Path]:
         return [path for path in files
                 if new_files.language(path) == language and (tests or "tests" not in path.parts)]
@@ -60,7 +82,7 @@ def commands(files: list[Path]) -> Iterator[Command]:
         yield from web_commands(web)
     if cpp := written_in("c++"):
         yield ["clang-format-19", "--dry-run", "--Werror", *cpp]
-        yield from tidy_commands(cpp)
+    yield from compiler_commands(cpp, selected)
 
 
 def passes(command: Command) -> bool:
@@ -88,10 +110,13 @@ def main() -> int:
         if not path.exists():
             parser.error(f"no such file or folder: {path}")
 
-    files = [file for file in new_files.new_files()
-             if any(file.is_relative_to(os.path.relpath(path)) for path in options.paths)]
+    def selected(file: Path) -> bool:
+        return any(file.is_relative_to(os.path.relpath(path)) for path in options.paths)
+
+    files = list(filter(selected, new_files.new_files()))
+    failures = list(map(uses_checked_mutexes, files)).count(False)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        failures = list(pool.map(passes, commands(files))).count(False)
+        failures += list(pool.map(passes, commands(files, selected))).count(False)
     print(f"lint: {len(files)} files, {failures} failed checks")
     return 1 if failures else 0
 

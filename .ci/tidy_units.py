@@ -4,14 +4,17 @@ import json
 import os
 import re
 import shlex
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 
 @dataclass
 class Unit:
+    source: Path  # is or includes the files
     files: list[Path]
     flags: list[str]
+    has_new_files: bool = False
 
 
 def includes(path: Path) -> list[Path]:
@@ -26,7 +29,7 @@ def build_units(build: Path) -> list[Unit]:
         source = Path(os.path.relpath(entry["file"]))
         words = shlex.split(entry["command"])
         files = includes(source) if source.parent.name == "Unity" else [source]
-        units.append(Unit(files, words[1:words.index("-o")]))
+        units.append(Unit(source, files, words[1:words.index("-o")]))
     return units
 
 
@@ -34,28 +37,37 @@ def nearest_flags(path: Path, units: list[Unit]) -> list[str]:
     return max(units, key=lambda unit: len(os.path.commonpath([path, unit.files[0]]))).flags
 
 
-def group(files: list[Path], build: Path) -> list[Unit]:
-    """Returns units that together cover every file."""
+def group(files: list[Path], selected: Callable[[Path], bool], build: Path) -> list[Unit]:
+    """Returns the build's units that have a selected source, and units for the other `files`."""
     built = build_units(build)
     remaining = set(files)
-    units = []
+    seen: set[Path] = set()
+    units: list[Unit] = []
 
     def cover(path: Path) -> None:
-        if path in remaining:
-            remaining.remove(path)
+        if path not in seen and path.is_file():
+            seen.add(path)
+            remaining.discard(path)
             for header in includes(path):
                 cover(header)
 
-    def add(candidates: list[Path], flags: list[str]) -> None:
-        if members := [path for path in candidates if path in remaining]:
-            units.append(Unit(members, flags))
-            for member in members:
-                cover(member)
+    def add(unit: Unit) -> None:
+        before = len(remaining)
+        for path in unit.files:
+            cover(path)
+        unit.has_new_files = len(remaining) < before
+        units.append(unit)
 
-    for unit in built:
-        add(unit.files, unit.flags)
-    # Sources outside the build, and headers that only older sources include.
+    # A new header is linted with a new source if one includes it.
+    for unit in sorted(built, key=lambda unit: remaining.isdisjoint(unit.files)):
+        if any(selected(path) and path.suffix == ".cc" and path.exists() for path in unit.files):
+            add(unit)
+    # Sources outside the build, and headers that no selected source includes.
     for path in sorted(remaining):
-        headers = sorted(path.parent.glob("*.h"))
-        add(headers if path in headers else [path], nearest_flags(path, built))
+        if path in remaining:
+            headers = sorted(remaining.intersection(path.parent.glob("*.h")))
+            members = headers if path in headers else [path]
+            source = build / f"lint_{len(units)}.cc"
+            source.write_text("".join(f'#include "{member}"\n' for member in members))
+            add(Unit(source, members, nearest_flags(path, built)))
     return units
