@@ -33,7 +33,7 @@ Directory::Directory(const DatabaseAddress& database, Millis max_age, OnError on
       thread_([this](const std::stop_token& stop) { look_up_placements(stop); }) {}
 
 void Directory::update(Result<ClusterView> view) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // Placements may be among the writes that a failing database loses. Imports and moves change
   // them.
   if (!view || generation_of(*view) != generation_of(*view_) ||
@@ -53,27 +53,27 @@ void Directory::update(Result<ClusterView> view) {
 }
 
 std::shared_ptr<const ClusterView> Directory::view() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return view_;
 }
 
 Status Directory::check_database() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!last_read_ || monotonic_now() - viewed_at_ < max_age_) return last_read_;
   return failed(Code::kUnavailable, "cannot use the database: it does not answer");
 }
 
 Status Directory::check_lookups() const {
   const Status database = check_database();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return database ? connected_ : database;
 }
 
 std::optional<Result<Placement>> Directory::route(const SwarmId& swarm, Millis wait) {
   if (const std::optional<std::int64_t> shard = shard_named(swarm)) return Placement{*shard};
   const Moment now = std::chrono::steady_clock::now();
-  std::unique_lock lock(mutex_);
-  const auto usable = [&] {
+  MutexLock lock(mutex_);
+  const auto usable = [&]() WAGGLE_REQUIRES(mutex_) {
     const auto found = lookups_.find(swarm);
     if (found == lookups_.end()) return false;
     const auto& [result, began, ended] = found->second;
@@ -87,7 +87,7 @@ std::optional<Result<Placement>> Directory::route(const SwarmId& swarm, Millis w
 
 std::optional<Result<Placement>> Directory::verify(const SwarmId& swarm, Moment moment) {
   if (const std::optional<std::int64_t> shard = shard_named(swarm)) return Placement{*shard};
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   const auto found = lookups_.find(swarm);
   if (found != lookups_.end() && found->second.began > moment) return found->second.result;
   request(swarm);
@@ -98,7 +98,7 @@ std::optional<Result<Placement>> Directory::verify(const SwarmId& swarm, Moment 
 std::optional<std::int64_t> Directory::peek(const SwarmId& swarm, Millis wait) {
   if (const std::optional<std::int64_t> shard = shard_named(swarm)) return shard;
   const Moment deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(wait.count);
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   if (peeks_.size() >= kMaxPeeks) return std::nullopt;
   peeks_.push_back({swarm, deadline, {}});
   auto shard = peeks_.back().shard.get_future();
@@ -108,7 +108,7 @@ std::optional<std::int64_t> Directory::peek(const SwarmId& swarm, Millis wait) {
 }
 
 void Directory::answer_next_peek() {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   if (peeks_.empty()) return;
   Peek next = std::move(peeks_.front());
   peeks_.pop_front();
@@ -137,7 +137,7 @@ Result<ShardRow> Directory::find_owner(std::int64_t shard) const {
 void Directory::keep_connected() {
   if (view()->shards.empty() || !check_database()) return;
   Status connected = to_status(database_.query("SELECT 1"));
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (last_read_) connected_ = std::move(connected);
 }
 
@@ -148,9 +148,10 @@ void Directory::look_up_placements(const std::stop_token& stop) {
       keep_connected();
       next_check = std::chrono::steady_clock::now() + kConnectionCheckInterval;
     }
-    std::unique_lock lock(mutex_);
-    changed_.wait_until(lock, stop, next_check,
-                        [this] { return !wanted_.empty() || !peeks_.empty(); });
+    MutexLock lock(mutex_);
+    changed_.wait_until(lock, stop, next_check, [this]() WAGGLE_REQUIRES(mutex_) {
+      return !wanted_.empty() || !peeks_.empty();
+    });
     const std::set<SwarmId> swarms = wanted_;
     lock.unlock();
     for (const SwarmId& swarm : swarms)
@@ -167,7 +168,7 @@ void Directory::look_up(const SwarmId& swarm) {
     result.error().text = fmt::format("cannot look up swarm '{}': {}", swarm.value(), cause);
     if (std::exchange(last_error_, cause) != cause && on_error_) on_error_(result.error().text);
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (began < outdated_before_) return;  // it is still wanted
   if (lookups_.size() >= kMaxCachedLookups) lookups_.clear();
   lookups_.insert_or_assign(swarm,

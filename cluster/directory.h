@@ -11,12 +11,12 @@
 #include <future>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <thread>
 
 #include "base/ids.h"
+#include "base/mutex.h"
 #include "cluster/postgres/connection.h"
 #include "cluster/view.h"
 
@@ -61,8 +61,7 @@ class Directory {
     std::promise<std::optional<std::int64_t>> shard;
   };
 
-  // Requires the lock.
-  void request(const SwarmId& swarm);
+  void request(const SwarmId& swarm) WAGGLE_REQUIRES(mutex_);
   void look_up(const SwarmId& swarm);
   void answer_next_peek();
   void keep_connected();
@@ -73,16 +72,17 @@ class Directory {
   const OnError on_error_;
   std::string last_error_;  // logged only once in a row
 
-  mutable std::mutex mutex_;
+  mutable Mutex mutex_;
   std::condition_variable_any changed_;
-  std::shared_ptr<const ClusterView> view_ = std::make_shared<ClusterView>();
-  Instant viewed_at_;
-  Status last_read_;
-  Status connected_;
-  std::map<SwarmId, Lookup> lookups_;
-  Moment outdated_before_;    // lookups that began earlier are repeated
-  std::set<SwarmId> wanted_;  // until their lookups end
-  std::deque<Peek> peeks_;
+  std::shared_ptr<const ClusterView> view_ WAGGLE_GUARDED_BY(mutex_) =
+      std::make_shared<ClusterView>();
+  Instant viewed_at_ WAGGLE_GUARDED_BY(mutex_);
+  Status last_read_ WAGGLE_GUARDED_BY(mutex_);
+  Status connected_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<SwarmId, Lookup> lookups_ WAGGLE_GUARDED_BY(mutex_);
+  Moment outdated_before_ WAGGLE_GUARDED_BY(mutex_);    // lookups that began earlier are repeated
+  std::set<SwarmId> wanted_ WAGGLE_GUARDED_BY(mutex_);  // until their lookups end
+  std::deque<Peek> peeks_ WAGGLE_GUARDED_BY(mutex_);
 
   std::jthread thread_;
 };

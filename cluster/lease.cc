@@ -61,7 +61,7 @@ Status Lease::confirm(const std::function<Status(Fence)>& write) {
     const Instant start = monotonic_now();
     const Status written = write(fence_);
     {
-      const std::lock_guard lock(mutex_);
+      const MutexLock lock(mutex_);
       last_attempt_ = written;
       if (written) exclusive_until_ = std::max(exclusive_until_.load(), start + duration_);
     }
@@ -103,7 +103,7 @@ Status Lease::beat(ShardLog& log) {
 
 void Lease::end(Error reason) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (status_) status_ = std::unexpected(std::move(reason));
   }
   ended_.request_stop();
@@ -123,12 +123,12 @@ Millis Lease::age() const {
 }
 
 Status Lease::status() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return status_;
 }
 
 Status Lease::check_current() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!status_ || age() < duration_) return status_;
   if (!last_attempt_) return last_attempt_;
   if (Status committing = check_committing(); !committing) return committing;

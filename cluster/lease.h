@@ -7,11 +7,11 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <stop_token>
 #include <string_view>
 #include <thread>
 
+#include "base/mutex.h"
 #include "cluster/postgres/shard_log.h"
 #include "memory/task_failures.h"
 
@@ -73,9 +73,9 @@ class Lease {
   TaskFailures failures_;
   std::stop_source ended_;
 
-  mutable std::mutex mutex_;  // guards the next two
-  Status status_;
-  Status last_attempt_;
+  mutable Mutex mutex_;
+  Status status_ WAGGLE_GUARDED_BY(mutex_);
+  Status last_attempt_ WAGGLE_GUARDED_BY(mutex_);
 
   std::jthread renewer_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutex.h"
 #include "cluster/balancer.h"
 #include "cluster/capacity.h"
 #include "cluster/node_health.h"
@@ -51,6 +52,7 @@ class ClusterNode final : public Node {
   void set_rules_digest(const Hash128& digest) override;
 
  private:
+  ShardReplica& first_replica();
   NodeRow describe() const;
   void add_failing_checks(ReplicaStates& states) const;
   Result<ClusterView> exchange_state();
@@ -74,11 +76,11 @@ class ClusterNode final : public Node {
   MoveConfirmer confirmer_;
   std::size_t scheduled_shards_ = 0;  // the most shards since the schedules were last placed
 
-  mutable std::mutex mutex_;  // guards the rest
-  AccessRulesPtr rules_;
-  SettingDigests digests_ = node_.cluster.digests;
-  ShardOutages outages_;
-  std::map<std::int64_t, ShardReplica> replicas_;
+  mutable Mutex mutex_;
+  AccessRulesPtr rules_ WAGGLE_GUARDED_BY(mutex_);
+  SettingDigests digests_ WAGGLE_GUARDED_BY(mutex_) = node_.cluster.digests;
+  ShardOutages outages_ WAGGLE_GUARDED_BY(mutex_);
+  std::map<std::int64_t, ShardReplica> replicas_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 Status ClusterNode::join(const Endpoint& listen) {
@@ -86,7 +88,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   if (node_.cluster.node.empty())
     node_.cluster.node = node_.advertised(endpoint()).substr(std::string_view("tcp://").size());
   // Shard 0 always exists, so its copy shows whether the directory is free and of this cluster.
-  Status done = replicas_.try_emplace(0, node_, 0, rules_).first->second.open_copy();
+  Status done = first_replica().open_copy();
   if (done) done = claim_name(catalog_, describe(), node_.lease());
   if (!done) return done;
   const Result<std::string> shortage = check_capacity(catalog_, node_.cluster.shards, 1);
@@ -108,7 +110,7 @@ Status ClusterNode::run() {
   Directory& directory = *node_.directory;
   database_.abandon_on(stop_.get_token());
   endpoint_.serve();
-  replicas_.at(0).start();
+  first_replica().start();
   for (bool was_up = true;; database_.await_notification(kViewInterval)) {
     const Result<ClusterView> view = exchange_state();
     if (stop_.stop_requested()) break;
@@ -125,10 +127,15 @@ Status ClusterNode::run() {
   return {};
 }
 
+ShardReplica& ClusterNode::first_replica() {
+  const MutexLock lock(mutex_);
+  return replicas_.try_emplace(0, node_, 0, rules_).first->second;
+}
+
 NodeRow ClusterNode::describe() const {
   NodeRow self{name(), node_.advertised(endpoint())};
   self.ports = prober_.findings();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
   self.digests = {{"policies", to_hex(digests_.policies)},
                   {"schemas", to_hex(digests_.schemas)},
@@ -138,7 +145,7 @@ NodeRow ClusterNode::describe() const {
 }
 
 void ClusterNode::add_failing_checks(ReplicaStates& states) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (auto& [shard, state] : states)
     replicas_.at(shard).with_owner([&failing = state.failing](ShardOwner& owner) {
       for (const HealthCheck& check : owner.runtime().backend().observe().checks)
@@ -148,7 +155,7 @@ void ClusterNode::add_failing_checks(ReplicaStates& states) const {
 
 // Without the database nothing is known about the shards, and another check fails.
 void ClusterNode::watch_outages(const Result<ClusterView>& view) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (view)
     outages_.update(*view, name(), monotonic_now());
   else
@@ -174,7 +181,7 @@ Result<ClusterView> ClusterNode::exchange_state() {
 }
 
 void ClusterNode::start_new_shards(const ClusterView& view) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const ShardRow& shard : view.shards) {
     const auto [replica, added] = replicas_.try_emplace(shard.id, node_, shard.id, rules_);
     if (added) replica->second.start();
@@ -187,7 +194,7 @@ void ClusterNode::move_shards(const ClusterView& view) {
   if (std::ranges::any_of(plan, [&](const auto& move) { return move.second == name(); }))
     next_report_ = std::min(next_report_, monotonic_now() + kTargetReportDelay);
   const auto moves = confirmer_.confirm(view, plan);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   for (const ShardRow& shard : view.shards) {
     ShardReplica& replica = replicas_.at(shard.id);
     replica.depose_before(shard.term);
@@ -205,7 +212,7 @@ void ClusterNode::adopt_schedules(const ClusterView& view) {
     const Result<Placement> placement = catalog_.pin(schedule.swarm);
     const ShardRow* const shard = placement ? view.find_shard(placement->shard) : nullptr;
     if (shard == nullptr) return;
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     ShardReplica& replica = replicas_.at(shard->id);
     bool missing = false;
     replica.with_owner(
@@ -222,7 +229,7 @@ void ClusterNode::leave() {
   if (node_.directory->check_database()) (void)catalog_.remove_node(name());
   std::map<std::int64_t, ShardReplica> stopping;
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     stopping.swap(replicas_);
   }
   for (auto& [shard, replica] : stopping) replica.stop();
@@ -235,7 +242,7 @@ Status ClusterNode::reload() {
 }
 
 Status ClusterNode::revoke(const std::vector<IdentityPtr>& ended) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // Revoking fails only if the term is ending, and its sessions with it.
   for (const auto& [shard, replica] : replicas_)
     replica.with_owner([&](ShardOwner& owner) { (void)owner.runtime().revoke(ended); });
@@ -243,14 +250,14 @@ Status ClusterNode::revoke(const std::vector<IdentityPtr>& ended) {
 }
 
 Status ClusterNode::set_access(AccessRulesPtr rules) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   rules_ = std::move(rules);
   for (auto& [shard, replica] : replicas_) replica.set_access(rules_);
   return {};
 }
 
 void ClusterNode::set_rules_digest(const Hash128& digest) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   digests_.access_rules = digest;
 }
 
@@ -264,7 +271,7 @@ bool ClusterNode::owns(const SwarmId& swarm) const {
   if (!directory.check_database()) return false;
   const std::optional<std::int64_t> shard = directory.peek(swarm, kPlacementWait);
   bool owned = false;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (shard && replicas_.contains(*shard))
     replicas_.at(*shard).with_owner([&](ShardOwner&) { owned = true; });
   return owned;
@@ -279,7 +286,7 @@ Result<std::unique_ptr<LocalPort>> ClusterNode::connect(const SwarmId& swarm,
   const std::optional<Result<Placement>> found = directory.route(swarm);
   if (found && !*found) return std::unexpected(found->error());
   std::optional<Result<std::unique_ptr<LocalPort>>> port;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (found && replicas_.contains((*found)->shard))
     replicas_.at((*found)->shard).with_owner([&](ShardOwner& owner) {
       port = owner.runtime().backend().connect(swarm, who);
@@ -294,7 +301,7 @@ Observation ClusterNode::observe() const {
   all.wall_millis = SystemClock().now().wall_millis;
   all.ready = !stop_.stop_requested();
   endpoint_.add_metrics(all.metrics);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   all.checks.insert(all.checks.end(), outages_.checks().begin(), outages_.checks().end());
   for (const auto& [shard, replica] : replicas_) {
     const MetricLabels labels = {{"shard", std::to_string(shard)}};

@@ -45,7 +45,7 @@ void PortProber::start(const Endpoint& listen) {
 }
 
 PortFindings PortProber::findings() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return findings_;
 }
 
@@ -60,7 +60,7 @@ void PortProber::run(const std::stop_token& stop) {
     if (next.blocked != findings().blocked)
       next.blocked.empty() ? node_.inform("this node's shard port is reachable again")
                            : node_.alarm(unreachable_text(next.blocked));
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     findings_ = std::move(next);
   }
 }

@@ -8,12 +8,12 @@
 // another outage.
 
 #include <map>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string>
 #include <thread>
 
+#include "base/mutex.h"
 #include "cluster/node_context.h"
 #include "runtime/io/sockets/zmq_socket.h"
 
@@ -50,8 +50,8 @@ class PortProber {
   Socket placeholder_;
   std::map<std::string, Probe> probes_;  // by address
 
-  mutable std::mutex mutex_;  // guards findings_
-  PortFindings findings_;
+  mutable Mutex mutex_;
+  PortFindings findings_ WAGGLE_GUARDED_BY(mutex_);
 
   std::jthread thread_;
 };

@@ -114,7 +114,7 @@ std::optional<Status> ShardOwner::screen(const SwarmId& swarm, Directory::Moment
 
 Status ShardOwner::record_swarms(const std::set<SwarmId>& swarms) {
   std::int64_t misplaced = 0;
-  const std::unique_lock<std::mutex> position = copy_.hold_position();
+  const MutexLock lock(copy_.position_mutex());
   Status recorded = lease_.confirm([&](Fence fence) -> Status {
     const Result<std::int64_t> count = log_.record_swarms(fence, copy_.position().seq, swarms);
     if (!count) return std::unexpected(count.error());

@@ -166,7 +166,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
     failure_expires_ = monotonic_now() + kFailureMemory;
   }
   applied_ = copy_->position().seq;
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   owner_ = nullptr;
   state_.role = ShardRole::kCatchingUp;
   // With a hung disk, this thread gets no further than destroying the owner.
@@ -191,7 +191,7 @@ void ShardReplica::take_over(const ShardRow& seen, const std::stop_token& stop) 
 }
 
 Status ShardReplica::serve(ShardOwner& owner, const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
+  MutexLock lock(mutex_);
   const AccessRulesPtr rules = rules_;
   lock.unlock();
   if (Status loaded = owner.load(rules); !loaded) return loaded;
@@ -210,11 +210,10 @@ Status ShardReplica::serve(ShardOwner& owner, const std::stop_token& stop) {
 }
 
 void ShardReplica::hand_over(std::int64_t term, const std::string& successor) {
-  with_owner([&](ShardOwner& owner) {
-    if (owner.lease().fence().term != term) return;
-    successor_ = successor;
-    owner.runtime().stop();
-  });
+  const MutexLock lock(mutex_);
+  if (owner_ == nullptr || owner_->lease().fence().term != term) return;
+  successor_ = successor;
+  owner_->runtime().stop();
 }
 
 void ShardReplica::depose_before(std::int64_t term) {
@@ -225,7 +224,7 @@ void ShardReplica::depose_before(std::int64_t term) {
 }
 
 void ShardReplica::set_access(const AccessRulesPtr& rules) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   rules_ = rules;
   // This fails only if the term is ending.
   if (owner_ != nullptr) (void)owner_->runtime().set_access(rules);
@@ -234,7 +233,7 @@ void ShardReplica::set_access(const AccessRulesPtr& rules) {
 ReplicaState ShardReplica::state() const {
   const Result<std::uint64_t> space = free_bytes(node_.runtime.data);
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   ReplicaState current = state_;
   if (const ShardRow* row = view->find_shard(shard_); row != nullptr && owner_ == nullptr)
     current.lag = std::max<std::int64_t>(row->confirmed - applied_, 0);
@@ -246,7 +245,7 @@ ReplicaState ShardReplica::state() const {
 }
 
 void ShardReplica::set_role(ShardRole role, std::string problem) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (state_.problem.empty() && !problem.empty())
     node_.alarm(fmt::format("shard {}: {}", shard_, problem));
   else if (role == ShardRole::kStandby && state_.role != ShardRole::kStandby)

@@ -6,11 +6,11 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
 
+#include "base/mutex.h"
 #include "cluster/shard_owner.h"
 
 namespace waggle::cluster {
@@ -39,7 +39,7 @@ class ShardReplica {
   [[nodiscard]] ReplicaState state() const;
   // Calls `use` with the ShardOwner if this node serves the shard. It must not block.
   void with_owner(const auto& use) const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (owner_ != nullptr) use(*owner_);
   }
 
@@ -74,11 +74,11 @@ class ShardReplica {
   std::string takeover_error_;
   std::pair<std::int64_t, std::int64_t> contested_beat_;
 
-  mutable std::mutex mutex_;  // guards the next four
-  ReplicaState state_;
-  AccessRulesPtr rules_;
-  ShardOwner* owner_ = nullptr;
-  std::string successor_;
+  mutable Mutex mutex_;
+  ReplicaState state_ WAGGLE_GUARDED_BY(mutex_);
+  AccessRulesPtr rules_ WAGGLE_GUARDED_BY(mutex_);
+  ShardOwner* owner_ WAGGLE_GUARDED_BY(mutex_) = nullptr;
+  std::string successor_ WAGGLE_GUARDED_BY(mutex_);
 
   std::jthread thread_;
 };

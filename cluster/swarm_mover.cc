@@ -57,13 +57,13 @@ bool SwarmMover::needs_action(const MoveRow& move) const {
 }
 
 void SwarmMover::stop_serving() {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   stop_serving_();
   stopped_ = true;
 }
 
 bool SwarmMover::has_stopped_serving() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return stopped_;
 }
 

@@ -13,12 +13,12 @@
 
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <optional>
 #include <stop_token>
 #include <string_view>
 #include <thread>
 
+#include "base/mutex.h"
 #include "cluster/lease.h"
 #include "cluster/node_context.h"
 #include "memory/replicated/swarm_transfer.h"
@@ -69,8 +69,8 @@ class SwarmMover {
   LastStep last_step_ = LastStep::kNone;
   Status received_;
 
-  mutable std::mutex mutex_;  // guards stopped_
-  bool stopped_ = false;
+  mutable Mutex mutex_;
+  bool stopped_ WAGGLE_GUARDED_BY(mutex_) = false;
 
   std::jthread thread_;
 };

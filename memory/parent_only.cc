@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdlib>
 #include <filesystem>
-#include <mutex>
+#include <memory>
 #include <set>
 #include <string_view>
 #include <system_error>
@@ -20,6 +20,8 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+
+#include "base/mutex.h"
 
 namespace waggle {
 namespace {
@@ -92,10 +94,11 @@ struct ParentOnlyRegistry {
   // Never destroyed, because threads and fork handlers may use it while the process exits.
   static ParentOnlyRegistry& get() {
     static ParentOnlyRegistry* const registry = [] {
-      pthread_atfork([] { get().mutex.lock(); }, [] { get().mutex.unlock(); },
+      pthread_atfork([] { get().fork_lock = std::make_unique<MutexLock>(get().mutex); },
+                     [] { get().fork_lock.reset(); },
                      [] {
+                       get().fork_lock.reset();
                        get().release_descriptors();
-                       get().mutex.unlock();
                      });
       return new ParentOnlyRegistry;
     }();
@@ -104,7 +107,8 @@ struct ParentOnlyRegistry {
 
   // Runs in the child, where the C library has already made its allocator usable again. The numbers
   // stay taken, so that an inherited object cannot close a file that the child opens later.
-  void release_descriptors() const {
+  void release_descriptors() {
+    const MutexLock lock(mutex);
     if (descriptions.empty()) return;
     const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
     std::error_code error;
@@ -118,8 +122,9 @@ struct ParentOnlyRegistry {
     close(null);
   }
 
-  std::mutex mutex;  // held across fork()
-  std::multiset<std::string> descriptions;
+  Mutex mutex;
+  std::unique_ptr<MutexLock> fork_lock;  // holds the mutex across fork()
+  std::multiset<std::string> descriptions WAGGLE_GUARDED_BY(mutex);
 };
 
 }  // namespace
@@ -128,12 +133,12 @@ class ParentOnly::Registration {
  public:
   explicit Registration(std::string description) {
     ParentOnlyRegistry& registry = ParentOnlyRegistry::get();
-    const std::lock_guard lock(registry.mutex);
+    const MutexLock lock(registry.mutex);
     place_ = registry.descriptions.insert(std::move(description));
   }
   ~Registration() {
     ParentOnlyRegistry& registry = ParentOnlyRegistry::get();
-    const std::lock_guard lock(registry.mutex);
+    const MutexLock lock(registry.mutex);
     registry.descriptions.erase(place_);
   }
   Registration(const Registration&) = delete;

@@ -5,10 +5,10 @@
 // Thread-safe.
 
 #include <map>
-#include <mutex>
 #include <string>
 #include <string_view>
 
+#include "base/mutex.h"
 #include "base/status.h"
 
 namespace waggle {
@@ -19,20 +19,20 @@ class TaskFailures {
 
   // `task` completes the sentence "... has failed".
   void report(std::string_view task, const Status& attempt) {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     if (!attempt)
       causes_[std::string(task)] = attempt.error().text;
     else if (const auto found = causes_.find(task); found != causes_.end())
       causes_.erase(found);
   }
   [[nodiscard]] Causes current() const {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return causes_;
   }
 
  private:
-  mutable std::mutex mutex_;
-  Causes causes_;
+  mutable Mutex mutex_;
+  Causes causes_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace waggle

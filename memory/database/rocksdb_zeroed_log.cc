@@ -5,7 +5,6 @@
 #include <bit>
 #include <cerrno>
 #include <cstdint>
-#include <mutex>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -14,6 +13,8 @@
 #include <rocksdb/file_checksum.h>
 #include <rocksdb/file_system.h>
 #include <unistd.h>
+
+#include "base/mutex.h"
 
 namespace waggle {
 namespace {
@@ -77,7 +78,7 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     // A record's own zeros would make damage to it look like a torn write.
     if (std::ranges::search_n(data.ToStringView(), kHoleBytes, '\0'))
       appends_until_ = end_ + data.size() + kTornLogBytes;
@@ -93,7 +94,7 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
   // Another thread may append meanwhile.
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
-    std::unique_lock lock(mutex_);
+    MutexLock lock(mutex_);
     const std::uint64_t end = end_;
     small_syncs_ = end - synced_ <= kSmallSyncBytes ? small_syncs_ + 1 : 0;
     const bool wants_zeros =
@@ -108,14 +109,14 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
     return synced;
   }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     const IOStatus removed = remove_zeros();
     const IOStatus closed = target()->Close(options, debug);
     return removed.ok() ? closed : removed;
   }
 
  private:
-  bool add_zeros() {
+  bool add_zeros() WAGGLE_REQUIRES(mutex_) {
     static constexpr std::array<char, kZeroPageBytes> kZeros{};
     if (descriptor_ < 0) return false;
     for (zeroed_ = std::max(zeroed_, end_); zeroed_ < end_ + kZeroedAheadBytes;) {
@@ -129,7 +130,7 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   // A hole is recognized only while zeros follow it, so this syncs before and after truncating.
-  IOStatus remove_zeros() {
+  IOStatus remove_zeros() WAGGLE_REQUIRES(mutex_) {
     small_syncs_ = 0;
     if (std::exchange(zeroed_, 0) == 0) return IOStatus::OK();
     if ((synced_ < end_ && fdatasync(descriptor_) != 0) ||
@@ -139,14 +140,15 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   const std::string path_;
-  std::mutex mutex_;
+  Mutex mutex_;
   const int descriptor_;
   // Offsets in the stored file.
-  std::uint64_t end_;
-  std::uint64_t appends_until_;  // no zeros are added until the log is longer
-  std::uint64_t synced_ = 0;
-  std::uint64_t zeroed_ = 0;  // 0: the file has no zeros
-  std::uint64_t small_syncs_ = 0;
+  std::uint64_t end_ WAGGLE_GUARDED_BY(mutex_);
+  std::uint64_t appends_until_
+      WAGGLE_GUARDED_BY(mutex_);  // no zeros are added until the log is longer
+  std::uint64_t synced_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t zeroed_ WAGGLE_GUARDED_BY(mutex_) = 0;  // 0: the file has no zeros
+  std::uint64_t small_syncs_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
 class ZeroedLogReader final : public rocksdb::FSSequentialFileOwnerWrapper {

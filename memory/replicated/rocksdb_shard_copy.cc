@@ -3,12 +3,12 @@
 #include <chrono>
 #include <filesystem>
 #include <future>
-#include <mutex>
 #include <optional>
 #include <utility>
 
 #include <rocksdb/snapshot.h>
 
+#include "base/mutex.h"
 #include "memory/database/rocksdb_external.h"
 #include "memory/database/store_directory.h"
 #include "memory/replicated/rocksdb_changes.h"
@@ -44,7 +44,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status open_directory(const std::string& path);
 
   ShardPosition position() const override {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     return position_;
   }
   bool usable() const override { return intact_ && in_place(); }
@@ -64,7 +64,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
                                                    RecordSink append) override;
   Status append(std::int64_t term, const std::vector<RowChange>& changes,
                 const RecordSink& sink) override;
-  std::unique_lock<std::mutex> hold_position() override { return std::unique_lock(writing_); }
+  Mutex& position_mutex() override { return writing_; }
   Result<RowPage> read_rows(std::string_view family, const RowRange& range) override;
 
  private:
@@ -82,7 +82,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status write_rows(rocksdb::WriteBatch& batch);
   Status advance(rocksdb::WriteBatch& batch, const ShardPosition& to);
   Status log_and_advance(std::int64_t term, LogRecord record, rocksdb::WriteBatch& batch,
-                         const RecordSink& sink);
+                         const RecordSink& sink) WAGGLE_REQUIRES(writing_);
 
   const RecordSealer sealer_;
   const StoreKeyPtr key_;
@@ -93,16 +93,16 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   std::future<Status> compaction_;
   std::optional<std::chrono::steady_clock::time_point> compact_at_;
   std::atomic<bool> intact_ = false;
-  std::mutex closing_;  // keeps the database open for read_rows()
-  std::mutex writing_;  // see hold_position()
+  Mutex closing_;  // keeps the database open for read_rows()
+  Mutex writing_;  // see position_mutex()
 
   // Set by open_store().
   std::int64_t term_ = 0;
   std::int64_t generation_ = 0;
   RecordSink append_;
 
-  mutable std::mutex mutex_;
-  ShardPosition position_;
+  mutable Mutex mutex_;
+  ShardPosition position_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 Status RocksdbShardCopy::open_directory(const std::string& path) {
@@ -141,6 +141,7 @@ Status RocksdbShardCopy::recover() {
                                        "; check --cluster, or use an empty data directory");
   const Result<ShardPosition> stored = read_position();
   if (!stored) return std::unexpected(stored.error());
+  const MutexLock lock(mutex_);
   position_ = *stored;
   intact_ = true;
   return {};
@@ -149,7 +150,7 @@ Status RocksdbShardCopy::recover() {
 void RocksdbShardCopy::close() {
   if (compaction_.valid()) database_->db().DisableManualCompaction();
   compaction_ = {};
-  const std::lock_guard lock(closing_);
+  const MutexLock lock(closing_);
   intact_ = false;
   database_.reset();
 }
@@ -230,7 +231,7 @@ Status RocksdbShardCopy::advance(rocksdb::WriteBatch& batch, const ShardPosition
   (void)batch.Put(kPositionKey, encode_log_record({to}));
   Status written = write_rows(batch);
   intact_ = written.has_value();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (written) position_ = to;
   return written;
 }
@@ -275,7 +276,7 @@ void RocksdbShardCopy::retry_failed_work() {
 Status RocksdbShardCopy::write(rocksdb::WriteBatch& batch) {
   Result<std::vector<RowChange>> changes = changes_of(*database_, batch);
   if (!changes) return std::unexpected(changes.error());
-  const std::lock_guard lock(writing_);
+  const MutexLock lock(writing_);
   LogRecord record = record_after(position(), std::move(*changes));
   record.position.generation = generation_;
   return log_and_advance(term_, std::move(record), batch, append_);
@@ -287,7 +288,7 @@ Status RocksdbShardCopy::append(std::int64_t term, const std::vector<RowChange>&
   if (changes.empty()) return {};
   rocksdb::WriteBatch batch;
   if (Status added = add_changes(*database_, changes, batch); !added) return added;
-  const std::lock_guard lock(writing_);
+  const MutexLock lock(writing_);
   return log_and_advance(term, record_after(position(), changes), batch, sink);
 }
 
@@ -303,7 +304,7 @@ Status RocksdbShardCopy::log_and_advance(std::int64_t term, LogRecord record,
 }
 
 Result<RowPage> RocksdbShardCopy::read_rows(std::string_view family, const RowRange& range) {
-  const std::lock_guard lock(closing_);
+  const MutexLock lock(closing_);
   if (!intact_) return failed(Code::kUnavailable, directory_.path() + ": is being rebuilt");
   rocksdb::ManagedSnapshot moment(&database_->db());
   const Result<ShardPosition> at = read_position(moment.snapshot());

@@ -10,12 +10,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/mutex.h"
 #include "memory/replicated/log_record.h"
 #include "memory/replicated/record_sealer.h"
 #include "memory/rocksdb_store.h"
@@ -85,8 +85,8 @@ class ShardCopy {
   // without changes.
   [[nodiscard]] virtual Status append(std::int64_t term, const std::vector<RowChange>& changes,
                                       const RecordSink& sink) = 0;
-  // Keeps the position from changing by a commit or by append().
-  [[nodiscard]] virtual std::unique_lock<std::mutex> hold_position() = 0;
+  // While it is held, neither a commit nor append() changes the position.
+  [[nodiscard]] virtual Mutex& position_mutex() = 0;
 
   // Reads about 1 MiB. Fails with kUnavailable while the copy is not usable.
   [[nodiscard]] virtual Result<RowPage> read_rows(std::string_view family,
