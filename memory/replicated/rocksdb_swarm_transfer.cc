@@ -15,21 +15,14 @@ namespace {
 constexpr std::string_view kMeta = "meta";
 constexpr std::size_t kTransferEntryBytes = std::size_t{512} << 10;
 
-// A name is UTF-8, so its last byte is never 0xff.
-RowRange starting_with(std::string prefix) {
-  std::string end = prefix;
-  ++end.back();
-  return {std::move(prefix), std::move(end)};
-}
-
 // All rows of a swarm except its SwarmRow, by family.
 std::vector<std::pair<std::string_view, RowRange>> ranges_of(const SwarmId& swarm) {
   const std::string prefix = store_keys::state(swarm, Key());
   std::vector<std::pair<std::string_view, RowRange>> ranges;
   for (const std::string_view kind : {store_keys::kAmendedPrefix, store_keys::kAuxPrefix})
-    ranges.emplace_back(kMeta, starting_with(std::string(kind) + prefix));
+    ranges.emplace_back(kMeta, store_keys::starting_with(std::string(kind) + prefix));
   for (const std::string& family : coordinator_database().families)
-    ranges.emplace_back(family, starting_with(prefix));
+    ranges.emplace_back(family, store_keys::starting_with(prefix));
   return ranges;
 }
 

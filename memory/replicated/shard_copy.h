@@ -19,6 +19,7 @@
 #include "memory/replicated/log_record.h"
 #include "memory/replicated/record_sealer.h"
 #include "memory/rocksdb_store.h"
+#include "memory/rows/store_keys.h"
 
 namespace waggle::cluster {
 
@@ -26,11 +27,7 @@ namespace waggle::cluster {
 using RecordSink = std::function<Status(std::int64_t number, std::string_view body)>;
 using PartSource = std::function<Result<std::string>(std::int64_t part)>;
 
-// The keys in [begin, end).
-struct RowRange {
-  std::string begin;
-  std::string end;
-};
+using RowRange = store_keys::Range;
 // The first rows of a range, at one position.
 struct RowPage {
   ShardPosition position{};

@@ -168,12 +168,6 @@ class RowReader {
   RocksdbDatabase& database_;
 };
 
-keys::Range meta_range(std::string_view prefix) {
-  keys::Range range{std::string(prefix), std::string(prefix)};
-  ++range.end.back();
-  return range;
-}
-
 // A shorter name stands before a longer one on disk, by its length byte; load orders by the names.
 template <typename Row, typename Order>
 void restore_order(std::vector<Row>& rows, Order order) {
@@ -244,8 +238,8 @@ Result<StoreRow> load_store(RocksdbDatabase& database) {
 
 Result<std::vector<SwarmRow>> load_swarms(RocksdbDatabase& database) {
   std::vector<SwarmRow> swarms;
-  Status read =
-      RowReader(database).rows("meta", stored_rows::swarm, swarms, meta_range(keys::kSwarmPrefix));
+  Status read = RowReader(database).rows("meta", stored_rows::swarm, swarms,
+                                         keys::starting_with(keys::kSwarmPrefix));
   if (!read) return std::unexpected(read.error());
   return swarms;
 }
@@ -282,7 +276,8 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
   if (read) read = reader.rows("outcomes", stored_rows::outcomes, state.outcomes);
   if (read) read = reader.rows("conflicts", stored_rows::conflict, state.conflicts);
   if (read) read = reader.rows("history", stored_rows::version, state.history);
-  if (read) read = reader.rows("meta", stored_rows::aux, state.aux, meta_range(keys::kAuxPrefix));
+  if (read)
+    read = reader.rows("meta", stored_rows::aux, state.aux, keys::starting_with(keys::kAuxPrefix));
   if (!read) return std::unexpected(read.error());
   restore_order(state.records, [](const RecordRow& row) { return std::tie(row.swarm, row.key); });
   restore_order(state.writers, [](const WriterRow& row) {
@@ -314,7 +309,8 @@ Result<AgentState> load_agent_rows(RocksdbDatabase& database) {
   state.level = held->level;
   Status read = reader.rows("replica", stored_rows::replica, state.replica);
   if (read) read = reader.rows("outbox", stored_rows::outbox, state.outbox);
-  if (read) read = reader.rows("meta", stored_rows::aux, state.aux, meta_range(keys::kAuxPrefix));
+  if (read)
+    read = reader.rows("meta", stored_rows::aux, state.aux, keys::starting_with(keys::kAuxPrefix));
   if (!read) return std::unexpected(read.error());
   std::sort(state.outbox.begin(), state.outbox.end(), sends_before);
   return state;

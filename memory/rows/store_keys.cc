@@ -189,6 +189,12 @@ std::string value(std::string_view space, std::string_view key) {
   return out;
 }
 
+Range starting_with(std::string_view prefix) {
+  Range range{std::string(prefix), std::string(prefix)};
+  ++range.end.back();
+  return range;
+}
+
 Range outcomes_of(const WriterAt& at) {
   return beginning_with(writer(at), 8);
 }

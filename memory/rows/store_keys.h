@@ -122,6 +122,8 @@ struct Range {
 [[nodiscard]] std::string outbox(const OutboxAt& at);
 [[nodiscard]] std::string value(std::string_view space, std::string_view key);
 
+// REQUIRES: the prefix ends in a byte other than 0xff, as any UTF-8 name does.
+[[nodiscard]] Range starting_with(std::string_view prefix);
 [[nodiscard]] Range outcomes_of(const WriterAt& writer);
 [[nodiscard]] Range receipts_of(const SwarmId& swarm, const Key& key);
 [[nodiscard]] Range receipts_of(const SwarmId& swarm);
