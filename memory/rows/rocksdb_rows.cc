@@ -137,7 +137,9 @@ class BatchWriter final : public RowSink {
 // Reads families of one database; adds the place to what goes wrong.
 class RowReader {
  public:
-  explicit RowReader(RocksdbDatabase& database) : database_(database) {}
+  // A journal applies to `writers` and `outcomes` only.
+  explicit RowReader(RocksdbDatabase& database, const WriterJournal* journal = nullptr)
+      : database_(database), journal_(journal) {}
 
   // The row of `meta`, or an empty one.
   template <typename T>
@@ -159,13 +161,15 @@ class RowReader {
       out.push_back(std::move(*row));
       return {};
     };
-    return family == kWritersFamily || family == kOutcomesFamily
-               ? scan_journaled(database_, family, add)
-               : database_.scan(family, range.begin, range.end, add);
+    const auto scan = [&](const RocksdbDatabase::Visit& visit) {
+      return database_.scan(family, range.begin, range.end, visit);
+    };
+    return journal_ != nullptr ? journal_->read(scan, family, add) : scan(add);
   }
 
  private:
   RocksdbDatabase& database_;
+  const WriterJournal* journal_;
 };
 
 // A shorter name stands before a longer one on disk, by its length byte; load orders by the names.
@@ -272,8 +276,11 @@ Result<CoordinatorState> load_coordinator_rows(RocksdbDatabase& database,
     receive ? receive(row) : state.records.push_back(row);
   };
   Status read = oplog::recover_records(database, add, state.earlier);
-  if (read) read = reader.rows("writers", stored_rows::writer, state.writers);
-  if (read) read = reader.rows("outcomes", stored_rows::outcomes, state.outcomes);
+  WriterJournal journal;
+  if (read) read = restore_journal(database, kWritersFamily, journal);
+  const RowReader journaled(database, &journal);
+  if (read) read = journaled.rows("writers", stored_rows::writer, state.writers);
+  if (read) read = journaled.rows("outcomes", stored_rows::outcomes, state.outcomes);
   if (read) read = reader.rows("conflicts", stored_rows::conflict, state.conflicts);
   if (read) read = reader.rows("history", stored_rows::version, state.history);
   if (read)
