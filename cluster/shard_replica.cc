@@ -80,7 +80,7 @@ void ShardReplica::run(const std::stop_token& stop) {
     std::string problem = failure_.empty() ? takeover_error_ : failure_;
     copy_->retry_failed_work();
     for (const auto& [task, cause] : copy_->failing_tasks())
-      problem = fmt::format("{} failed; retrying: {}", task, cause);
+      problem = TaskFailures::describe(task, cause);
     set_role(ShardRole::kStandby, std::move(problem));
     if (may_take_over(*row)) take_over(*row, stop);
     database_.await_notification(kFollowInterval);

@@ -17,6 +17,10 @@ class TaskFailures {
  public:
   using Causes = std::map<std::string, std::string, std::less<>>;  // by task
 
+  [[nodiscard]] static std::string describe(const std::string& task, const std::string& cause) {
+    return task + " failed; retrying: " + cause;
+  }
+
   // `task` completes the sentence "... has failed".
   void report(std::string_view task, const Status& attempt) {
     const MutexLock lock(mutex_);

@@ -44,7 +44,7 @@ void Alarms::watch_connections(const ConnectionGuard::Counters& connections) {
 
 void Alarms::watch_tasks(TaskFailures::Causes now) {
   for (const auto& [task, cause] : now)
-    if (!failing_tasks_.contains(task)) raise(fmt::format("{} failed; retrying: {}", task, cause));
+    if (!failing_tasks_.contains(task)) raise(TaskFailures::describe(task, cause));
   for (const auto& [task, cause] : failing_tasks_)
     if (!now.contains(task)) clear(task + " works again");
   failing_tasks_ = std::move(now);

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "runtime/alarms.h"
+
 namespace waggle {
 namespace {
 
@@ -101,8 +103,7 @@ constexpr HealthRule kHealthRules[] = {
 };
 
 std::string evidence_number(std::string_view counter, std::uint64_t value) {
-  if (!counter.contains("bytes")) return std::to_string(value);
-  return fmt::format("{:.1f} MiB", static_cast<double>(value) / (1 << 20));
+  return counter.contains("bytes") ? mebibytes(value) : std::to_string(value);
 }
 
 HealthCheck check_writable(bool writable) {
