@@ -9,6 +9,7 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
+#include <rocksdb/version.h>
 
 #include "memory/rocksdb_store.h"
 #include "memory/rows/store_keys.h"
@@ -62,6 +63,26 @@ std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string
       families.insert(family.name);
   }
   return families;
+}
+
+// A family that was being flushed when a write-ahead log was closed keeps that log, even with
+// nothing in it. Only the flush of a later write releases it, so this deletes an unused key.
+Status release_closed_logs(RocksdbDatabase& database) {
+  if (const rocksdb::Status written = database.db().Delete({}, ""); !written.ok())
+    return failed(Code::kUnavailable, written.ToString());
+  return database.flush();
+}
+
+// An idle RocksDB keeps a file that became obsolete during another job, and a log from which it has
+// recovered nothing. Enabling deletions scans the directory for them.
+void delete_obsolete_files(rocksdb::DB& db) {
+  (void)db.DisableFileDeletions();
+#if ROCKSDB_MAJOR >= 9
+  (void)db.EnableFileDeletions();
+#else
+  // RocksDB disables deletions itself while it cannot tell which files the manifest lists.
+  (void)db.EnableFileDeletions(/*force=*/false);
+#endif
 }
 
 }  // namespace
@@ -174,15 +195,11 @@ Status PurgeCompactor::rewrite_files() {
     if (!present) return std::unexpected(present.error());
     std::erase_if(*remaining, [&](const std::string& name) { return !present->contains(name); });
     if (remaining->empty()) return {};
-    // A write-ahead log stays until all families have flushed their part of it.
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
     if (std::ranges::any_of(*remaining, is_log))
-      if (Status flushed = database_.flush(); !flushed) return flushed;
+      if (Status released = release_closed_logs(database_); !released) return released;
     if (!families.empty()) continue;
-    // This scans the directory. An idle RocksDB otherwise keeps a file that became obsolete during
-    // another job, and a log from which it has recovered nothing.
-    (void)db.DisableFileDeletions();
-    (void)db.EnableFileDeletions();
+    delete_obsolete_files(db);
     std::this_thread::sleep_for(kPurgeFilePoll);
   }
   return failed(Code::kUnavailable, "the store is closing");
