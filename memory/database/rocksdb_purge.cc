@@ -17,7 +17,6 @@
 namespace waggle {
 namespace {
 
-constexpr std::string_view kRewriteTask = "erasing deleted data from the store's files";
 constexpr std::chrono::seconds kPurgeStepInterval{1};
 constexpr std::chrono::milliseconds kPurgeFilePoll{100};
 constexpr std::chrono::seconds kRewriteRetry{5};
@@ -87,15 +86,16 @@ void delete_obsolete_files(rocksdb::DB& db) {
 
 }  // namespace
 
-PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory)
+PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory, std::string task)
     : database_(database),
       directory_(std::move(directory)),
+      task_(std::move(task)),
       marked_(!database.meta(store_keys::kPurged).value_or("1").empty()),
       sequence_(database.db().GetLatestSequenceNumber()),
       inherited_(marked_) {}
 
 PurgeCompactor::~PurgeCompactor() {
-  database_.failures().report(kRewriteTask, {});  // the next owner takes it up
+  database_.failures().report(task_, {});  // the next owner takes it up
   if (!rewrite_.valid()) return;
   stopping_ = true;
   database_.db().DisableManualCompaction();
@@ -126,7 +126,7 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
   bool rewritten = false;
   if (rewrite_.valid()) {
     const Status done = rewrite_.get();
-    database_.failures().report(kRewriteTask, done);
+    database_.failures().report(task_, done);
     rewritten = done.has_value();
     if (!done) next_retry_ = std::chrono::steady_clock::now() + kRewriteRetry;
   }

@@ -24,8 +24,9 @@ namespace waggle {
 // Used by the thread that commits, except for progress(). The database must outlive it.
 class PurgeCompactor {
  public:
-  // `directory` is on the database's file system.
-  PurgeCompactor(RocksdbDatabase& database, std::string directory);
+  // `directory` is on the database's file system. Failures are reported under the name `task`.
+  PurgeCompactor(RocksdbDatabase& database, std::string directory,
+                 std::string task = "erasing deleted data from the store's files");
   ~PurgeCompactor();
   PurgeCompactor(const PurgeCompactor&) = delete;
   PurgeCompactor& operator=(const PurgeCompactor&) = delete;
@@ -54,6 +55,7 @@ class PurgeCompactor {
 
   RocksdbDatabase& database_;
   const std::string directory_;
+  const std::string task_;
   bool marked_;
   std::uint64_t sequence_ = 0;  // RocksDB's sequence number after the newest purge
   std::chrono::steady_clock::time_point next_step_;

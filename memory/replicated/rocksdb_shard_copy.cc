@@ -1,8 +1,6 @@
 #include <algorithm>
 #include <atomic>
-#include <chrono>
 #include <filesystem>
-#include <future>
 #include <optional>
 #include <utility>
 
@@ -10,6 +8,7 @@
 
 #include "base/mutex.h"
 #include "memory/database/rocksdb_external.h"
+#include "memory/database/rocksdb_purge.h"
 #include "memory/database/store_directory.h"
 #include "memory/replicated/rocksdb_changes.h"
 #include "memory/replicated/shard_copy.h"
@@ -26,7 +25,6 @@ constexpr std::string_view kIdentityKey = "identity";
 constexpr std::string_view kPositionKey = "position";
 
 constexpr std::size_t kRowPageBytes = std::size_t{1} << 20;
-constexpr std::chrono::seconds kCopyCompactionRetry{5};
 
 // The store puts this row when it erases history, and deletes it once its files are rewritten.
 bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
@@ -76,7 +74,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status recover();
   Status recreate();
   void close();
-  void compact_if_due();
+  void step_purges();
   Result<std::string> read_local(std::string_view key, const rocksdb::Snapshot* at = nullptr);
   Result<ShardPosition> read_position(const rocksdb::Snapshot* at = nullptr);
   Status write_rows(rocksdb::WriteBatch& batch);
@@ -90,8 +88,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
   std::string damage_;
-  std::future<Status> compaction_;
-  std::optional<std::chrono::steady_clock::time_point> compact_at_;
+  std::optional<PurgeCompactor> purges_;  // since the first purge that it applied
   std::atomic<bool> intact_ = false;
   Mutex closing_;  // keeps the database open for read_rows()
   Mutex writing_;  // see position_mutex()
@@ -148,8 +145,7 @@ Status RocksdbShardCopy::recover() {
 }
 
 void RocksdbShardCopy::close() {
-  if (compaction_.valid()) database_->db().DisableManualCompaction();
-  compaction_ = {};
+  purges_.reset();
   const MutexLock lock(closing_);
   intact_ = false;
   database_.reset();
@@ -249,28 +245,24 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
   rocksdb::WriteBatch batch;
   Status done = add_changes(*database_, record->changes, batch);
   if (done) done = advance(batch, record->position);
-  if (done && changes_purge_mark(*record, ChangeKind::kDelete))
-    compact_at_ = std::chrono::steady_clock::now();
-  if (done && compact_at_) compact_if_due();
+  if (done && changes_purge_mark(*record, ChangeKind::kDelete)) {
+    if (!purges_)
+      purges_.emplace(*database_, directory_.path(), "erasing deleted data from the node's copy");
+    purges_->on_written(purges_->progress().purges + 1, 0);
+  }
+  if (done) step_purges();
   return done;
 }
 
-void RocksdbShardCopy::compact_if_due() {
-  const auto now = std::chrono::steady_clock::now();
-  if (compaction_.valid()) {
-    if (compaction_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
-    const Status done = compaction_.get();
-    database_->failures().report("erasing deleted data from the node's copy", done);
-    if (!done) compact_at_ = now + kCopyCompactionRetry;
-  }
-  if (!compact_at_ || now < *compact_at_) return;
-  compact_at_.reset();
-  compaction_ = std::async(std::launch::async, [this] { return database_->compact(); });
+// The owner's log changes the mark, so the compactor's own changes to it are dropped.
+void RocksdbShardCopy::step_purges() {
+  rocksdb::WriteBatch dropped;
+  if (purges_) purges_->step(dropped);
 }
 
 void RocksdbShardCopy::retry_failed_work() {
   database_->retry_failed_work();
-  compact_if_due();
+  step_purges();
 }
 
 Status RocksdbShardCopy::write(rocksdb::WriteBatch& batch) {
