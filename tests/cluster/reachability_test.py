@@ -15,8 +15,9 @@ class Reachability(DatabaseCase):
         bad = self.node("bad", *HTTP, "--cluster-shards", 2, "--cluster-advertise", NEAR)
         bad.wait_for_message("is unreachable; check --cluster-advertise")
         wait_until(lambda: all(self.shards("problem")), "the status")
-        status, body = fetch(bad, "/readyz")
-        self.assertEqual((status, "failed health checks: cluster_shard" in body), (503, True))
+        # The node reads its own report after the status command may have.
+        wait_until(lambda: fetch(bad, "/readyz")[0] == 503, "the node to be unready")
+        self.assertIn("failed health checks: cluster_shard", fetch(bad, "/readyz")[1])
         self.assertRegex(fetch(bad, "/metrics")[1], r'waggle_cluster_shard_served{shard="."} 0')
         ports = [int(address.rpartition(":")[2]) for address in self.shards("address")]
 
@@ -35,7 +36,8 @@ class Reachability(DatabaseCase):
         wait_until(lambda: any(map(accepts, ports)), "the node to keep its port open")
         self.addCleanup(Proxy(NEAR, "127.0.0.1", ports).close)
         bad.wait_for_message("reachable again")
-        self.await_shards("owner", ["bad", "good"])
+        # The proxy lacks the new term's port, so the node keeps that shard for seconds only.
+        bad.wait_for_message("serving on", since=len(bad.err.lines))
 
     def test_a_drain_onto_an_unreachable_node_fails_and_is_undone(self) -> None:
         self.node("good")
@@ -44,7 +46,8 @@ class Reachability(DatabaseCase):
         for outcome in ("drain was cancelled", "no standby can take over"):
             refused = self.expect(5, "cluster", "drain", "good", *self.cluster)
             self.assertRegex(refused.stderr, f"{outcome}.*unreachable")
-        self.assertEqual((self.get("key"), self.shards("owner")), ("value", ["good"]))
+        self.await_shards("owner", ["good"])
+        self.assertEqual(self.get("key"), "value")
         self.assertFalse(any(node["draining"] for node in self.admin("status")["nodes"]))
 
     def test_a_swarm_without_a_broadcast_port_is_reported(self) -> None:
