@@ -2,10 +2,6 @@
 
 #include <algorithm>
 
-#include "ops/agent_events.h"
-#include "ops/agent_executor.h"
-#include "ops/record_json.h"
-
 namespace waggle::cli {
 
 std::vector<Parameter> interval_parameters() {
@@ -35,20 +31,6 @@ Result<std::optional<IntervalOptions>> interval_from(const Arguments& arguments)
   if (codec == "none") options.compression = Packing::kNone;
   if (const Status valid = check_interval(options); !valid) return std::unexpected(valid.error());
   return options;
-}
-
-void AgentExecutor::on(const RecoveryStep& step) {
-  Json event = event_json("recovery", {});
-  event.set("stage", to_text(step.stage)).set("text", step.text);
-  if (step.failures > 0) event.set("failures", step.failures).set("retry_ms", step.retry_in.count);
-  if (!step.keys.empty()) event.set("keys", names_json(step.keys));
-  if (step.stage == RecoveryStep::Stage::kManual) notice(step.text);
-  emit(event);
-}
-
-void AgentExecutor::flush() {
-  if (options_.interval && runtime_ && open_.writes() + scheduler_.recovered_writes() > 0)
-    (void)runtime_->post(CatchUpCommand{});
 }
 
 }  // namespace waggle::cli

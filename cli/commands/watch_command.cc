@@ -14,6 +14,7 @@
 #include "ops/agent_executor.h"
 #include "ops/presence/presence_json.h"
 #include "ops/realtime/realtime_json.h"
+#include "protocol/calls/presence.h"
 #include "runtime/io/random.h"
 
 namespace waggle::cli {

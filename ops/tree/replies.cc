@@ -2,9 +2,6 @@
 
 #include <utility>
 
-#include "ops/agent_events.h"
-#include "ops/agent_executor.h"
-
 namespace waggle::cli {
 namespace {
 
@@ -35,14 +32,6 @@ Json tree_answer_json(const Operation& operation, const Arguments& arguments,
   }
   body.set("nodes", std::move(nodes));
   return body;
-}
-
-void AgentExecutor::on(const TreeDelivery& delivery) {
-  const OpenRequest* const request = open_.find(delivery.request);
-  if (request == nullptr) return;
-  Reply answer{event_json(request->operation->name, request->id)};
-  answer.body.add_all(tree_answer_json(*request->operation, request->arguments, *delivery.answer));
-  reply(delivery.request, answer);
 }
 
 }  // namespace waggle::cli
