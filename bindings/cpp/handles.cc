@@ -374,4 +374,56 @@ AgentMap AgentMap::map(std::string field) const {
   return {agent(), key(), inner(std::move(field))};
 }
 
+AgentCounter SwarmAgent::counter(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentGrowCounter SwarmAgent::grow_counter(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentResettableCounter SwarmAgent::resettable_counter(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentBoundedCounter SwarmAgent::bounded_counter(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentSet SwarmAgent::set(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentGrowSet SwarmAgent::grow_set(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentRemoveWinsSet SwarmAgent::remove_wins_set(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentFlag SwarmAgent::flag(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentDisableFlag SwarmAgent::disable_flag(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentOnce SwarmAgent::once(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentMax SwarmAgent::max(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentMin SwarmAgent::min(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentEphemeral SwarmAgent::ephemeral(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentMulti SwarmAgent::multi(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentMap SwarmAgent::map(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentList SwarmAgent::list_of(std::string key) {
+  return {*this, std::move(key)};
+}
+AgentText SwarmAgent::text(std::string key) {
+  return {*this, std::move(key)};
+}
+
 }  // namespace waggle

@@ -1,3 +1,5 @@
+#include "protocol/calls/presence.h"
+
 #include <utility>
 
 #include <waggle/agent.h>
@@ -5,6 +7,9 @@
 
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/subscription_options.h"
+#include "bindings/cpp/swarm_agent_parts.h"
+#include "features/presence/blocking.h"
+#include "features/presence/calls.h"
 #include "features/presence/checks.h"
 
 namespace waggle {
@@ -70,6 +75,15 @@ Expected<void> Presence::watch(std::string name, presence::Selector selector,
 
 Expected<void> Presence::unwatch(std::string name) {
   return without_value(agent_.call_presence({presence::UnwatchCall{std::move(name)}}));
+}
+
+Expected<std::shared_ptr<const presence::Response>> SwarmAgent::call_presence(presence::Call call) {
+  const presence::CallPtr made = presence::make_call(std::move(call.what));
+  auto answer = parts_->ask_for<PresenceDelivery>(PresenceCommand{{}, made}, "a presence call");
+  // The core may not have seen the call, for example if it was made in a callback.
+  if (auto block = answer ? std::nullopt : presence::block_on_failure(*made))
+    (void)parts_->runtime->post(PresenceCommand{{}, presence::make_call(*std::move(block))});
+  return transformed(std::move(answer), &PresenceDelivery::response);
 }
 
 }  // namespace waggle

@@ -1,3 +1,5 @@
+#include "protocol/calls/realtime.h"
+
 #include <utility>
 
 #include <waggle/agent.h>
@@ -5,6 +7,7 @@
 
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/simulations.h"
+#include "bindings/cpp/swarm_agent_parts.h"
 #include "features/realtime/calls.h"
 
 namespace waggle {
@@ -56,6 +59,24 @@ Expected<realtime::View> Realtime::view() {
 Expected<realtime::Snapshot> Realtime::snapshot() {
   return response_as<realtime::Snapshot>(
       agent_.call_realtime({category_, realtime::Update{realtime::UpdateKind::kSnapshot}}));
+}
+
+SwarmAgent::RealtimeResult SwarmAgent::call_realtime(realtime::Call call) {
+  return transformed(
+      parts_->ask_for<RealtimeDelivery>(realtime::command(std::move(call)), "a real-time call"),
+      &RealtimeDelivery::response);
+}
+
+Expected<void> SwarmAgent::post_realtime(realtime::Call call,
+                                         std::function<void(const RealtimeResult&)> done) {
+  const RequestId request = parts_->runtime->next_request();
+  parts_->desk->expect(request, [done = std::move(done)](const Delivery& answer) {
+    if (const auto* refused = get_if<CommandFailed>(&answer))
+      return done(std::unexpected(to_failure(refused->error)));
+    done(get_as<RealtimeDelivery>(answer).response);
+  });
+  if (parts_->runtime->post(realtime::command(std::move(call), request))) return {};
+  return parts_->desk->refuse(request);
 }
 
 }  // namespace waggle

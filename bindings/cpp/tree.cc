@@ -1,8 +1,11 @@
+#include "protocol/calls/tree.h"
+
 #include <utility>
 
 #include <waggle/tree.h>
 
 #include "bindings/cpp/convert.h"
+#include "bindings/cpp/swarm_agent_parts.h"
 #include "features/tree/calls.h"
 
 namespace waggle {
@@ -60,6 +63,20 @@ Expected<std::vector<tree::Node>> NodeTree::list(tree::Listing listing) {
 
 Expected<std::vector<tree::Node>> NodeTree::similar(tree::Search search) {
   return agent_.read_tree({name_, std::move(search)});
+}
+
+Expected<WriteTicket> SwarmAgent::edit_tree(tree::Call call) {
+  if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
+  return parts_->post_write(
+      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call)), true});
+}
+
+Expected<std::vector<tree::Node>> SwarmAgent::read_tree(tree::Call call) {
+  if (Status valid = tree::check_call(call); !valid) return failure_of(valid);
+  const Expected<Delivery> answer = parts_->ask(
+      TreeCommand{{}, std::make_shared<const tree::Call>(std::move(call))}, "a tree read");
+  if (!answer) return std::unexpected(answer.error());
+  return get_as<TreeDelivery>(*answer).answer->nodes;
 }
 
 }  // namespace waggle

@@ -1,0 +1,102 @@
+#pragma once
+
+// The state of a SwarmAgent, and how its methods pass commands to the agent's thread.
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <stop_token>
+#include <string>
+#include <utility>
+
+#include <waggle/agent.h>
+
+#include "agent/answer_time.h"
+#include "bindings/cpp/agent_desk.h"
+#include "bindings/cpp/convert.h"
+#include "protocol/calls/link.h"
+#include "runtime/agent_runtime.h"
+
+namespace waggle {
+
+class ProposalAnswers;
+struct ClaimCommand;
+struct SyncCommand;
+
+[[nodiscard]] inline AgentDesk::Deadline deadline_after(std::chrono::milliseconds time) {
+  return std::chrono::steady_clock::now() + bounded(time);
+}
+
+struct SwarmAgent::Parts {
+  // What an answer that needs no network may take on a busy machine.
+  static constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
+  static constexpr std::chrono::milliseconds kUploadSilence = std::chrono::seconds(10);
+
+  std::shared_ptr<AgentDesk> desk;
+  std::string id;
+  bool batches = false;  // in interval mode
+  bool has_group_keys = false;
+  std::shared_ptr<ProposalAnswers> answers;  // null: nobody wants to be asked
+  std::unique_ptr<AgentRuntime> runtime;     // the last: callbacks may run until it is gone
+
+  // If the command queue is full, the writes leave with the next scheduled sync.
+  void send_waiting_writes() const {
+    if (batches) (void)runtime->post(CatchUpCommand{});
+  }
+  [[nodiscard]] StoreValue value_store() const {
+    return [this](const Key& key, ValueSource source) {
+      return runtime->store_value(key, std::move(source), kUploadSilence.count());
+    };
+  }
+  // Posts a command and waits for its answer.
+  [[nodiscard]] Expected<Delivery> ask(Command command, std::chrono::milliseconds time,
+                                       std::string_view what, const std::stop_token& stop = {}) {
+    if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
+    const RequestId request = runtime->next_request();
+    desk->expect(request);
+    if (Expected<void> posted = desk->post(request, std::move(command)); !posted)
+      return std::unexpected(std::move(posted.error()));
+    const std::stop_callback withdraw(stop, [&] { desk->withdraw(request); });
+    return desk->wait(request, deadline_after(time), what);
+  }
+  // Waits for as long as the agent may take.
+  [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what,
+                                       const std::stop_token& stop = {}) {
+    const AnswerTime time = answer_time(command);
+    const std::chrono::milliseconds grace =
+        std::max(std::chrono::milliseconds(time.grace.count), kOwnTime);
+    return ask(std::move(command), bounded(std::chrono::milliseconds(time.wait.count)) + grace,
+               what, stop);
+  }
+  // The same for a command that is answered with a `Done`.
+  template <typename Done>
+  [[nodiscard]] Expected<Done> ask_for(Command command, const auto&... time_and_name) {
+    return transformed(ask(std::move(command), time_and_name...),
+                       [](Delivery&& answer) { return std::move(get_as<Done>(answer)); });
+  }
+
+  // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
+  [[nodiscard]] Expected<WriteTicket> post_write(Command command, RequestId request = {},
+                                                 std::size_t captured_bytes = 0) {
+    if (!request) request = runtime->next_request();
+    if (Expected<void> room = desk->expect_write(request); !room)
+      return std::unexpected(std::move(room.error()));
+    if (Expected<void> posted = desk->post(request, std::move(command), captured_bytes); !posted)
+      return std::unexpected(std::move(posted.error()));
+    return WriteTicket{request.value()};
+  }
+  // Shows `look` the keys that the copy holds already, once it holds a state: no change tells of
+  // them to an agent that comes back with its `data` or starts from the head.
+  void show_standing(const std::string& glob, const std::function<void(const StateChange&)>& look);
+  [[nodiscard]] Expected<SyncResult> synchronize(SyncCommand command, std::string_view what);
+  [[nodiscard]] Expected<HeldClaim> claim(ClaimCommand command, std::string_view pattern,
+                                          std::optional<std::string> checkpoint,
+                                          std::string_view what, const std::stop_token& stop = {});
+  // The same, and within a callback without waiting: nobody hears then what is wrong with it.
+  [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
+    if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
+    return without_value(ask(std::move(command), what));
+  }
+};
+
+}  // namespace waggle
