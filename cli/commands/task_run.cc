@@ -81,16 +81,11 @@ class TaskWorker {
       if (!taken) return fail(taken.error(), line_.json);
       const bool none = taken->code == Code::kNotFound || taken->code == Code::kTimeout;
       if (none && (tally_.worked || index_ > 0)) break;
-      if (taken->reason == Reason::kStaleToken) {  // it ended while its input was on its way
-        say(taken->text);
-        outcome = "lost";
-        all_done = false;
-        tally_.worked = true;
-        continue;
-      }
-      if (exit_code(taken->code) != 0) return fail({taken->code, taken->text}, line_.json);
+      const bool ended = taken->reason == Reason::kStaleToken;
+      if (!ended && exit_code(taken->code) != 0)
+        return fail({taken->code, taken->text}, line_.json);
       tally_.worked = true;
-      outcome = run_attempt(*taken);
+      outcome = ended ? end_in_transit(*taken) : run_attempt(*taken);
       print_outcome(outcome);
       all_done = all_done && outcome == "done";
       if (run_.signal() != 0) return run_.signalled();
@@ -210,6 +205,14 @@ class TaskWorker {
     const OutputCapture::Output kept = keeps_output ? output.finish() : OutputCapture::Output();
     if (kept.complete) return report_success(kept.start);
     return report_exit(*task_failed_report("the command's output was lost", true));
+  }
+
+  // The claim ended while the task's input was on its way.
+  std::string_view end_in_transit(const ClaimResult& refusal) {
+    say(refusal.text);
+    attempt_ = {std::string(task_id_of(refusal.pattern)), 0, std::nullopt};
+    const bool cancelled = claim_end_cause(refusal.text) == ClaimEndCause::kCancelled;
+    return cancelled ? to_text(TaskState::kCancelled) : "lost";
   }
 
   std::string_view end_without_input(const Error& error) {

@@ -162,6 +162,25 @@ class Steady(SlowLink):
         self.assertEqual(json.loads(given.read_text())["results"], results)
         self.out("task", "wait", "agent", "command")
 
+    def test_a_worker_reports_a_task_that_is_cancelled_while_its_input_arrives(self):
+        boss = self.attached_agent("boss")
+        for name in "abcde":
+            boss.ask(op="task_add", title=name, task_id=name)
+            boss.ask(op="task_claim")
+            boss.ask(op="task_done", task_id=name, result=record(name, 75_000)["base64"])
+        boss.ask(op="task_add", title="sum", task_id="sum", after=list("abcde"))
+        started = self.directory / "started"
+        worker = subprocess.Popen(
+            [program.PROGRAM, "task", "run", "--coordinator", self.far, "--count", "1", "--",
+             "touch", started], env=program.environment(HOME=self.directory),
+            stderr=subprocess.PIPE, text=True)
+        self.addCleanup(worker.kill)
+        self.until(lambda: self.link.passed > RATE, "the input is on its way")
+        self.assertTrue(boss.ask(op="task_cancel", task_id="sum")["ok"])
+        self.assertIn("sum: cancelled\n", worker.communicate(timeout=program.PATIENCE)[1])
+        self.assertEqual(worker.returncode, 1)
+        self.assertFalse(started.exists())
+
     def test_a_claim_that_is_granted_behind_a_download_is_kept(self):
         self.store(record("map", SIZE))
         robot = self.robot()
