@@ -5,9 +5,13 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "base/time.h"
+
 namespace waggle {
 
 inline constexpr std::int64_t kRoundMillisMax = std::int64_t{10} * 60 * 1000;
+// A round is given up once its caller has been gone for this long.
+inline constexpr Millis kRoundCallerGoneAfter{5'000};
 
 // The time from sending a request until its caller gives up. It begins again with each new session,
 // because the round may have started again. `timeout_millis` is 0 if the coordinator chooses the

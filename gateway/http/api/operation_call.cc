@@ -13,12 +13,11 @@
 #include "gateway/http/auth/permissions.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/rounds.h"
+#include "protocol/round_time.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
 namespace {
-
-constexpr Millis kRoundCallerGoneAfter{5'000};
 
 ChainHash hash_of(std::initializer_list<std::string_view> parts) {
   CanonicalBytes bytes;
