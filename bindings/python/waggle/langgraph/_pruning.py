@@ -48,7 +48,8 @@ def keep_other_runs(runs: Collection[str], records: dict[str, Record]) -> Iterab
 def check(thread: Thread, keep: Selector) -> None:
     """Raises what `keep` would raise in prune(), and deletes nothing."""
     with contextlib.suppress(DamagedCheckpoint):  # prune() retries or reports that
-        _unused_keys(thread, keep, ())
+        for records in _namespaces(thread).values():
+            keep(records)
 
 
 def prune(thread: Thread, keep: Selector, abandoned: Collection[str] = ()) -> None:
@@ -70,6 +71,16 @@ def prune(thread: Thread, keep: Selector, abandoned: Collection[str] = ()) -> No
                 raise
 
 
+def _namespaces(thread: Thread) -> defaultdict[str, dict[str, Record]]:
+    """The records of the checkpoints, by namespace and id."""
+    namespaces: defaultdict[str, dict[str, Record]] = defaultdict(dict)
+    for stored in thread.connection.scan(thread.folder + "checkpoint/*"):
+        own: set[bytes] = set()
+        record = thread.parse(stored, own)
+        namespaces[record["namespace"]][record["id"]] = {**record, "own_chunks": own}
+    return namespaces
+
+
 def _unused_keys(thread: Thread, keep: Selector, abandoned: Collection[str]) -> list[list[str]]:
     """Each checkpoint with its pending writes, newest first, so that all that remain are whole."""
     used: set[bytes] = set()
@@ -79,11 +90,7 @@ def _unused_keys(thread: Thread, keep: Selector, abandoned: Collection[str]) -> 
         for reference in references(record):
             used.update(used_chunks(reference, thread.fetch_chunks))
 
-    namespaces: defaultdict[str, dict[str, Record]] = defaultdict(dict)
-    for stored in thread.connection.scan(thread.folder + "checkpoint/*"):
-        own: set[bytes] = set()
-        record = thread.parse(stored, own)
-        namespaces[record["namespace"]][record["id"]] = {**record, "own_chunks": own}
+    namespaces = _namespaces(thread)
     unused: dict[tuple[str, str], list[str]] = {}
     for namespace, records in namespaces.items():
         kept = set(keep(records))
@@ -94,7 +101,7 @@ def _unused_keys(thread: Thread, keep: Selector, abandoned: Collection[str]) -> 
                 unused[namespace, id] = [thread.checkpoint_key(namespace, id)]
     newest = {namespace: max(records) for namespace, records in namespaces.items()}
     for stored in thread.connection.scan(thread.folder + "writes/*"):
-        own = set()
+        own: set[bytes] = set()
         record = thread.parse(stored, own)
         namespace, id = record["namespace"], record["id"]
         # Writes can arrive before their checkpoint.

@@ -183,10 +183,11 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
     def delete_for_runs(self, run_ids: Sequence[str]) -> None:
         """Reads the record of every checkpoint in the swarm to find those of the runs."""
         runs = set(map(str, _as_list(run_ids)))
-        names = {found.thread.name for found in (self._select(None, None) if runs else ())
-                 if found.record["run"] in runs}
+        names = sorted({found.thread.name for found in (self._select(None, None) if runs else ())
+                        if found.record["run"] in runs})
         keep = partial(_pruning.keep_other_runs, runs)
-        for name in names:  # a refusal must precede all deletions
+        # A refusal must precede all deletions. Pruning the first thread checks it in time.
+        for name in names[1:]:
             _pruning.check(self._named(name), keep)
         for name in names:
             self._prune(self._named(name), keep)
