@@ -42,7 +42,7 @@ class ParityTest(program.Case):
         for row, python, typescript in zip(rows, run_in_python(testbed, name, topic, rows),
                                            run_in_typescript(testbed, name, topic, rows)):
             with self.subTest(agent=name, call=row.typescript[:200]):
-                check_same(self, row, python, typescript)
+                check_same(self, topic, row, python, typescript)
                 if name == "admin":
                     self.assertTrue(fails_with(python, row.fails), python)
 

@@ -32,10 +32,11 @@ class Topic:
     rows: Callable
     python_options: dict = field(default_factory=dict)
     typescript_options: str = ""
+    quotes_exceptions: bool = False  # its handlers fail tasks by raising
 
 
-def topic(*options):
-    return lambda rows: TOPICS.setdefault(rows.__name__, Topic(rows, *options))
+def topic(*options, **flags):
+    return lambda rows: TOPICS.setdefault(rows.__name__, Topic(rows, *options, **flags))
 
 
 def call(op, fails="", **arguments):
@@ -327,7 +328,7 @@ class CutShort(Thrown):
         return HALF_EMOJI
 
 
-@topic()
+@topic(quotes_exceptions=True)
 def workers(name):
     def next_task(agent, id, work):
         with agent.next_task(of=id) as task:
