@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "agent/claims/prefetched_tasks.h"
+#include "agent/claims/task_reports.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
@@ -180,14 +181,7 @@ class OwnClaims {
   std::map<std::string, Place> places_;
   PrefetchedTasks prefetched_;
   Instant transfers_until_;
-  // Lost, or ended by a report, while such were under way: the outcome of the last one says which.
-  struct Unsettled {
-    FenceToken token;
-    int reports = 0;
-    Revision since;
-    std::string why;  // it would be lost
-  };
-  std::map<std::string, Unsettled> unsettled_;
+  TaskReports reports_;
 };
 
 }  // namespace waggle
