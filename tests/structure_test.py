@@ -60,7 +60,8 @@ COORDINATOR_ORDER = """
     presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
-    services/publisher claims/claim_service tasks/task_service tasks/task_writes
+    services/publisher claims/finished_requests claims/claim_service claims/claim_commits
+    claims/claim_taking claims/claim_holders tasks/task_service tasks/task_writes
     tasks/task_assignment tasks/task_cancellation proposals/proposal_service
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service

@@ -4,16 +4,16 @@
 // claim is stored as a record under "~claim/".
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/claims/finished_requests.h"
 #include "coordinator/presence/presence_service.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
@@ -58,7 +58,9 @@ class ClaimService final : public SwarmService {
   void on_key_revoked(const Identity& who);
 
   // Commits the claims of one request and starts their leases. Returns the grant of the first.
-  [[nodiscard]] ClaimResult grant_tasks(std::vector<Claim> claims);
+  // The claims are moved from. Without a checkpoint, the stored one is kept.
+  [[nodiscard]] ClaimResult grant(std::span<Claim> claims,
+                                  const std::optional<Register>& checkpoint = {});
   // Restarts the lease of a claim that is already held.
   [[nodiscard]] ClaimResult extend(const Claim& claim);
   // Shortens the first lease of a waiter, which may have died, until it renews the claim.
@@ -76,7 +78,7 @@ class ClaimService final : public SwarmService {
   // Forgets a claim whose end the caller commits.
   void drop(const Claim& claim);
   // Its holder is done with the claim, so a late repeat of its request must not take another.
-  void note_returned(const Claim& claim);
+  void note_returned(const Claim& claim) { finished_.note_returned(claim); }
   void notify_waiter(const WaitingClaim& waiting, ClaimResult result);
 
   void restore() override;
@@ -90,20 +92,12 @@ class ClaimService final : public SwarmService {
 
  private:
   enum class ClaimEnd { kReleased, kLeft, kLost, kRevoked };
-  using TakeId = std::pair<Incarnation, RequestId>;
-  struct EndedWait {
-    Claimant claimant;
-    ClaimResult result;
-    Instant forget_at;
-  };
 
   [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
   // Returns the reason if the access rules deny the request. `held` is the claim of that name.
   [[nodiscard]] std::optional<std::string> check_access(const Session& session,
                                                         const ClaimRequest& request,
                                                         const Claim* held);
-  [[nodiscard]] const EndedWait* find_ended_wait(const Session& session,
-                                                 const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult take(const Session& session, const ClaimRequest& request);
   [[nodiscard]] ClaimResult not_held(const Session& session, const ClaimRequest& request) const;
   [[nodiscard]] ClaimResult renew(Claim renewed, const ClaimRequest& request);
@@ -113,8 +107,6 @@ class ClaimService final : public SwarmService {
   [[nodiscard]] Change held_record(const Claim& claim, const std::optional<Register>& checkpoint);
   void commit_with_parts(std::vector<Change> changes, const std::vector<Claim>& parts,
                          const std::function<Change(const Claim&)>& change_of);
-  // Commits the claim and starts its lease. Without a checkpoint, the stored one is kept.
-  [[nodiscard]] ClaimResult grant(Claim claim, const std::optional<Register>& checkpoint);
   [[nodiscard]] ClaimResult grant_result(const Claim& claim) const;
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});
@@ -133,12 +125,7 @@ class ClaimService final : public SwarmService {
   ClaimDelegate* delegate_ = nullptr;
   Claims table_;
   std::map<FenceToken, std::uint64_t> checkpoint_order_;  // the newest ClaimRequest::order
-  // A repeat can cross the timeout of its wait. Queued again, it could get a claim that its sender
-  // no longer expects.
-  std::deque<EndedWait> ended_waits_;  // the oldest first
-  // See note_returned(). A repeat does not outlive its session, so these are not stored.
-  std::set<TakeId> returned_;
-  std::deque<TakeId> returned_order_;
+  FinishedRequests finished_;
 };
 
 }  // namespace waggle::coord

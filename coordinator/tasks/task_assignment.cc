@@ -147,7 +147,7 @@ ClaimResult TaskService::assign(const Session& worker, const WaitingClaim& wante
     prefetched.push_back(*std::move(next));
   }
   step_.count("tasks_taken", claims.size());
-  ClaimResult result = attach_document(worker, claims_.grant_tasks(std::move(claims)));
+  ClaimResult result = attach_document(worker, claims_.grant(claims));
   result.prefetched = std::move(prefetched);
   return result;
 }
