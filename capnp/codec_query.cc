@@ -47,7 +47,7 @@ struct WriteAsk {
     await.setSubject(number_of(ask.subject));
     await.setLimit(ask.limit);
     await.setWaitMillis(ask.wait_millis);
-    await.setAfter(ask.after.value());
+    await.setAfter(ask.subject == AwaitSubject::kTasks ? ask.enclosing.value() : ask.after.value());
     if (!ask.mailbox.empty()) await.setMailbox(text_of(ask.mailbox));
     if (!ask.reply_to.empty()) await.setReplyTo(text_of(ask.reply_to));
     write_texts(ask.tasks, [&](unsigned size) { return await.initTasks(size); });
@@ -95,15 +95,19 @@ InspectQuery read_inspect_query(wire::InspectQuery::Reader from) {
 }
 
 AwaitQuery read_await_query(wire::AwaitQuery::Reader from) {
-  return {.subject = read_enum<AwaitSubject>(from.getSubject()),
-          .wait_millis = read_duration(from.getWaitMillis(), "wait"),
-          .mailbox = read_optional_agent(from.getMailbox()),
-          .reply_to = read_text(from.getReplyTo(), "message id", limits::kIdBytes),
-          .after = read_revision(from.getAfter()),
-          .limit = from.getLimit(),
-          .tasks = read_list(
-              from.getTasks(), limits::kTasksPerWait, "tasks",
-              [](capnp::Text::Reader id) { return read_text(id, "task id", limits::kIdBytes); })};
+  const auto subject = read_enum<AwaitSubject>(from.getSubject());
+  const bool for_tasks = subject == AwaitSubject::kTasks;
+  return {
+      .subject = subject,
+      .wait_millis = read_duration(from.getWaitMillis(), "wait"),
+      .mailbox = read_optional_agent(from.getMailbox()),
+      .reply_to = read_text(from.getReplyTo(), "message id", limits::kIdBytes),
+      .after = for_tasks ? Revision() : read_revision(from.getAfter()),
+      .limit = from.getLimit(),
+      .tasks = read_list(
+          from.getTasks(), limits::kTasksPerWait, "tasks",
+          [](capnp::Text::Reader id) { return read_text(id, "task id", limits::kIdBytes); }),
+      .enclosing = for_tasks ? FenceToken(read_number(from.getAfter(), "token")) : FenceToken()};
 }
 
 ConflictsQuery read_conflicts_query(wire::ConflictsQuery::Reader from) {

@@ -23,9 +23,11 @@ struct AwaitQuery {
   std::int64_t wait_millis = 0;
   AgentId mailbox{};       // empty: the sender's own
   std::string reply_to{};  // only replies to this message
-  Revision after{};        // only later messages; for tasks, the token of the enclosing claim
+  Revision after{};        // only later messages
   std::uint32_t limit = 0;
   std::vector<std::string> tasks{};
+  // For tasks: the token of the claim whose command waits. The wire carries it in `after`.
+  FenceToken enclosing{};
 };
 
 }  // namespace waggle

@@ -32,7 +32,7 @@ void name_enclosing_claim(Request& request) {
   if (wait == nullptr || token == nullptr || wait->query.subject != AwaitSubject::kTasks) return;
   if (const auto number = parse_number<std::uint64_t>(token);
       number && *number <= limits::kNumberMax)
-    wait->query.after = Revision(*number);
+    wait->query.enclosing = FenceToken(*number);
 }
 
 std::string plain_cell(const Json* value) {

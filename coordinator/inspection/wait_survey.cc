@@ -206,10 +206,10 @@ class WaitSurvey {
       const AwaitQuery& query = wait.query;
       if (query.subject == AwaitSubject::kTasks) {
         if (!diagnosis_.may(Act::kRead, task_key(query.tasks[wait.watched]).value())) continue;
-        const Claim* outer = table_.of_token(wait.enclosing());
+        const Claim* outer = table_.of_token(wait.query.enclosing);
         const bool is_nested = outer != nullptr && is_visible(*outer);
         define_request(kTaskWait, is_nested ? holding_agent(*outer) : actor_of(*session).value(),
-                       wait.enclosing(), [this, session, &awaited = wait](WaitNode& node) {
+                       wait.query.enclosing, [this, session, &awaited = wait](WaitNode& node) {
                          expand_task_wait(node, *session, awaited);
                        });
       } else if (may_open_mailbox(context_.reader, query.mailbox)) {

@@ -25,9 +25,6 @@ class WaitService final : public SwarmService {
     Instant until;
     std::size_t watched = 0;  // the first of its tasks that could still progress; see by_task_
     bool answered = false;    // it only keeps its tasks for the query about the next page
-
-    // A command that waits for tasks sends the token of the claim that it runs under as `after`.
-    [[nodiscard]] FenceToken enclosing() const { return FenceToken(query.after.value()); }
   };
 
   WaitService(StepContext& step, const Ledger& ledger, const ReadFilter& filter, TaskService& tasks,

@@ -144,7 +144,7 @@ inline constexpr int kFields<ClaimResult> = 16;
 template <>
 inline constexpr int kFields<PrefetchedTask> = 3;
 template <>
-inline constexpr int kFields<AwaitQuery> = 7;
+inline constexpr int kFields<AwaitQuery> = 8;
 template <>
 inline constexpr int kFields<EpochEnd> = 3;
 template <>
@@ -613,6 +613,7 @@ class Filler {
   }
   static void repair(StateRequest& request) { request.all = false; }
   static void repair(SyncRequest& request) { request.all = false; }
+  static void repair(AwaitQuery& query) { query.after = {}; }  // not for tasks
   static void repair(WriterRow& row) { row.gone = false; }
   static void repair(Record& record) {
     record.ephemeral = record.as_put = false;
