@@ -56,6 +56,14 @@ struct LoggedOp {
   void set_author(const WriteOrigin* origin, const Record& record);
 };
 
+// The removal of a live key by a clear. `version` is the one that the key had.
+[[nodiscard]] inline LoggedOp clear_op(std::string_view key, Revision version,
+                                       const WriteOrigin* origin, const Record& tombstone) {
+  LoggedOp op{OpKind::kClear, key, {}, version, "clear"};
+  op.set_author(origin, tombstone);
+  return op;
+}
+
 // Encodes consecutive operations.
 class OpWriter {
  public:

@@ -257,10 +257,9 @@ void Ledger::clear(Applied by) {
   state_.clear([&](const Key& key, const Record& record) {
     note_dropped(key, register_in(&record));
     // A row for each key would take more memory than the keys do.
-    oplog::LoggedOp op{oplog::OpKind::kClear, key.value(), {}, record.version, "clear"};
-    op.set_author(origin.get(), *tombstone);
     if (step_.options().has_log && record.live() &&
-        encoder_.add(op, *tombstone, &record, nullptr, step_.rows()))
+        encoder_.add(oplog::clear_op(key.value(), record.version, origin.get(), *tombstone),
+                     *tombstone, &record, nullptr, step_.rows()))
       return;
     ordered_rows().emplace_back(ForgetRow{id(), key, record.version,
                                           record.live() ? tombstone : nullptr, origin,

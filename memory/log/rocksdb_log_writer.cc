@@ -67,9 +67,7 @@ LoggedOp describe(const RecordRow& row) {
 
 LoggedOp describe(const ForgetRow& row) {
   if (!row.tombstone) return {OpKind::kForget, row.key.value()};
-  LoggedOp op{OpKind::kClear, row.key.value(), {}, row.version, "clear"};
-  op.set_author(row.origin.get(), *row.tombstone);
-  return op;
+  return oplog::clear_op(row.key.value(), row.version, row.origin.get(), *row.tombstone);
 }
 
 }  // namespace
