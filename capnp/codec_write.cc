@@ -192,12 +192,12 @@ void write_changes(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   if (from.compact && std::ranges::all_of(from.changes, fits_compact))
     if (const auto compact = encode_compact(from.changes))
       return to.setCompactChanges(data_of(*compact));
-  if (from.changes.empty()) return;
-  auto list = to.initChanges(static_cast<unsigned>(from.changes.size()));
-  for (unsigned at = 0; const Change& change : from.changes) {
-    const auto known = tried.find(&change);
-    known == tried.end() ? write(list[at++], change) : write(list[at++], change, known->second);
-  }
+  write_list(
+      from.changes, [&](unsigned size) { return to.initChanges(size); },
+      [&](auto element, const Change& change) {
+        const auto known = tried.find(&change);
+        known == tried.end() ? write(element, change) : write(element, change, known->second);
+      });
 }
 
 }  // namespace

@@ -225,9 +225,8 @@ using WriteOne = void (*)(decltype(std::declval<const Init&>()(0U)[0]),
                           const typename Values::value_type&);
 // init(size) -> List builder; called only where there is something to write. write_one(element
 // builder, value) is mostly `write`.
-template <typename Values, typename Init>
-void write_list(const Values& values, const Init& init,
-                std::type_identity_t<WriteOne<Values, Init>> write_one) {
+template <typename Values, typename Init, typename Write = WriteOne<Values, Init>>
+void write_list(const Values& values, const Init& init, Write write_one) {
   if (values.empty()) return;
   auto list = init(static_cast<unsigned>(values.size()));
   unsigned at = 0;

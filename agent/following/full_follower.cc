@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "base/limits.h"
 #include "base/patience.h"
 #include "features/claims/claim_record.h"
+#include "resolver/returned_value.h"
 
 namespace waggle::agent_core {
 namespace {
@@ -38,11 +40,10 @@ Result<Change> with_value(const Change& change, const Record* held, const Outbox
   const Writer& writer = change.record->writer;
   const Pending* const write = outbox.find(writer.incarnation, writer.seq);
   if (write == nullptr) return failed(Code::kStale, "the write is no longer in the outbox");
-  for (const Entry& entry : write->mutation.entries) {
-    const auto* put = std::get_if<PutOp>(&entry.op);
-    if (put == nullptr || entry.key != change.key) continue;
+  const Entry* const entry = write->entry_of(change.key);
+  if (std::optional<Register> put = entry != nullptr ? register_in(entry->op) : std::nullopt) {
     auto whole = std::make_shared<Record>(*change.record);
-    whole->value = Register{put->content, put->bytes};
+    whole->value = *std::move(put);
     if (content_hash(*whole->value) == whole->content) return Change{change.key, std::move(whole)};
   }
   return failed(Code::kStale, "the write has committed another value");

@@ -48,10 +48,6 @@ bool is_within(const std::vector<std::string>& path, const std::vector<std::stri
   return std::ranges::mismatch(top, path).in1 == top.end();
 }
 
-const Entry& entry_of(const Pending& write, const Key& key) {
-  return *std::ranges::find(write.mutation.entries, key, &Entry::key);
-}
-
 }  // namespace
 
 bool depends_on_version(const Entry& entry) {
@@ -73,7 +69,7 @@ ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Fo
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
       if (write->is_chosen() && !write->answered)
-        note_write(write->mutation, entry_of(*write, key));
+        note_write(write->mutation, *write->entry_of(key));
 }
 
 bool ReceivedVersions::tracks(const Key& key) const {
@@ -266,7 +262,7 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
 void ReceivedVersions::note_overlay(const Key& key, Received& received) const {
   for (const Pending* write : view_.outbox().overlay(key)) {
     if (view_.in_replica(*write, key)) continue;
-    const Entry& entry = entry_of(*write, key);
+    const Entry& entry = *write->entry_of(key);
     if (write->committed && write->decided_at)
       note_commit(entry, *write->decided_at, received);
     else if (overwrites(entry.op))
@@ -386,7 +382,7 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   const OwnThrough& derived = received.last_derived;
   const Pending* const patch = view_.outbox().find(derived.incarnation, derived.seq);
   if (patch == nullptr || patch->answered ||
-      revision_seen(patch->mutation, entry_of(*patch, entry.key)) < outcome.revision)
+      revision_seen(patch->mutation, *patch->entry_of(entry.key)) < outcome.revision)
     received.first_derived = received.last_derived = {};
   if (!outcome.key.empty()) return;
   received.seen = {link_.epoch(), std::max(received.seen.revision, outcome.revision)};
@@ -453,7 +449,7 @@ Revision ReceivedVersions::counted_at(const Entry& entry) const {
   const std::vector<std::string>& path = field_path(entry.op);
   if (view_.outbox().has_removal(entry.key))
     for (const Pending* write : view_.outbox().hoped_for(entry.key))
-      if (const Op& op = entry_of(*write, entry.key).op;
+      if (const Op& op = write->entry_of(entry.key)->op;
           is_removal(op) && is_within(path, field_path(op)))
         return {};
   const auto found = keys_.find(entry.key);
@@ -548,7 +544,7 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
   const Pending* const hiding = view_.hiding_write(key);
   if (hiding == nullptr) return replica_basis(key, view_.replica().find(key).get());
   const Mutation& mutation = hiding->mutation;
-  const Entry& entry = entry_of(*hiding, key);
+  const Entry& entry = *hiding->entry_of(key);
   return {{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
 }
 

@@ -14,6 +14,7 @@
 // Writes are numbered per incarnation, a start of the process. Incarnations drain in order: nothing
 // of a later one is sent before the earlier one is answered.
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -54,6 +55,11 @@ struct Pending {
   bool overtaken = false;      // it repeats a patch, and has yet to be applied to the new value
   std::optional<Error> withdrawn_for;  // if that is not an earlier write
 
+  // Null if the write has no entry for the key.
+  [[nodiscard]] const Entry* entry_of(const Key& key) const {
+    const auto found = std::ranges::find(mutation.entries, key, &Entry::key);
+    return found == mutation.entries.end() ? nullptr : &*found;
+  }
   [[nodiscard]] bool is_patch() const { return remake || !intent.patch.empty(); }
   // True if the application knows the values that it writes.
   [[nodiscard]] bool is_chosen() const { return !derived && !is_patch(); }
