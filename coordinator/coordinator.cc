@@ -121,7 +121,8 @@ void Coordinator::finish(const Now& now, Actions& actions) {
 
 void Coordinator::express(const Now& now, ExpressActions& actions) {
   if (!realtime_active_) return;
-  for (const auto& entry : *swarms_) entry.second->realtime.express(now.monotonic, actions);
+  for (const auto& entry : swarms_->touch_all())
+    entry.second->realtime.express(now.monotonic, actions);
   realtime_active_ = actions.active;
 }
 
@@ -146,7 +147,7 @@ Epoch Coordinator::epoch() const {
 
 std::vector<SwarmId> Coordinator::swarms() const {
   std::vector<SwarmId> ids;
-  for (const auto& entry : *swarms_) ids.push_back(entry.first);
+  for (const coord::Swarm& swarm : swarms_->all()) ids.push_back(swarm.ledger.id());
   return ids;
 }
 
@@ -178,7 +179,7 @@ CoordinatorGauges Coordinator::gauges() const {
 }
 
 void Coordinator::check_invariants() const {
-  for (const auto& entry : *swarms_) entry.second->ledger.state().check_invariants();
+  for (const coord::Swarm& swarm : swarms_->all()) swarm.ledger.state().check_invariants();
   swarms_->notify(&SwarmService::check_invariants);
 }
 

@@ -12,24 +12,25 @@ CoordinatorGauges read_gauges(StepContext& step, const SwarmMap& swarms,
   all.writable = step.writable();
   all.schedules = rounds.scheduler().status(step.now(), step.wall_millis());
   all.rounds = step.round_durations();
-  for (const auto& [id, swarm] : swarms) {
-    const SwarmState& state = swarm->ledger.state();
+  for (const Swarm& swarm : swarms.all()) {
+    const SwarmId& id = swarm.ledger.id();
+    const SwarmState& state = swarm.ledger.state();
     SwarmGauges& gauges = all.swarms.emplace_back();
     gauges.swarm = id;
     gauges.revision = state.head().value();
     gauges.keys = state.live_keys();
     gauges.tombstones = state.tombstones();
     gauges.state_bytes = state.bytes();
-    gauges.detached_bytes = swarm->values.bytes();
-    gauges.ephemeral_keys = swarm->ephemeral.keys().size();
-    gauges.claims = swarm->claims.table().size();
-    gauges.parked_conflicts = swarm->conflicts.inbox().size();
+    gauges.detached_bytes = swarm.values.bytes();
+    gauges.ephemeral_keys = swarm.ephemeral.keys().size();
+    gauges.claims = swarm.claims.table().size();
+    gauges.parked_conflicts = swarm.conflicts.inbox().size();
     gauges.open_rounds = rounds.open_rounds(id);
-    gauges.dead_tasks = swarm->tasks.dead_count();
-    gauges.open_tasks = swarm->tasks.active().size() - gauges.dead_tasks;
-    gauges.mail_bytes = swarm->mail.mailboxes().quota_used();
-    gauges.entities = swarm->presence.entity_count();
-    for (const AgentCondition& agent : swarm->lost_agents.with_connected()) {
+    gauges.dead_tasks = swarm.tasks.dead_count();
+    gauges.open_tasks = swarm.tasks.active().size() - gauges.dead_tasks;
+    gauges.mail_bytes = swarm.mail.mailboxes().quota_used();
+    gauges.entities = swarm.presence.entity_count();
+    for (const AgentCondition& agent : swarm.lost_agents.with_connected()) {
       ++gauges.agents[static_cast<std::size_t>(agent.health)];
       if (agent.connected) gauges.lag_max = std::max(gauges.lag_max, agent.lag);
     }

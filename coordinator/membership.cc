@@ -498,14 +498,14 @@ void Membership::on_identity_ended(const Identity& who) {
     session->revoked = true;
     fence(*session, why, true);
   }
-  for (auto& [id, swarm] : swarms_) swarm->claims.on_key_revoked(who);
+  for (auto& [id, swarm] : swarms_.touch_all()) swarm->claims.on_key_revoked(who);
 }
 
 void Membership::on_access_changed(const AccessChanged& changed) {
   step_.count("access_rules_changed");
   access_.set_rules(changed.rules);
   std::set<SwarmId> affected;
-  for (auto& [id, swarm] : swarms_) {
+  for (auto& [id, swarm] : swarms_.touch_all()) {
     swarm->note_if_public();
     if (!swarm->filter.refresh()) continue;
     affected.insert(id);

@@ -15,7 +15,7 @@ namespace waggle::coord {
 
 class Reads {
  public:
-  Reads(StepContext& step, AccessControl& access, RateLimiter& limiter, const SwarmMap& swarms,
+  Reads(StepContext& step, AccessControl& access, RateLimiter& limiter, SwarmMap& swarms,
         const RoundService& rounds, const StatusReporter& status)
       : step_(step),
         access_(access),
@@ -40,7 +40,7 @@ class Reads {
   StepContext& step_;
   AccessControl& access_;
   RateLimiter& limiter_;
-  const SwarmMap& swarms_;
+  SwarmMap& swarms_;
   const RoundService& rounds_;
   const StatusReporter& status_;
 };

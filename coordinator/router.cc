@@ -43,7 +43,7 @@ void Router::on_received(const Received& received) {
 void Router::on_job_done(const JobPtr& job) {
   rounds_.on_job_done(job);
   std::vector<MessagePtr> answers;
-  for (const auto& entry : swarms_) entry.second->writes.on_job_done(job, answers);
+  for (const auto& entry : swarms_.touch_all()) entry.second->writes.on_job_done(job, answers);
   for (const MessagePtr& message : answers) {
     const auto& response = get_as<StateResponse>(*message);
     if (const Session* session = step_.sessions().by_id(response.session))

@@ -41,10 +41,11 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
   std::size_t ephemeral_keys = 0;
   std::size_t claims = 0;
   // Without any swarm, the rights in the session's own decide.
-  const bool no_swarms = swarms_.begin() == swarms_.end();
+  const bool no_swarms = swarms_.all().empty();
   bool reads_all = !no_swarms || session.rights->everything(Act::kRead);
   bool oversees_all = reads_all || session.rights->everything(Act::kAdminister);
-  for (const auto& [id, swarm] : swarms_) {
+  for (const Swarm& swarm : swarms_.all()) {
+    const SwarmId& id = swarm.ledger.id();
     // With keys or access rules, only its own agents and its administrators see a swarm.
     const bool inside = session.inner || id == session.swarm;
     if (!inside && session.who != nullptr && !session.who->enters(id)) {
@@ -58,20 +59,20 @@ void StatusReporter::answer_status(const Session& session, QueryResult& result) 
     if (!inside && access_.has_rules() && !rights->everything(Act::kAdminister)) continue;
     SwarmInfo info;
     info.swarm = id;
-    info.head = swarm->ledger.head();
-    info.floor = swarm->ledger.state().floor();
-    info.keys = swarm->ledger.state().live_keys();
-    info.tombstones = swarm->ledger.state().tombstones();
+    info.head = swarm.ledger.head();
+    info.floor = swarm.ledger.state().floor();
+    info.keys = swarm.ledger.state().live_keys();
+    info.tombstones = swarm.ledger.state().tombstones();
     // The digest and the size would allow guessing a short private value.
     if (rights->everything(Act::kRead)) {
-      info.digest = swarm->ledger.state().digest();
-      info.state_bytes = swarm->ledger.state().bytes();
+      info.digest = swarm.ledger.state().digest();
+      info.state_bytes = swarm.ledger.state().bytes();
     }
-    ephemeral_keys += swarm->ephemeral.keys().size();
-    claims += swarm->claims.table().size();
+    ephemeral_keys += swarm.ephemeral.keys().size();
+    claims += swarm.claims.table().size();
     info.agents = step_.sessions().of_swarm(id).size();
     info.open_rounds = rounds_.open_rounds(id);
-    info.channel = swarm->publisher.channel();
+    info.channel = swarm.publisher.channel();
     result.swarms.push_back(std::move(info));
   }
   for (const auto& [name, value] : step_.counters()) result.counters.push_back({name, value});

@@ -62,19 +62,24 @@ Swarm& SwarmMap::add(SwarmRow row) {
   return touch(*slot);
 }
 
-Swarm* SwarmMap::find(const SwarmId& id) const {
+const Swarm* SwarmMap::peek(const SwarmId& id) const {
+  const auto found = swarms_.find(id);
+  return found == swarms_.end() ? nullptr : found->second.get();
+}
+
+Swarm* SwarmMap::find(const SwarmId& id) {
   const auto found = swarms_.find(id);
   return found == swarms_.end() ? nullptr : &touch(*found->second);
 }
 
-Swarm& SwarmMap::touch(Swarm& swarm) const {
+Swarm& SwarmMap::touch(Swarm& swarm) {
   if (!std::exchange(swarm.touched, true)) touched_.push_back(&swarm);
   return swarm;
 }
 
-SwarmMap::Swarms::const_iterator SwarmMap::begin() const {
+const SwarmMap::Swarms& SwarmMap::touch_all() {
   for (const auto& [id, swarm] : swarms_) touch(*swarm);
-  return swarms_.begin();
+  return swarms_;
 }
 
 Swarm* SwarmMap::find_or_create(const SwarmId& id, const Rights& rights) {
@@ -184,7 +189,7 @@ void SwarmMap::retire(Swarm& swarm) {
 }
 
 const SwarmRow* SwarmMap::row_of(const SwarmId& id) const {
-  if (const Swarm* swarm = find(id)) return &swarm->ledger.state().row();
+  if (const Swarm* swarm = peek(id)) return &swarm->ledger.state().row();
   const auto found = deleted_.find(id);
   return found == deleted_.end() ? nullptr : &found->second.row;
 }

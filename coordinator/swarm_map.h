@@ -3,12 +3,14 @@
 // The swarms of a coordinator, by id. A swarm is created by its first member or its first write.
 // A denied write creates nothing, and a swarm that was only observed ends with its last observer.
 //
-// Handing a swarm out marks it as touched. Only those swarms have work at the end of a group, so
-// idle ones cost nothing. Do not keep a pointer to a swarm from one group to the next.
+// Handing out a swarm that can be changed marks it as touched; the const methods do neither. Only
+// touched swarms have work at the end of a group, so idle ones cost nothing. Do not keep a pointer
+// to a swarm from one group to the next.
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <ranges>
 #include <set>
 #include <vector>
 
@@ -26,9 +28,14 @@ class SwarmMap {
 
   void load(CoordinatorState recovered, RecordTables records);
 
-  [[nodiscard]] Swarms::const_iterator begin() const;
-  [[nodiscard]] Swarms::const_iterator end() const { return swarms_.end(); }
-  [[nodiscard]] Swarm* find(const SwarmId& id) const;
+  [[nodiscard]] auto all() const {
+    return std::views::transform(swarms_,
+                                 [](const auto& entry) -> const Swarm& { return *entry.second; });
+  }
+  // Returns all swarms, for a caller that may change any of them.
+  [[nodiscard]] const Swarms& touch_all();
+  [[nodiscard]] const Swarm* peek(const SwarmId& id) const;
+  [[nodiscard]] Swarm* find(const SwarmId& id);
   // Returns null if the swarm cannot be created; creation_error() then gives the reason. A new
   // swarm counts as unused until mark_used().
   [[nodiscard]] Swarm* find_or_create(const SwarmId& id, const Rights& rights);
@@ -54,8 +61,8 @@ class SwarmMap {
 
   // Calls a hook on every service of every swarm.
   template <typename Hook, typename... Args>
-  void notify(Hook hook, const Args&... args) const {
-    for (const auto& [id, swarm] : *this) swarm->notify(hook, args...);
+  void notify(Hook hook, const Args&... args) {
+    for (const auto& [id, swarm] : touch_all()) swarm->notify(hook, args...);
   }
   [[nodiscard]] Instant next_wake();
   void sweep();
@@ -85,14 +92,14 @@ class SwarmMap {
   [[nodiscard]] Swarm* create(const SwarmId& id, const Rights& rights);
   void retire(Swarm& swarm);
   Swarm& add(SwarmRow row);
-  Swarm& touch(Swarm& swarm) const;
+  Swarm& touch(Swarm& swarm);
   void note_wake(Swarm& swarm);
 
   StepContext& step_;
   AccessControl& access_;
   Swarms swarms_;
-  mutable std::vector<Swarm*> touched_;  // since the last group
-  std::multiset<Instant> wakes_;         // Swarm::wake of each swarm
+  std::vector<Swarm*> touched_;   // since the last group
+  std::multiset<Instant> wakes_;  // Swarm::wake of each swarm
   std::map<SwarmId, DeletedSwarm> deleted_;
   std::set<SwarmId> unused_;
 };

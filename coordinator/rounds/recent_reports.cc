@@ -101,7 +101,7 @@ void RecentReports::store(const RoundCall& call, const Sent& sent) {
 }
 
 void RecentReports::restore() {
-  for (const auto& [id, swarm] : swarms_)
+  for (const auto& [id, swarm] : swarms_.touch_all())
     for (const AuxRow& row : swarm->deferred_rows.restore(AuxTable::kRoundReports)) {
       ByteReader key("round call", row.key);
       const RoundCall call{id, AgentId(key.string(limits::kIdBytes)), Incarnation(key.fixed64()),
