@@ -295,8 +295,10 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   if (received.bytes > 0) fresh.sender = sender_of(received, hello);
   const Session& session = step_.sessions().open(std::move(fresh));
   step_.count("sessions_opened");
-  if (session.role != Role::kClient && swarm != nullptr)
+  if (session.role != Role::kClient && swarm != nullptr) {
     swarm->ledger.writers().came(session.agent);
+    swarm->publisher.add_subscriber(session);
+  }
 
   Welcome welcome;
   welcome.session = session.id;

@@ -139,6 +139,7 @@ struct Broadcast {  // coordinator -> everyone in the swarm
   static constexpr SendKind kKind{1};
   SwarmId swarm;
   MessagePtr message;
+  Packing compression = Packing::kNone;  // applied to small updates only
 };
 struct OpenChannel {  // bind a broadcast socket; `wanted` is the address it had before, or empty
   static constexpr SendKind kKind{2};

@@ -138,6 +138,10 @@ void Publisher::on_channel_failed() {
   channel_.clear();
 }
 
+void Publisher::add_subscriber(const Session& session) {
+  if ((session.features & kFeatureTrees) == 0) older_subscribers_.insert(session.id);
+}
+
 void Publisher::set_relay(const Session& session, RelayMode mode) {
   relay_all_.erase(session.id);
   relay_rounds_.erase(session.id);
@@ -147,10 +151,12 @@ void Publisher::set_relay(const Session& session, RelayMode mode) {
 
 void Publisher::on_session_ended(const Session& ended, const Session* /*successor*/) {
   set_relay(ended, RelayMode::kNone);
+  older_subscribers_.erase(ended.id);
 }
 
 void Publisher::send_to_all(const MessagePtr& message) {
-  step_.emit(Broadcast{ledger_.id(), message});
+  step_.emit(Broadcast{ledger_.id(), message,
+                       older_subscribers_.empty() ? Packing::kLz4 : Packing::kNone});
   const auto* update = get_if<StateUpdate>(message.get());
   for (const auto& [id, peer] : relay_all_) {
     const Session* const session = update != nullptr ? step_.sessions().by_id(id) : nullptr;

@@ -224,7 +224,6 @@ class ZmqCoordinatorTransport final : public Transport, public PollSource {
   MessagePtr encoded_message_;
   Frame encoded_frame_;
   bool encoded_fits_ = false;
-  bool compresses_updates_ = true;  // until a client that cannot read them says hello
 };
 
 }  // namespace waggle

@@ -85,8 +85,8 @@ void ZmqCoordinatorTransport::broadcast(const Broadcast& send) {
   const auto& unsent = channel->second.unsent_bytes;
   if (*unsent > options_.peer_queue_bytes) guard_->end_stalled(channel->second.socket.fd());
   Frame copy = frame->size() > kSmallBroadcastBytes ? frame->counted_in(unsent) : *frame;
-  if (compresses_updates_ && is_worth_compressing(*send.message, copy))
-    copy = Frame(compress_frame(std::string(copy.bytes()), Packing::kLz4));
+  if (send.compression != Packing::kNone && is_worth_compressing(*send.message, copy))
+    copy = Frame(compress_frame(std::string(copy.bytes()), send.compression));
   const std::size_t size = copy.size();
   if (channel->second.socket.send(copy) != 0) {
     ++counters_.dropped;

@@ -184,10 +184,7 @@ std::size_t ZmqCoordinatorTransport::give_message(const PeerId& peer, std::strin
                                 ? failed(Code::kRejected, "the frame exceeds the size limit")
                                 : decode_from_agent(bytes);
   if (message) {
-    if (const auto* hello = get_if<Hello>(&*message)) {
-      flows_.close(peer);
-      if ((hello->features & kFeatureTrees) == 0) compresses_updates_ = false;
-    }
+    if (holds_alternative<Hello>(*message)) flows_.close(peer);
     if (holds_alternative<Bye>(*message)) flows_.forget(peer);
     events.push_back(
         Received{peer, make_message(std::move(*message)), std::move(who), expanded_size(bytes)});

@@ -47,30 +47,26 @@ const StateUpdate& update_in(const BroadcastReceived& broadcast) {
   return get_as<StateUpdate>(*broadcast.message);
 }
 
-BOOST_AUTO_TEST_CASE(small_updates_are_compressed_unless_a_policy_or_an_old_client_prevents_it) {
+BOOST_AUTO_TEST_CASE(small_updates_are_compressed_unless_a_policy_or_the_core_prevents_it) {
   ZmqContext context;
   CoordinatorPump coordinator = coordinator_at(context, "tcp://127.0.0.1:*");
   AgentPump agent = agent_of(context, coordinator.transport->endpoint());
   greet(coordinator, agent, "new");
   agent.transport->send(JoinChannel{open_channel(coordinator, "bees"), Nonce(1)});
   coordinator.wait_for<Subscribed>();
-  const auto bytes_sent = [&](Packing packing) {
+  const auto bytes_sent = [&](Packing packing, Packing compression = Packing::kLz4) {
     StateUpdate update = get_as<StateUpdate>(*update_of(1, 10));
     for (const char* key : {"l", "m", "n"})
       update.changes.push_back({Key(key), update.changes.front().record});
     update.changes.back().packing = packing;
     const std::uint64_t before = coordinator.transport->counters().broadcast_bytes;
-    coordinator.transport->send(Broadcast{SwarmId("bees"), make_message(update)});
+    coordinator.transport->send(Broadcast{SwarmId("bees"), make_message(update), compression});
     BOOST_TEST((update_in(agent.wait_for<BroadcastReceived>()).changes == update.changes));
     return coordinator.transport->counters().broadcast_bytes - before;
   };
   const std::uint64_t plain = bytes_sent(Packing::kNone);
   BOOST_TEST(bytes_sent(Packing::kAuto) < plain / 2);
-  Hello old = get_as<Hello>(*hello_of("old"));
-  old.features = 0;
-  agent.transport->send(SendUp{make_message(old)});
-  coordinator.wait_for_message<Hello>();
-  BOOST_TEST(bytes_sent(Packing::kAuto) == plain);
+  BOOST_TEST(bytes_sent(Packing::kAuto, Packing::kNone) == plain);
 }
 
 BOOST_DATA_TEST_CASE(a_subscriber_that_does_not_read_loses_updates_and_delays_nobody,
