@@ -65,7 +65,6 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
         rounds_.note_write();
         swarms_.write(session, {}, [&](Swarm& swarm) {
           swarm.claimants.on_request(session, request);
-          swarm.activity.on_request(request);
           const Revision head = swarm.ledger.head();
           if (const Status decided = swarm.claims.on_request(session, request); !decided)
             swarm.activity.on_refused(session, request.pattern, decided.error());

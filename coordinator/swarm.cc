@@ -44,6 +44,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
               &journal,   &realtime, &trees,         &ancestors,    &lost_agents,    &mail,
               &claimants, &values,   &activity,      &spent_offers, &early_decisions};
   claims.set_delegate(tasks);
+  claims.set_release_observer([this](const Claim& claim) { activity.on_released(claim); });
   ephemeral.set_observer([this](const auto& changes) { subscriptions.on_changes(changes); });
   gate.add_keyspace(trees);
   writes.add_handler(proposals);

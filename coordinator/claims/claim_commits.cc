@@ -102,6 +102,7 @@ void ClaimService::end(const Claim& claim, ClaimEnd how, const char* why,
   }
   const bool failure = how == ClaimEnd::kLost || how == ClaimEnd::kRevoked;
   if (!failure) note_returned(claim);
+  if (how == ClaimEnd::kReleased) on_release_(claim);
   if (task) delegate_->on_claim_ending(claim, failure ? why : "", changes);
   commit_with_parts(std::move(changes), listed_claims(claim),
                     [&](const Claim& part) { return ended_record(part, why); });

@@ -49,8 +49,11 @@ class ClaimService final : public SwarmService {
                const PresenceService& presence)
       : step_(step), ledger_(ledger), access_(access), presence_(presence) {}
 
-  // Must be called before any other method.
+  // These two must be called before any other method.
   void set_delegate(ClaimDelegate& delegate) { delegate_ = &delegate; }
+  void set_release_observer(std::function<void(const Claim&)> observer) {
+    on_release_ = std::move(observer);
+  }
   [[nodiscard]] const Claims& table() const { return table_; }
 
   // Sends the answer, and also returns it if it is a refusal.
@@ -123,6 +126,7 @@ class ClaimService final : public SwarmService {
   AccessControl& access_;
   const PresenceService& presence_;
   ClaimDelegate* delegate_ = nullptr;
+  std::function<void(const Claim&)> on_release_;  // called before the commit
   Claims table_;
   std::map<FenceToken, std::uint64_t> checkpoint_order_;  // the newest ClaimRequest::order
   FinishedRequests finished_;

@@ -30,9 +30,9 @@ auto& bounded_entry(Map& map, const typename Map::key_type& key) {
 
 }  // namespace
 
-void Activity::on_request(const ClaimRequest& request) {
-  if (request.verb != ClaimVerb::kRelease || is_task_key(request.pattern)) return;
-  if (const auto run = runs_.find(request.pattern); run != runs_.end()) run->second.released = true;
+void Activity::on_released(const Claim& claim) {
+  if (is_task_key(claim.pattern)) return;
+  if (const auto run = runs_.find(claim.pattern); run != runs_.end()) run->second.released = true;
 }
 
 void Activity::on_accepted(const Session& session) {

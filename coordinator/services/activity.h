@@ -46,8 +46,8 @@ class Activity final : public SwarmService {
   Activity(StepContext& step, const Ledger& ledger, const Claims& claims, const TaskService& tasks)
       : step_(step), ledger_(ledger), claims_(claims), tasks_(tasks) {}
 
-  // Call it before the request is decided.
-  void on_request(const ClaimRequest& request);
+  // Call it before the end of the claim is committed.
+  void on_released(const Claim& claim);
   // These take the result of a write, or of a request for a claim.
   void on_accepted(const Session& session);
   void on_refused(const Session& session, std::string_view key, const Error& error);

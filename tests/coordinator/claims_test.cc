@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "coordinator/gauges.h"
+#include "coordinator/swarm.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "protocol/messages/ephemeral.h"
@@ -539,6 +540,42 @@ BOOST_AUTO_TEST_CASE(after_a_restart_of_both_sides_an_earlier_process_holds_noth
   BOOST_TEST(again.held("k").has_value());
   again.enter("a", 2);
   BOOST_TEST(!again.held("k").has_value());
+}
+
+BOOST_AUTO_TEST_CASE(only_a_release_that_ends_a_claim_sets_its_usual_duration) {
+  CoordinatorState recovered;
+  coord::StepContext step(CoreBench::defaults(), recovered);
+  Actions actions;
+  const auto set_time = [&](std::int64_t millis) {
+    step.begin({Instant{1'000 + millis}, 1'000'000 + millis}, actions);
+  };
+  set_time(0);
+  coord::AccessControl access(step);
+  SwarmRow row;
+  row.swarm = SwarmId("s");
+  coord::Swarm swarm(step, access, row);
+  swarm.notify(&coord::SwarmService::restore);
+  Session session;
+  session.swarm = row.swarm;
+  session.agent = AgentId("a");
+  session.process = Incarnation(1);
+  const auto release = [&](const std::string& pattern, FenceToken token) {
+    ClaimRequest request;
+    request.verb = ClaimVerb::kRelease;
+    request.pattern = pattern;
+    request.token = token;
+    return swarm.claims.on_request(session, request).has_value();
+  };
+  for (const char* pattern : {"released", "expired"})
+    BOOST_REQUIRE(swarm.claims.on_request(session, CoreBench::takes({}, pattern)).has_value());
+  set_time(500);
+  BOOST_TEST(release("released", swarm.claims.table().find("released")->token));
+  BOOST_TEST(!release("expired", FenceToken(999)));
+  set_time(kTtl + 1);
+  swarm.claims.tick();
+  BOOST_TEST(swarm.claims.table().size() == 0U);
+  BOOST_TEST(swarm.activity.usual_millis("released").value_or(0) == 500);
+  BOOST_TEST(!swarm.activity.usual_millis("expired").has_value());
 }
 
 BOOST_AUTO_TEST_SUITE_END()
