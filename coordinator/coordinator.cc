@@ -121,8 +121,7 @@ void Coordinator::finish(const Now& now, Actions& actions) {
 
 void Coordinator::express(const Now& now, ExpressActions& actions) {
   if (!realtime_active_) return;
-  for (const auto& entry : swarms_->touch_all())
-    entry.second->realtime.express(now.monotonic, actions);
+  swarms_->express(now.monotonic, actions);
   realtime_active_ = actions.active;
 }
 
@@ -152,17 +151,17 @@ std::vector<SwarmId> Coordinator::swarms() const {
 }
 
 const SwarmState* Coordinator::swarm(const SwarmId& id) const {
-  const coord::Swarm* found = swarms_->find(id);
+  const coord::Swarm* found = swarms_->peek(id);
   return found == nullptr ? nullptr : &found->ledger.state();
 }
 
 const EphemeralKeys* Coordinator::ephemeral(const SwarmId& id) const {
-  const coord::Swarm* found = swarms_->find(id);
+  const coord::Swarm* found = swarms_->peek(id);
   return found == nullptr ? nullptr : &found->ephemeral.keys();
 }
 
 const Claims* Coordinator::claims(const SwarmId& id) const {
-  const coord::Swarm* found = swarms_->find(id);
+  const coord::Swarm* found = swarms_->peek(id);
   return found == nullptr ? nullptr : &found->claims.table();
 }
 
@@ -179,8 +178,10 @@ CoordinatorGauges Coordinator::gauges() const {
 }
 
 void Coordinator::check_invariants() const {
-  for (const coord::Swarm& swarm : swarms_->all()) swarm.ledger.state().check_invariants();
-  swarms_->notify(&SwarmService::check_invariants);
+  for (const coord::Swarm& swarm : swarms_->all()) {
+    swarm.ledger.state().check_invariants();
+    for (const SwarmService* service : swarm.services) service->check_invariants();
+  }
 }
 
 }  // namespace waggle

@@ -194,6 +194,10 @@ const SwarmRow* SwarmMap::row_of(const SwarmId& id) const {
   return found == deleted_.end() ? nullptr : &found->second.row;
 }
 
+void SwarmMap::express(Instant now, ExpressActions& actions) {
+  for (const auto& [id, swarm] : swarms_) swarm->realtime.express(now, actions);
+}
+
 void SwarmMap::sweep() {
   notify(&SwarmService::sweep);
   if (!step_.writable()) return;

@@ -64,6 +64,8 @@ class SwarmMap {
   void notify(Hook hook, const Args&... args) {
     for (const auto& [id, swarm] : touch_all()) swarm->notify(hook, args...);
   }
+  // Touches no swarm: real-time packets leave nothing to do at the end of a group.
+  void express(Instant now, ExpressActions& actions);
   [[nodiscard]] Instant next_wake();
   void sweep();
   void finish_group();

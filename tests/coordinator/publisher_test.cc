@@ -4,6 +4,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/limits.h"
+#include "coordinator/gauges.h"
 #include "protocol/messages/updates.h"
 #include "tests/coordinator/write_bench.h"
 
@@ -89,6 +90,19 @@ BOOST_FIXTURE_TEST_CASE(an_old_agent_prevents_compression_only_in_its_swarm_and_
   receive("old", bye);
   close();
   BOOST_TEST(is_compressed("a", here, 2));
+}
+
+// A due heartbeat shows whether the group has flushed the swarm.
+BOOST_FIXTURE_TEST_CASE(reading_a_swarm_gives_it_no_work_at_the_end_of_the_group, CoreBench) {
+  join("a");
+  now.monotonic = now.monotonic + Millis{defaults().beat.interval_millis};
+  BOOST_TEST(core.swarm(SwarmId("s")) != nullptr);
+  BOOST_TEST(core.gauges().swarms.size() == 1U);
+  core.check_invariants();
+  close();
+  BOOST_TEST(broadcasts<Heartbeat>().empty());
+  wait(0);
+  BOOST_TEST(broadcasts<Heartbeat>().size() == 1U);
 }
 
 BOOST_AUTO_TEST_SUITE_END()
