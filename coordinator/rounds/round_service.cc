@@ -8,14 +8,13 @@
 
 #include "base/glob.h"
 #include "coordinator/rounds/round_request.h"
+#include "protocol/round_time.h"
 
 namespace waggle::coord {
 namespace {
 
-// A caller repeats its request at least every 2 s. One that has not may have lost its connection,
-// and gets a little longer to return.
+// A caller repeats its request at least every 2 s. One that has not may have lost its connection.
 constexpr Millis kCallerProbedAfter{2'500};
-constexpr Millis kCallerGoneAfter{5'000};
 
 RoundCall call_of(const Session& session, RequestId request) {
   return {session.swarm, session.agent, session.process_id(), request};
@@ -88,7 +87,7 @@ void RoundService::check_callers() {
     return !round.request.schedule && step_.now() - round.request.caller_heard >= time;
   };
   const std::size_t ended = rounds_.abandon([&](const Round& round) {
-    return silent_for(round, kCallerGoneAfter) &&
+    return silent_for(round, kRoundCallerGoneAfter) &&
            step_.sessions().by_id(round.request.caller_session) == nullptr;
   });
   if (ended > 0) step_.count("rounds_abandoned", ended);
