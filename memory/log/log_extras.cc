@@ -95,7 +95,7 @@ void write_extras(ByteWriter& out, const Record& record, const Record* base) {
 }
 
 Record read_extras(ByteReader& in, const Record* base) {
-  const auto extras = static_cast<Extras>(in.number(std::to_underlying(Extras::kCompact)));
+  const auto extras = in.enumerator(Extras::kCompact);
   if (extras == Extras::kNone) return {};
   if (extras == Extras::kCompact) return read_compact_extras(in, base);
   Result<Record> record = decode_record(in.string(in.remaining()));

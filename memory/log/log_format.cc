@@ -68,9 +68,8 @@ Result<Value> read_changed_value(ByteReader& in, const ImageHeader& header, cons
 }
 
 ImageHeader take_header(ByteReader& in) {
-  return {static_cast<ValueForm>(in.number(std::to_underlying(ValueForm::kWholeValue))),
-          Revision(in.number(limits::kNumberMax)), in.signed_number(),
-          Hash128{in.fixed64(), in.fixed64()}};
+  return {in.enumerator(ValueForm::kWholeValue), Revision(in.number(limits::kNumberMax)),
+          in.signed_number(), Hash128{in.fixed64(), in.fixed64()}};
 }
 
 std::vector<LoggedOp> take_ops(ByteReader& in, std::size_t count) {
