@@ -475,6 +475,10 @@ rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) cons
 rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
                                        rocksdb::WriteBatch& batch) {
   if (!stopping_error().ok()) resume();  // if the error persists, the write reports it
+#ifdef WAGGLE_TSAN
+  // RocksDB passes a batch to another writing thread by atomics, which the sanitizer cannot see.
+  const MutexLock lock(writing_);
+#endif
   rocksdb::Status status = db_->Write(options, &batch);
   if (!status.IsIncomplete()) return status;
   // Once a compaction has failed, RocksDB refuses a stalled write instead of holding it.

@@ -16,6 +16,7 @@
 
 #include <rocksdb/db.h>
 
+#include "base/mutex.h"
 #include "base/status.h"
 #include "memory/database/rocksdb_background.h"
 #include "memory/encryption/store_key.h"
@@ -145,6 +146,7 @@ class RocksdbDatabase {
   const std::unique_ptr<rocksdb::Env> env_;  // null: RocksDB's default
   ManifestCheck manifest_;
   TaskFailures failures_;
+  Mutex writing_;  // only for ThreadSanitizer
   const std::shared_ptr<BackgroundListener> background_;
   bool read_only_ = false;
   bool has_log_ = false;
