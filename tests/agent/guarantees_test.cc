@@ -12,6 +12,7 @@
 #include "protocol/calls/reads.h"
 #include "protocol/calls/writes.h"
 #include "protocol/messages/session.h"
+#include "protocol/messages/subscriptions.h"
 #include "protocol/messages/updates.h"
 #include "protocol/messages/writes.h"
 #include "tests/agent/bench_of_bounds.h"
@@ -317,6 +318,45 @@ BOOST_AUTO_TEST_CASE(a_grant_is_withheld_while_a_write_under_another_token_hides
   app.settle(1, Code::kDenied, 1);
   app.answer_claim(7);
   BOOST_CHECK(app.told<ClaimDone>() != nullptr);
+}
+
+BOOST_AUTO_TEST_CASE(a_grant_is_withheld_until_every_subscription_has_passed_such_a_write) {
+  AgentOptions options = Application::options();
+  options.partial = PartialReplicaOptions{.subscriptions = {{"x", {"x"}, {}}}};
+  Application app(options);
+  SubscriptionUpdate claims;
+  SubscriptionUpdate keys;
+  for (const SubscriptionPoll* poll : app.ups<SubscriptionPoll>()) {
+    SubscriptionUpdate& batch = poll->patterns.empty() ? claims : keys;
+    batch.session = poll->session;
+    batch.stream = poll->stream;
+    batch.poll = poll->request;
+    batch.last = true;
+  }
+  const auto reach = [&](SubscriptionUpdate& batch, std::uint64_t revision) {
+    batch.snapshot = ++batch.sequence == 1;
+    batch.at = Revision(revision);
+    app.receive(batch);
+  };
+  reach(claims, 1);
+  reach(keys, 1);
+  app.claim(ClaimVerb::kTake, "", 60'000);
+  ClaimResult queued;
+  queued.session = SessionId(1);
+  queued.request = app.asked.request;
+  queued.place = 1;
+  app.receive(queued);
+  const Entry late{Key("x"), {}, PutOp{ContentType::kText, "late"}, {}};
+  app.run(WriteCommand{RequestId(9), {late}, {}, FenceToken(3)});
+
+  claims.applied = {{app.core.outbox().incarnation(), Seq(1)}};
+  reach(claims, 2);
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() == nullptr);
+  reach(keys, 2);
+  app.answer_claim(7);
+  BOOST_CHECK(app.told<ClaimDone>() != nullptr);
+  BOOST_CHECK_EQUAL(app.view("x"), "(absent)");
 }
 
 BOOST_AUTO_TEST_CASE(a_write_behind_a_take_leaves_the_view_if_its_token_is_older) {

@@ -140,6 +140,14 @@ BOOST_FIXTURE_TEST_CASE(a_refused_write_does_not_count, Receiver) {
   BOOST_TEST(put("x") == 2U);
 }
 
+BOOST_FIXTURE_TEST_CASE(a_read_behind_a_refused_put_has_not_received_a_later_version, Receiver) {
+  put("x", {});
+  other_writes("x");
+  get("x");
+  refuse(1);
+  BOOST_TEST(put("x") == 1U);
+}
+
 BOOST_FIXTURE_TEST_CASE(refused_writes_do_not_hide_a_deletion, Receiver) {
   get("x");
   put("x");

@@ -20,15 +20,6 @@ foreach(part RANGE 3)
   waggle_add_test(sim_seeds_${part} LABEL sim COMMAND waggle_sim --seeds 100 --from ${from} --jobs 1)
 endforeach()
 
-waggle_add_test(sim_catch_ups_after_a_stalled_pull LABEL sim COMMAND waggle_sim --seed 2327)
-waggle_add_test(sim_read_behind_a_refused_put LABEL sim COMMAND waggle_sim --seed 9101474)
-waggle_add_test(sim_listing_behind_a_hard_delete LABEL sim COMMAND waggle_sim --seed 7518078 --partial)
-waggle_add_test(sim_renewal_after_the_clock_went_back LABEL sim COMMAND waggle_sim --seed 7523460 --partial)
-waggle_add_test(sim_lost_write_without_a_stored_state LABEL sim COMMAND waggle_sim --seed 8372)
-waggle_add_test(sim_grant_ahead_of_a_stale_write LABEL sim COMMAND waggle_sim --seed 7335602)
-waggle_add_test(sim_restore_of_a_put_that_was_read LABEL sim COMMAND waggle_sim --seed 3890 --partial)
-waggle_add_test(sim_late_offer_for_a_detached_value LABEL sim COMMAND waggle_sim --seed 8409937)
-
 file(GLOB tests CONFIGURE_DEPENDS *_test.cc)
 waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL sim)
 

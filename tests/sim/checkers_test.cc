@@ -1,4 +1,4 @@
-// Each checker of the simulator catches the bug that was planted for it.
+// Each checker of the simulator catches the bug that was planted for it, and accepts correct runs.
 
 #include <algorithm>
 #include <string>
@@ -6,7 +6,11 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/tree_keys.h"
+#include "tests/sim/apps/applications.h"
 #include "tests/sim/random_world.h"
+#include "tests/sim/stamp_truth.h"
+#include "tests/sim/world.h"
 
 namespace waggle::sim {
 namespace {
@@ -45,6 +49,53 @@ BOOST_AUTO_TEST_CASE(every_checker_has_a_planted_bug) {
     BOOST_TEST(std::any_of(planted_bugs().begin(), planted_bugs().end(),
                            [&](const PlantedBug& bug) { return bug.checker.text() == checker; }),
                checker << " has none");
+}
+
+BOOST_AUTO_TEST_CASE(only_a_renewal_may_keep_a_timestamp_from_before_the_clock_went_back) {
+  StampTruth stamps;
+  const auto accepts = [&](const Record& record, const Record* before) {
+    bool accepted = true;
+    stamps.take("k", Key("k"), record, before, [&](const auto&...) { accepted = false; });
+    return accepted;
+  };
+  Record first;
+  first.writer.agent = AgentId("a");
+  first.commit_wall_millis = 9'000'000;
+  first.hlc = HlcClock().tick(first.commit_wall_millis);
+  BOOST_TEST(accepts(first, nullptr));
+
+  Record renewed = first;
+  renewed.commit_wall_millis = 1'000'000;
+  BOOST_TEST(accepts(renewed, &first));
+
+  Record changed = renewed;
+  changed.content = content_hash(Value(Register{ContentType::kText, "other"}));
+  BOOST_TEST(!accepts(changed, &renewed));
+}
+
+// Under a strong subscription every listing waits, so one made just before a hard delete shows the
+// tree after it.
+BOOST_AUTO_TEST_CASE(a_hard_delete_that_overtakes_a_listing_is_not_reported_as_a_lost_node) {
+  Plan plan = Plan::calm(1);
+  plan.partial = plan.trees = true;
+  plan.chaos_millis = 120'000;
+  World world(plan, false);
+  add_applications(world);
+  world.start_coordinator();
+  world.start_agent(0);
+  SubscriptionCommand subscribe;
+  subscribe.verb = SubscriptionCommand::Verb::kSubscribe;
+  subscribe.subscription = {"tree", {"~tree/t/*"}, {}};
+  subscribe.subscription.options.consistency = ConsistencyLevel::kStrong;
+  (void)world.command(0, subscribe);
+  world.run_for(plan.chaos_millis);
+  (void)heal_and_check(world, [] { return false; });
+
+  BOOST_TEST(std::ranges::any_of(world.truth().history->records(), [](const auto& one) {
+    const auto parts = tree::parse_key(one.first);
+    return parts && parts->field == tree::Field::kPlace && !one.second->live();
+  }));
+  for (const Finding& finding : world.story().findings()) BOOST_ERROR(finding.text);
 }
 
 BOOST_AUTO_TEST_CASE(one_seed_makes_one_run) {
