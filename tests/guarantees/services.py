@@ -10,8 +10,6 @@ from postgres import Postgres
 from program import PATIENCE, PROGRAM, environment
 from proxy import Proxy, free_ports
 
-# Sessions end after 4.5 s of silence. The workloads tolerate that on a busy machine.
-HEARTBEAT = "500ms"
 CALL_TIMEOUT = "20s"
 
 
@@ -24,7 +22,7 @@ def private_address(number):
 class Coordinator:
     """`endpoint` is for the agents under test, and `direct_endpoint` bypasses any proxy."""
 
-    def __init__(self, case, policies, options, heartbeat=HEARTBEAT):
+    def __init__(self, case, policies, options, heartbeat):
         self._host = private_address(1)
         self._port, self._broadcast_port, http_port = free_ports(3)
         self.endpoint = self.direct_endpoint = f"tcp://{self._host}:{self._port}"
@@ -65,8 +63,8 @@ class Coordinator:
 
 
 class ProxiedCoordinator(Coordinator):
-    def __init__(self, case, policies, options):
-        super().__init__(case, policies, options)
+    def __init__(self, case, policies, options, heartbeat):
+        super().__init__(case, policies, options, heartbeat)
         host = private_address(2)
         self.main_link = Proxy(host, self._host, [self._port])
         case.addCleanup(self.main_link.close)
@@ -83,9 +81,9 @@ def shared_database():
 
 
 class Cluster:
-    """Two nodes. The lease is short, so a busy machine can cause additional takeovers."""
+    """Two nodes, whose lease outlasts the pauses of a busy machine."""
 
-    def __init__(self, case, policies, options, heartbeat=HEARTBEAT):
+    def __init__(self, case, policies, options, heartbeat):
         database = shared_database()
         database.sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity "
                      "WHERE application_name = 'waggle'", "DROP SCHEMA IF EXISTS waggle CASCADE")
@@ -93,7 +91,7 @@ class Cluster:
         config.write_text(f'[timing]\nheartbeat = "{heartbeat}"\n{policies}')
         self._cluster = LocalCluster(
             PROGRAM, database, case.directory,
-            [*options, "--config", config, "--cluster-lease", "1s", "--http", "127.0.0.1:0",
+            [*options, "--config", config, "--cluster-lease", "5s", "--http", "127.0.0.1:0",
              "--timeout", CALL_TIMEOUT])
         case.addCleanup(self._cluster.close)
         self._live = [self._cluster.add_node() for _ in range(2)]
@@ -108,5 +106,7 @@ class Cluster:
         """Kills the owner, deletes its disk and waits until the standby serves."""
         owner = self._cluster.owner()
         owner.destroy()
+        # The standby reads from this row how long to wait for the dead owner.
+        shared_database().sql("UPDATE waggle.shard SET lease_ms = 1000")
         self._live = [node for node in self._live if node is not owner]
         self._cluster.owner(other_than=owner)

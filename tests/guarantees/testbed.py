@@ -11,6 +11,9 @@ from program import PATIENCE
 from replicas import REPLICAS
 from session import RETRY_SECONDS, Retry, Session
 
+# The session of a killed agent ends after 4.5 s.
+HEARTBEAT_WITH_RESTARTS = "500ms"
+
 
 class Testbed:
     def __init__(self, case, scenario, workload):
@@ -23,13 +26,14 @@ class Testbed:
             rules.write_text(self.replica.access_rules)
             rules.chmod(0o600)
             options = ["--access-rules", rules]
-        self.service = FAULTS[scenario.fault].service(case, workload.policies, options)
+        restarts = workload.restarts_agents or scenario.fault == "agent_restart"
+        heartbeat = HEARTBEAT_WITH_RESTARTS if restarts else case.heartbeat
+        self.service = FAULTS[scenario.fault].service(case, workload.policies, options, heartbeat)
         # Partial and filtered replicas leave this key out.
         self._seed([{"op": "put", "key": "other/key", "value": 1}, *workload.seed])
-        durable = workload.restarts_agents or scenario.fault == "agent_restart"
         self.drivers = [
             FRONT_ENDS[scenario.front_end](case, self.service, f"worker-{number}", self.replica,
-                                           durable)
+                                           durable=restarts)
             for number in range(workload.agents)]
 
     def start_helper(self):

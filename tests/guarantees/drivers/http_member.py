@@ -7,8 +7,10 @@ from session import interrupted
 from .http_api import HttpDriver, send
 from .member import with_caller
 
-# Longer than a worker pauses between two calls. The claims of a killed client last this long.
-MEMBER_TTL = "1s"
+
+def member_ttl(driver):
+    """Only a durable client is killed. Its name and its claims are free once this time is over."""
+    return "1s" if driver.data else "30s"
 
 
 class Gone(Exception):
@@ -19,6 +21,7 @@ class HttpMemberDriver(HttpDriver):
     """A new membership counts as a new process: the sessions of the old one are interrupted."""
 
     has_view = True
+    ttl = property(member_ttl)
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
@@ -27,7 +30,7 @@ class HttpMemberDriver(HttpDriver):
 
     def join(self, address):
         """Returns the headers that name a new membership, or None."""
-        reply = send(address, "/v1/members", {"id": self.name, "ttl": MEMBER_TTL})
+        reply = send(address, "/v1/members", {"id": self.name, "ttl": self.ttl})
         return {"Waggle-Member": reply["member"]} if "member" in reply else None
 
     def call(self, address, headers, op, **arguments):

@@ -3,7 +3,7 @@
 import itertools
 
 from .http_api import send
-from .http_member import MEMBER_TTL, Gone, HttpMemberDriver
+from .http_member import Gone, HttpMemberDriver
 from .mcp import INITIALIZE, INITIALIZED, tool_call, tool_result
 
 ACCEPT = {"Accept": "application/json, text/event-stream"}
@@ -11,7 +11,6 @@ ACCEPT = {"Accept": "application/json, text/event-stream"}
 
 class McpHttpDriver(HttpMemberDriver):
     _ids = itertools.count(1)
-    ttl = MEMBER_TTL
 
     def join(self, address):
         response = send(address, f"/mcp?id={self.name}&ttl={self.ttl}", INITIALIZE, ACCEPT)

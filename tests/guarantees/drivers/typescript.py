@@ -3,7 +3,7 @@
 import os
 import pathlib
 
-from .http_member import MEMBER_TTL
+from .http_member import member_ttl
 from .member import MemberDriver, with_caller
 
 SCRIPT = pathlib.Path(__file__).with_name("typescript_agent.mjs")
@@ -11,7 +11,7 @@ PACKAGE = pathlib.Path(os.environ.get("WAGGLE_TYPESCRIPT", ""), "dist/index.js")
 
 
 class TypeScriptDriver(MemberDriver):
-    ttl = MEMBER_TTL
+    ttl = property(member_ttl)
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
