@@ -292,8 +292,9 @@ Status Store::queue_chunk(const ChunkRow& row) {
   // A failed write would stop the agent.
   if (free_bytes(options_.path).value_or(0) < kQueueReserveBytes)
     return failed(Code::kUnavailable, options_.path + ": the disk is too full to queue the value");
-  const rocksdb::Status status = database_->db().Put({}, database_->family(kDetachedFamily),
-                                                     store_keys::chunk(row.place), row.bytes);
+  rocksdb::WriteBatch batch;
+  (void)batch.Put(database_->family(kDetachedFamily), store_keys::chunk(row.place), row.bytes);
+  const rocksdb::Status status = database_->write_once({}, batch);
   if (status.ok()) return {};
   return failed(Code::kUnavailable,
                 options_.path + ": cannot queue the value: " + status.ToString());
@@ -307,8 +308,9 @@ Status Store::erase_queued(std::uint64_t first, std::uint64_t end) {
     return database_->scan(kDetachedFamily, begin, limit, stop).has_value();
   };
   if (is_empty(from, to)) return {};
-  const rocksdb::Status status =
-      database_->db().DeleteRange({}, database_->family(kDetachedFamily), from, to);
+  rocksdb::WriteBatch batch;
+  (void)batch.DeleteRange(database_->family(kDetachedFamily), from, to);
+  const rocksdb::Status status = database_->write_once({}, batch);
   if (!status.ok()) return failed(Code::kUnavailable, options_.path + ": " + status.ToString());
   // A compaction would rewrite the other queued values each time.
   return is_empty({}, {}) ? database_->compact(kDetachedFamily) : Status();

@@ -472,20 +472,25 @@ rocksdb::ColumnFamilyHandle* RocksdbDatabase::family(std::string_view name) cons
   return index < handles_.size() ? handles_[index] : nullptr;
 }
 
-rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
-                                       rocksdb::WriteBatch& batch) {
-  if (!stopping_error().ok()) resume();  // if the error persists, the write reports it
+rocksdb::Status RocksdbDatabase::write_once(const rocksdb::WriteOptions& options,
+                                            rocksdb::WriteBatch& batch) {
 #ifdef WAGGLE_TSAN
   // RocksDB passes a batch to another writing thread by atomics, which the sanitizer cannot see.
   const MutexLock lock(writing_);
 #endif
-  rocksdb::Status status = db_->Write(options, &batch);
+  return db_->Write(options, &batch);
+}
+
+rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,
+                                       rocksdb::WriteBatch& batch) {
+  if (!stopping_error().ok()) resume();  // if the error persists, the write reports it
+  rocksdb::Status status = write_once(options, batch);
   if (!status.IsIncomplete()) return status;
   // Once a compaction has failed, RocksDB refuses a stalled write instead of holding it.
   const auto deadline = std::chrono::steady_clock::now() + kStallAfterErrorMax;
   while (status.IsIncomplete() && std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(kStallPoll);
-    status = db_->Write(options, &batch);
+    status = write_once(options, batch);
   }
   return status;
 }

@@ -90,6 +90,9 @@ class RocksdbDatabase {
   // space can be repeated.
   [[nodiscard]] rocksdb::Status write(const rocksdb::WriteOptions& options,
                                       rocksdb::WriteBatch& batch);
+  // For threads other than the one that commits: it neither resumes nor retries.
+  [[nodiscard]] rocksdb::Status write_once(const rocksdb::WriteOptions& options,
+                                           rocksdb::WriteBatch& batch);
   // Of RocksDB's background work, and of the tasks that others run on this database.
   [[nodiscard]] TaskFailures& failures() { return failures_; }
   // Repeats the failed work that RocksDB does not repeat by itself. Call it between writes.

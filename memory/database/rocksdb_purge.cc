@@ -64,14 +64,6 @@ std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string
   return families;
 }
 
-// A family that was being flushed when a write-ahead log was closed keeps that log, even with
-// nothing in it. Only the flush of a later write releases it, so this deletes an unused key.
-Status release_closed_logs(RocksdbDatabase& database) {
-  if (const rocksdb::Status written = database.db().Delete({}, ""); !written.ok())
-    return failed(Code::kUnavailable, written.ToString());
-  return database.flush();
-}
-
 // An idle RocksDB keeps a file that became obsolete during another job, and a log from which it has
 // recovered nothing. Enabling deletions scans the directory for them.
 void delete_obsolete_files(rocksdb::DB& db) {
@@ -95,7 +87,7 @@ PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory,
       inherited_(marked_) {}
 
 PurgeCompactor::~PurgeCompactor() {
-  database_.failures().report(task_, {});  // the next owner takes it up
+  database_.failures().report(task_, {});  // the next compactor resumes it
   if (!rewrite_.valid()) return;
   stopping_ = true;
   database_.db().DisableManualCompaction();
@@ -173,14 +165,28 @@ bool PurgeCompactor::waits_for_snapshot() const {
          (oldest != 0 && oldest < sequence_);
 }
 
-Status PurgeCompactor::rewrite_files() {
-  rocksdb::DB& db = database_.db();
+Status PurgeCompactor::flush_logs() {
   // A flush that runs out of space would stop all commits.
   const std::uint64_t needed = 2 * database_.property("rocksdb.cur-size-all-mem-tables");
   if (free_bytes(directory_).value_or(0) < needed)
     return failed(Code::kUnavailable, directory_ + ": the disk is too full; free at least " +
                                           std::to_string((needed >> 20) + 1) + " MiB");
-  if (Status flushed = database_.flush(); !flushed) return flushed;
+  return database_.flush();
+}
+
+// A family that was being flushed when a write-ahead log was closed keeps that log, even with
+// nothing in it. Only the flush of a later write releases it, so this deletes an unused key.
+Status PurgeCompactor::release_closed_logs() {
+  rocksdb::WriteBatch batch;
+  (void)batch.Delete("");
+  if (const rocksdb::Status written = database_.write_once({}, batch); !written.ok())
+    return failed(Code::kUnavailable, directory_ + ": cannot write: " + written.ToString());
+  return flush_logs();
+}
+
+Status PurgeCompactor::rewrite_files() {
+  rocksdb::DB& db = database_.db();
+  if (Status flushed = flush_logs(); !flushed) return flushed;
   Result<std::set<std::string>> remaining = closed_data_files(db);
   if (!remaining) return std::unexpected(remaining.error());
   while (!stopping_) {
@@ -197,7 +203,7 @@ Status PurgeCompactor::rewrite_files() {
     if (remaining->empty()) return {};
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
     if (std::ranges::any_of(*remaining, is_log))
-      if (Status released = release_closed_logs(database_); !released) return released;
+      if (Status released = release_closed_logs(); !released) return released;
     if (!families.empty()) continue;
     delete_obsolete_files(db);
     std::this_thread::sleep_for(kPurgeFilePoll);

@@ -50,8 +50,10 @@ class PurgeCompactor {
 
  private:
   [[nodiscard]] bool waits_for_snapshot() const;
-  // Runs on its own thread.
+  // These run on their own thread.
   [[nodiscard]] Status rewrite_files();
+  [[nodiscard]] Status flush_logs();
+  [[nodiscard]] Status release_closed_logs();
 
   RocksdbDatabase& database_;
   const std::string directory_;
