@@ -23,6 +23,8 @@ namespace {
 // while a checkpoint is being restored.
 constexpr std::string_view kIdentityKey = "identity";
 constexpr std::string_view kPositionKey = "position";
+constexpr std::string_view kErasingKey =
+    "erasing";  // present until purged bytes have left the files
 
 constexpr std::size_t kRowPageBytes = std::size_t{1} << 20;
 
@@ -74,6 +76,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status recover();
   Status recreate();
   void close();
+  void note_purge();
   void step_purges();
   Result<std::string> read_local(std::string_view key, const rocksdb::Snapshot* at = nullptr);
   Result<ShardPosition> read_position(const rocksdb::Snapshot* at = nullptr);
@@ -88,7 +91,8 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
   std::string damage_;
-  std::optional<PurgeCompactor> purges_;  // since the first purge that it applied
+  std::optional<PurgeCompactor> purges_;  // created for the first purge
+  bool erasing_ = false;                  // see kErasingKey
   std::atomic<bool> intact_ = false;
   Mutex closing_;  // keeps the database open for read_rows()
   Mutex writing_;  // see position_mutex()
@@ -138,6 +142,7 @@ Status RocksdbShardCopy::recover() {
                                        "; check --cluster, or use an empty data directory");
   const Result<ShardPosition> stored = read_position();
   if (!stored) return std::unexpected(stored.error());
+  if (read_local(kErasingKey)) note_purge();
   const MutexLock lock(mutex_);
   position_ = *stored;
   intact_ = true;
@@ -146,6 +151,7 @@ Status RocksdbShardCopy::recover() {
 
 void RocksdbShardCopy::close() {
   purges_.reset();
+  erasing_ = false;
   const MutexLock lock(closing_);
   intact_ = false;
   database_.reset();
@@ -244,20 +250,30 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
   record->position.hash = RecordSealer::hash_of(body);
   rocksdb::WriteBatch batch;
   Status done = add_changes(*database_, record->changes, batch);
+  const bool purges = changes_purge_mark(*record, ChangeKind::kDelete);
+  if (purges) (void)batch.Put(kErasingKey, "1");
   if (done) done = advance(batch, record->position);
-  if (done && changes_purge_mark(*record, ChangeKind::kDelete)) {
-    if (!purges_)
-      purges_.emplace(*database_, directory_.path(), "erasing deleted data from the node's copy");
-    purges_->on_written(purges_->progress().purges + 1, 0);
-  }
+  if (done && purges) note_purge();
   if (done) step_purges();
   return done;
 }
 
-// The owner's log changes the mark, so the compactor's own changes to it are dropped.
+void RocksdbShardCopy::note_purge() {
+  if (!purges_)
+    purges_.emplace(*database_, directory_.path(), "erasing deleted data from the node's copy");
+  purges_->on_written(purges_->progress().purges + 1, 0);
+  erasing_ = true;
+}
+
+// The owner's log changes the compactor's mark, so its own changes to that are dropped.
 void RocksdbShardCopy::step_purges() {
-  rocksdb::WriteBatch dropped;
-  if (purges_) purges_->step(dropped);
+  if (!purges_) return;
+  rocksdb::WriteBatch batch;
+  purges_->step(batch);
+  if (!erasing_ || purges_->progress().pending) return;
+  batch.Clear();
+  (void)batch.Delete(kErasingKey);
+  erasing_ = !write_rows(batch);
 }
 
 void RocksdbShardCopy::retry_failed_work() {

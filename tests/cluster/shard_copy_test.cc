@@ -1,5 +1,11 @@
 #include "memory/replicated/shard_copy.h"
 
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <thread>
+
 #include <boost/test/unit_test.hpp>
 
 #include "tests/memory/rows.h"
@@ -49,6 +55,15 @@ Code code_of(const Status& status) {
   return status ? Code::kCommitted : status.error().code;
 }
 
+bool any_file_holds(const std::string& directory, std::string_view bytes) {
+  for (const auto& entry : std::filesystem::recursive_directory_iterator(directory)) {
+    if (std::error_code gone; !entry.is_regular_file(gone)) continue;
+    std::ifstream file(entry.path(), std::ios::binary);
+    if (std::string(std::istreambuf_iterator<char>(file), {}).contains(bytes)) return true;
+  }
+  return false;
+}
+
 struct Copies {
   std::unique_ptr<ShardCopy> open(const std::string& name) const {
     return ShardCopy::open(scratch.root() + "/" + name, {"c", 0, nullptr}, nullptr).value();
@@ -68,6 +83,28 @@ BOOST_AUTO_TEST_CASE(the_log_reproduces_every_row_and_the_position) {
   standby = open("standby");
   BOOST_TEST(standby->position().seq == 3);
   BOOST_TEST((checkpoint_of(*standby) == checkpoint_of(*owner)));
+}
+
+BOOST_AUTO_TEST_CASE(a_standby_finishes_erasing_a_purged_value_after_a_restart) {
+  const std::string secret = "k7Qx2mZp9Lw4";
+  const auto apply_and_restart = [&](const std::vector<RowChange>& changes) {
+    Bodies log;
+    BOOST_REQUIRE(owner->append(1, changes, collect_into(log)).has_value());
+    BOOST_REQUIRE(standby->apply(1, log.at(0)).has_value());
+    standby.reset();
+    standby = open("standby");
+  };
+  const auto is_stored = [&] { return any_file_holds(scratch.root() + "/standby", secret); };
+  apply_and_restart({{ChangeKind::kPut, "state", "key", secret}});
+  BOOST_REQUIRE(is_stored());
+  apply_and_restart({{ChangeKind::kDelete, "state", "key", {}},
+                     {ChangeKind::kDelete, "meta", store_keys::kPurged, {}}});
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  while (is_stored() && std::chrono::steady_clock::now() < deadline) {
+    standby->retry_failed_work();
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  BOOST_TEST(!is_stored());
 }
 
 BOOST_AUTO_TEST_CASE(an_entry_of_another_place_or_history_is_refused) {
