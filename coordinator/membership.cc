@@ -372,7 +372,7 @@ void Membership::on_channel_failed(const ChannelFailed& failed) {
 
 bool Membership::awaits_channel_retry() const {
   return std::ranges::any_of(waiting_hellos_, [&](const auto& entry) {
-    return !entry.second.empty() && !swarms_.find(entry.first)->publisher.channel_requested();
+    return !entry.second.empty() && !swarms_.peek(entry.first)->publisher.channel_requested();
   });
 }
 

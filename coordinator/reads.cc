@@ -181,7 +181,7 @@ void Reads::on_ephemeral_request(const Session& session, const EphemeralRequest&
   state.session = session.id;
   state.request = request.request;
   std::vector<Change> all;
-  if (const Swarm* swarm = swarms_.find(session.swarm)) {
+  if (const Swarm* swarm = swarms_.peek(session.swarm)) {
     state.at = swarm->ephemeral.keys().at();
     all = swarm->ephemeral.keys().list({}, std::nullopt, SIZE_MAX);
   }
