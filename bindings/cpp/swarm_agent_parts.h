@@ -28,7 +28,7 @@ struct SyncCommand;
 }
 
 struct SwarmAgent::Parts {
-  // What an answer that needs no network may take on a busy machine.
+  // The timeout for an answer that needs no network, on a busy machine.
   static constexpr std::chrono::milliseconds kOwnTime = std::chrono::seconds(30);
   static constexpr std::chrono::milliseconds kUploadSilence = std::chrono::seconds(10);
 
@@ -36,8 +36,8 @@ struct SwarmAgent::Parts {
   std::string id;
   bool batches = false;  // in interval mode
   bool has_group_keys = false;
-  std::shared_ptr<ProposalAnswers> answers;  // null: nobody wants to be asked
-  std::unique_ptr<AgentRuntime> runtime;     // the last: callbacks may run until it is gone
+  std::shared_ptr<ProposalAnswers> answers;  // null without a proposal handler
+  std::unique_ptr<AgentRuntime> runtime;     // destroyed first, since it runs the callbacks
 
   // If the command queue is full, the writes leave with the next scheduled sync.
   void send_waiting_writes() const {
@@ -75,7 +75,7 @@ struct SwarmAgent::Parts {
                        [](Delivery&& answer) { return std::move(get_as<Done>(answer)); });
   }
 
-  // `request`: a new one, where none is given. `captured_bytes`: see AgentRuntime::post().
+  // Creates a request id if none is given. For `captured_bytes`, see AgentRuntime::post().
   [[nodiscard]] Expected<WriteTicket> post_write(Command command, RequestId request = {},
                                                  std::size_t captured_bytes = 0) {
     if (!request) request = runtime->next_request();
@@ -85,14 +85,14 @@ struct SwarmAgent::Parts {
       return std::unexpected(std::move(posted.error()));
     return WriteTicket{request.value()};
   }
-  // Shows `look` the keys that the copy holds already, once it holds a state: no change tells of
-  // them to an agent that comes back with its `data` or starts from the head.
+  // Passes the replica's existing keys to `look`, once it has a state. An agent that restarts with
+  // its `data`, or starts from the head, gets no change event for them.
   void show_standing(const std::string& glob, const std::function<void(const StateChange&)>& look);
   [[nodiscard]] Expected<SyncResult> synchronize(SyncCommand command, std::string_view what);
   [[nodiscard]] Expected<HeldClaim> claim(ClaimCommand command, std::string_view pattern,
                                           std::optional<std::string> checkpoint,
                                           std::string_view what, const std::stop_token& stop = {});
-  // The same, and within a callback without waiting: nobody hears then what is wrong with it.
+  // Like ask(). Inside a callback it does not wait, and so cannot report the command's error.
   [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
     if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
     return without_value(ask(std::move(command), what));

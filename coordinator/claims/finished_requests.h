@@ -15,7 +15,7 @@ namespace waggle::coord {
 
 class FinishedRequests {
  public:
-  // The wait has ended with `result`, which a repeat can cross.
+  // Records a wait that has timed out, so that a retry gets the same answer.
   void note_timeout(const Claimant& claimant, const ClaimResult& result, Instant now);
   // The holder is done with the claim.
   void note_returned(const Claim& claim);

@@ -252,7 +252,7 @@ std::vector<Operation> task_rows() {
             {"keep_place", kFlag, "",
              "If it is cancelled, keep its place in the group until you release it"},
             {"batch", kPositive, "",
-             "While tasks are short, an agent fetches up to this many; a client fetches one"},
+             "Maximum number of short tasks that an agent prefetches; a client fetches one"},
             {"survive_rejoin", kFlag, "",
              "The claim outlives this membership, and ends only by its ttl"}}),
        .example = R"({"can":["python"],"wait":"1h"})",

@@ -806,7 +806,7 @@ export type Arguments = {
     task_id?: string;
     /** If it is cancelled, keep its place in the group until you release it */
     keep_place?: boolean;
-    /** While tasks are short, an agent fetches up to this many; a client fetches one */
+    /** Maximum number of short tasks that an agent prefetches; a client fetches one */
     batch?: number | bigint;
     /** The claim outlives this membership, and ends only by its ttl */
     survive_rejoin?: boolean;
