@@ -6,7 +6,6 @@ If WAGGLE_FAIL_ON_SKIP is 1, a skip fails the run. A sanitizer's report always d
 import argparse
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -18,6 +17,12 @@ from xml.etree import ElementTree
 # These are listed, but fail no run. CI can install no LangGraph for Python later than 1.1, and
 # tests/langgraph/saver_test.mjs has the same case for TypeScript.
 TOLERATED = {("langgraph_python_saver", "delta channels need LangGraph 1.2")}
+# These cannot run in a sanitizer build, and are listed there.
+TOLERATED_WITH_SANITIZERS = {
+    ("capnp_no_memory_test", "ThreadSanitizer does not let a program replace operator new"),
+    ("integration_memory_test", "a sanitizer reports a failed allocation and ends the process"),
+    ("sim_mutants", "planting the mutants needs GCC"),
+}
 
 # By default CTest keeps only the first kilobyte of a passed test's output.
 OUTPUT_BYTES = str(1 << 30)
@@ -73,7 +78,8 @@ def main() -> int:
         parser.add_argument("--output-junit", type=Path, default=Path(scratch, "results.xml"))
         options, others = parser.parse_known_args()
         reports = options.test_dir / "sanitizer_reports"
-        shutil.rmtree(reports, ignore_errors=True)
+        for earlier in reports.glob("*"):
+            earlier.unlink()
         status = run_ctest("--test-dir", options.test_dir, "--output-junit", options.output_junit,
                            "--test-output-size-passed", OUTPUT_BYTES,
                            "--test-output-size-failed", OUTPUT_BYTES, *others)
@@ -90,7 +96,8 @@ def main() -> int:
         print("\nSkipped:" if skips else "\nNo test was skipped.")
     for (name, reason), count in sorted(skips.items()):
         print(f"  {name}: {reason}" + (f" ({count} times)" if count > 1 else ""))
-    if os.environ.get("WAGGLE_FAIL_ON_SKIP") == "1" and skips.keys() - TOLERATED:
+    tolerated = TOLERATED | (TOLERATED_WITH_SANITIZERS if reports.is_dir() else set())
+    if os.environ.get("WAGGLE_FAIL_ON_SKIP") == "1" and skips.keys() - tolerated:
         print("The run fails, because WAGGLE_FAIL_ON_SKIP is set.")
         return status or 1
     return status

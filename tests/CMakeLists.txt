@@ -32,6 +32,10 @@ if(TARGET waggle_python)
   endif()
 endif()
 
+if(WAGGLE_SANITIZE)
+  file(MAKE_DIRECTORY "${PROJECT_BINARY_DIR}/sanitizer_reports")
+endif()
+
 # waggle_add_test(<name> COMMAND <word>... [LABEL <label>] [ENVIRONMENT <VAR=value>...])
 # adds a CTest entry. The label is integration (default), fast, property, sim, exhaustive or fuzz.
 function(waggle_add_test name)

@@ -55,6 +55,7 @@ class Compat(program.Case):
             if link["state"] == "attached":
                 return agent
             if any(words in link.get("text", "") for words in ("same version", "0.3.0 or later")):
+                self.assertNotEqual(os.environ.get("WAGGLE_FAIL_ON_SKIP"), "1", link)
                 self.skipTest(f"refused in words: {link['text']}")
             self.assertNotEqual(link["state"], "ended", link)
 
