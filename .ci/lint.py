@@ -22,6 +22,7 @@ NODE_TOOLS = Path("build/javascript")
 # These take most of clang-tidy's time. `./dev tidy` runs them.
 SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier")
 BARE_MUTEX = re.compile(r"(?<!unique_lock<)\bstd::(recursive_|timed_)*mutex\b")
+SANITIZER_BRANCH = re.compile(r"^#ifdef WAGGLE_[AT]SAN", re.MULTILINE)
 MAY_USE_STD_MUTEX = ("base/mutex.h", "bench", "examples", "include", "tests")
 
 Command = list[str | Path]
@@ -41,6 +42,10 @@ def compiler_commands(files: list[Path], selected: Selection) -> Iterator[Comman
                    *([] if sanitized else ["-Wno-error"])]
         elif sanitized:
             yield ["clang++-19", "-fsyntax-only", *unit.flags, unit.source]
+        for path in unit.files:
+            if path.is_file() and SANITIZER_BRANCH.search(path.read_text()):
+                yield ["clang++-19", "-fsyntax-only", "-DWAGGLE_ASAN", "-DWAGGLE_TSAN", *unit.flags,
+                       path]
 
 
 def uses_checked_mutexes(path: Path) -> bool:

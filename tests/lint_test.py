@@ -50,6 +50,7 @@ class Lint(unittest.TestCase):
                 ("ops/new.cc", UNGUARDED, "requires holding mutex"),
                 ("ops/new.cc", "#include <mutex>\n\nstd::mutex bare;\n", "use Mutex"),
                 ("ops/new.cc", WARNS, "unused variable"),
+                ("ops/new.cc", f"#ifdef WAGGLE_TSAN\n{WARNS}#endif\n", "unused variable"),
                 ("ops/old.cc", WARNS, "unused variable"),
                 ("tests/old_test.cc", WARNS, "unused variable")):
             with self.subTest(name=name, message=message):
