@@ -431,7 +431,7 @@ class NativeAgent : public ProcessBound {
   std::map<Key, ReceivedCommand::Item> received_;
   Output output_;
   std::atomic<State> state_ = State::kOpen;
-  std::shared_mutex transfers_;
+  std::shared_mutex transfers_;  // guards no field; closing waits for its holders
   std::int64_t timeout_millis_ = 0;
   bool has_group_keys_ = false;
   bool recovered_ = false;  // the writes of an earlier process have settled
