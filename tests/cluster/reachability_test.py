@@ -34,10 +34,11 @@ class Reachability(DatabaseCase):
                 return probe.connect_ex(("127.0.0.1", port)) == 0
 
         wait_until(lambda: any(map(accepts, ports)), "the node to keep its port open")
+        logged = len(bad.err.lines)
         self.addCleanup(Proxy(NEAR, "127.0.0.1", ports).close)
         bad.wait_for_message("reachable again")
         # The proxy lacks the new term's port, so the node keeps that shard for seconds only.
-        bad.wait_for_message("serving on", since=len(bad.err.lines))
+        bad.wait_for_message("serving on", since=logged)
 
     def test_a_drain_onto_an_unreachable_node_fails_and_is_undone(self) -> None:
         self.node("good")
