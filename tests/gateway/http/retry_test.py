@@ -87,6 +87,28 @@ class Retry(HttpCase):
         self.assertEqual(status, 504)
         self.assertIn("was interrupted", text)
 
+    def test_a_round_that_began_before_its_swarm_reports_what_it_committed_before_a_crash(self):
+        policy = '[[policy]]\nprefix = "busy"\nstrategy = "vector"\n'
+        options = {"listen": self.endpoint, "config": policy}
+        self.server.end()
+        self.serve_http("--http-tokens", "tokens", **options)
+        sync = {"keys": ["a", "busy"], "min_offers": 1, "timeout": "10m"}
+        self.begin("/v1/sync", sync, {"Idempotency-Key": "sync"})
+        self.await_metrics({'errors_total{code="not_found"}': 1})  # the swarm has no journal yet
+        # The handler writes `busy`, so the round commits `a` and asks again for `busy` alone.
+        self.attached_agent("ada", "--on-state-request", f"""
+            if [ -e restarted ]; then :
+            elif grep -q '"a"'; then
+                "{program.PROGRAM}" state put busy $$ --coordinator {self.endpoint} >&2
+            else until [ -e restarted ]; do sleep 0.05; done
+            fi
+            echo '{{"key":"a","value":1}}'; echo '{{"key":"busy","value":1}}'""")
+        self.until(lambda: self.fetch("/v1/get", {"key": "a"}).status == 200, "the first commit")
+        self.server.end()
+        (self.directory / "restarted").touch()
+        self.serve_http("--http-tokens", "tokens", **options)
+        self.assertIn("before the coordinator restarted", self.once("sync", sync)[1])
+
     def test_a_round_that_lost_its_caller_is_unknown_and_not_run_again(self) -> None:
         self.put("a")
         self.attached_agent("idle")
