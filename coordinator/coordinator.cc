@@ -73,6 +73,8 @@ void Coordinator::dispatch(const Event& event) {
       },
       [&](const Measured& measured) {
         step_->set_room(measured);
+        // Each swarm may have tombstones to give up.
+        if (step_->memory_is_short()) (void)swarms_->touch_all();
         status_->on_measured(measured);
       },
       [&](const AncestorLoaded& loaded) {
