@@ -8,5 +8,8 @@ add_custom_command(OUTPUT "${examples}"
   DEPENDS "${extract}" ${pages}
   COMMENT "Extracting the manual's C++ examples"
   VERBATIM)
+# For the linter. As a source of the test alone, the file would wait for the whole library.
+add_custom_target(waggle_docs_examples DEPENDS "${examples}")
 
 waggle_test(NAME docs_examples_test LIBS waggle SOURCES "${examples}" LABEL integration)
+add_dependencies(docs_examples_test waggle_docs_examples)
