@@ -62,7 +62,7 @@ target_link_options(waggle_sim_mutants PRIVATE -Wl,--allow-multiple-definition)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   waggle_add_test(sim_finds_planted_mutants LABEL sim COMMAND waggle_sim_mutants)
 else()
-  set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON)
+  set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
   waggle_skipped_test(sim_mutants "planting the mutants needs GCC")
 endif()
 
