@@ -106,7 +106,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
       given && lost != lost_.end() && lost->second == asking.request.token)
     lost_.erase(lost);
   if (asking.command && (given || stale)) {
-    // Who asked is told now.
+    // A caller is waiting, so the deferred loss cannot wait for the report.
     if (auto last = reports_.take(pattern, asking.request.token); last && !given)
       tell_lost(pattern, last->token, std::move(last->why), told);
   }
@@ -156,7 +156,7 @@ void OwnClaims::settle(const Asking& asking, const ClaimResult& result, Instant 
         break;
     }
   } else if (of_it && stale) {
-    // Who asked is told now; else a report that is under way says whether it is lost.
+    // Notify a caller now. Without one, a pending report decides whether the claim is lost.
     if (verb != ClaimVerb::kRelease && asking.command) {
       keep_place(pattern, own->second, result.text);
       tell_lost(pattern, own->second.token, result.text, told);

@@ -85,7 +85,7 @@ std::vector<Delivery> OwnClaims::reported(const Mutation& mutation, const Outcom
   const bool ends = own != held_.end() && ends_task_claim(outcome, own->second.since);
   if (cancels_task(mutation)) {
     if (!ends) return told;
-    // The work goes on, perhaps in another thread, so it is told like any other worker.
+    // The work may still run in another thread, so notify it like any other worker.
     ClaimResult notice;
     notice.pattern = key;
     notice.token = own->second.token;

@@ -40,7 +40,7 @@ class Publisher final : public SwarmService {
     message.broadcast = last_broadcast_ = last_broadcast_.next();
     send_to_all(make_message(std::move(message)));
   }
-  // Call for each new session that is told the channel.
+  // Call for each new session that receives the broadcast address.
   void add_subscriber(const Session& session);
   // Also sends broadcasts to this session over its request connection.
   void set_relay(const Session& session, RelayMode mode);
