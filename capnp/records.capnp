@@ -100,6 +100,9 @@ struct SwarmRow {
   deleted @12 :Bool;
   headSamples @13 :List(HeadSample);
   publicThrough @14 :UInt64;
+  floorHlc @15 :UInt64;
+  cleared @16 :UInt64;
+  clearedHlc @17 :UInt64;
 }
 
 struct HeadSample {

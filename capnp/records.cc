@@ -200,6 +200,9 @@ std::string encode_stored(const SwarmRow& row) {
     to.setLastToken(row.last_token.value());
     to.setDeleted(row.deleted);
     to.setPublicThrough(row.public_through.value());
+    to.setFloorHlc(row.floor_hlc.bits);
+    to.setCleared(row.cleared.value());
+    to.setClearedHlc(row.cleared_hlc.bits);
     codec::write_list(
         row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
         write_head_sample);
@@ -225,7 +228,10 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
         .deleted = from.getDeleted(),
         .head_samples = codec::read_list(from.getHeadSamples(), kHeadSamplesMax, "head samples",
                                          read_head_sample),
-        .public_through = codec::read_revision(from.getPublicThrough())};
+        .public_through = codec::read_revision(from.getPublicThrough()),
+        .floor_hlc = Hlc{from.getFloorHlc()},
+        .cleared = codec::read_revision(from.getCleared()),
+        .cleared_hlc = Hlc{from.getClearedHlc()}};
   });
 }
 

@@ -31,7 +31,7 @@ Hash128 answer_hash(const Answer& answer) {
     bytes.u64(offer.basis.own.incarnation.value());
     bytes.u64(offer.basis.own.seq.value());
   }
-  if (offer.basis.since != Hlc{} || offer.basis.since_head || offer.serial != Hlc{}) {
+  if (offer.basis.since != Hlc{} || offer.serial != Hlc{}) {
     bytes.u64(offer.basis.since.bits);
     bytes.u64(offer.basis.since_head.value());
     bytes.u64(offer.serial.bits);

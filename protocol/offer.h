@@ -38,8 +38,7 @@ struct OfferBasis {
   Revision absent_at = {};
   OwnThrough own = {};  // the author's own writes, which may be newer than the version
   // For a handler's report: the timestamp and the head of the round in which its value last
-  // changed. An offer with a base has only `since_head`, the latest revision that its agent had
-  // heard of when it was made. They need kFeatureOfferFates.
+  // changed. They need kFeatureOfferFates.
   Hlc since = {};
   Revision since_head = {};
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;

@@ -94,6 +94,10 @@ struct SwarmRow {
   bool deleted = false;
   std::vector<HeadSample> head_samples = {};  // oldest first; see coordinator/services/retention.h
   Revision public_through = {};  // the last head at which everybody could read every key
+  // These outlast the tombstones. They are zero after an older release has written the row.
+  Hlc floor_hlc = {};     // of the latest deletion at or below the floor
+  Revision cleared = {};  // the last clear
+  Hlc cleared_hlc = {};
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

@@ -85,17 +85,16 @@ UnusedOffer typed_offer_for_register(const RoundInput& input) {
                       to_text(*input.offer.hints.crdt))};
 }
 
-// With a fallback, the next strategy decides between the deletion and the offer instead. Without
-// the deletion's timestamp lww cannot, so `late_write` decides, as it does for a put.
+// With a fallback, the next strategy decides between the deletion and the offer instead. That needs
+// a tombstone. Without one `late_write` decides, as it does for a put.
 bool is_outdated_by_deletion(const RoundQuestion& q, const RoundInput& input) {
-  const Strategy strategy = q.policy->strategy;
-  if (input.kind == AnswerKind::kOffer && input.may_predate_deletion &&
-      q.policy->uses(Strategy::kLww) && strategy != Strategy::kQuorum &&
-      q.policy->late_write == LateWrite::kConflict)
-    return true;
-  const bool uses_base = strategy == Strategy::kMerge ||
-                         (strategy == Strategy::kVector && input.offer.hints.clock.empty());
-  return uses_base && q.policy->otherwise == Strategy::kKeep && misses_deletion(q, input);
+  if (input.kind != AnswerKind::kOffer) return false;
+  const Policy& policy = *q.policy;
+  const bool is_late = input.may_predate_deletion && policy.late_write == LateWrite::kConflict;
+  if (is_late && policy.uses(Strategy::kLww) && policy.strategy != Strategy::kQuorum) return true;
+  const bool uses_base = policy.strategy == Strategy::kMerge ||
+                         (policy.strategy == Strategy::kVector && input.offer.hints.clock.empty());
+  return uses_base && policy.otherwise == Strategy::kKeep && (is_late || misses_deletion(q, input));
 }
 
 // The question as if the members at these indexes had answered without an offer.
@@ -158,7 +157,7 @@ RoundDecision decide_register(const RoundQuestion& q) {
         is_typed_offer(input)
             ? typed_offer_for_register(input)
             : UnusedOffer{input.agent, Reason::kBaseLost,
-                          "the key was deleted after the version that this offer is based on; "
+                          "the key was deleted or cleared, which the offer's author had not seen; "
                           "read the key and offer a new value"});
   }
   return decision;

@@ -113,9 +113,6 @@ void OfferBases::assign(const OfferCommand& command, Offer& offer) {
   const Base base = base_of(command);
   offer.based_on = base.based_on;
   offer.basis = base.basis;
-  if (base.based_on)
-    offer.basis.since_head =
-        std::max({base.based_on, view_.replica().cursor().revision, link_.head()});
 }
 
 OfferBases::Base OfferBases::report_base(const OfferCommand& command, const StateRequest& request) {

@@ -154,10 +154,21 @@ bool may_overwrite(const RoundInput& input, const RoundQuestion& question) {
                        *register_in(ancestor.get()) == offer.value);
 }
 
+// For a key without a record. A clear deletes every key. Any other forgotten deletion counts only
+// if the offer's base shows that the key existed.
+bool may_predate_deletion(const Offer& offer, const SwarmRow& swarm) {
+  const auto predates = [&](Revision revision, Hlc hlc) {
+    return std::max(offer.based_on, offer.basis.absent_at) < revision &&
+           (hlc == Hlc{} || offer.hlc <= hlc);
+  };
+  return offer.based_on ? predates(swarm.floor, swarm.floor_hlc)
+                        : predates(swarm.cleared, swarm.cleared_hlc);
+}
+
 }  // namespace
 
 void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, Revision floor, RoundQuestion& question) {
+                         const History& history, const SwarmRow& swarm, RoundQuestion& question) {
   const bool by_base = orders_by_base(question);
   stamp_reports(round_time, by_base, question.answers);
   const auto leave_out_if_outdated = [&](RoundInput& input, Revision written) {
@@ -166,12 +177,12 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
       input.kind = AnswerKind::kBehind;
   };
   if (question.present == nullptr) {
-    for (RoundInput& input : question.answers) {
-      if (!input.offer.based_on) continue;
-      const OfferBasis& basis = input.offer.basis;
+    for (std::size_t i = 0; i < question.answers.size(); ++i) {
+      RoundInput& input = question.answers[i];
+      if (input.kind != AnswerKind::kOffer) continue;
       input.may_predate_deletion =
-          basis.since == Hlc{} && basis.since_head && basis.since_head < floor;
-      leave_out_if_outdated(input, floor);
+          !is_report(words[i], round_time) && may_predate_deletion(input.offer, swarm);
+      if (input.offer.based_on) leave_out_if_outdated(input, swarm.floor);
     }
     return;
   }

@@ -6,6 +6,7 @@
 
 #include "coordinator/rounds/answer_list.h"
 #include "coordinator/state/history.h"
+#include "protocol/row.h"
 #include "resolver/round.h"
 
 namespace waggle {
@@ -16,9 +17,9 @@ namespace waggle {
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
 //  - An offer that knew the current version gets a later timestamp than that version has.
 //  - `earlier_offer` is set if a merge starts from the author's previous offer.
-//  - Reports are stamped by when they last changed, and an outdated one becomes kBehind. `floor`
-//    is the revision up to which deletions are forgotten.
+//  - Reports are stamped by when they last changed, and an outdated one becomes kBehind.
+//  - `may_predate_deletion` is set by the deletions that `swarm` has forgotten.
 void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,
-                         const History& history, Revision floor, RoundQuestion& question);
+                         const History& history, const SwarmRow& swarm, RoundQuestion& question);
 
 }  // namespace waggle

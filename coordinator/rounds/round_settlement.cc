@@ -201,8 +201,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   if (context.check) q.check = std::bind_front(context.check, key);
   Settlement::Named& named = asked.named;
   if (context.spent != nullptr) leave_out_spent(survey.round(), *context.spent, named, q);
-  resolve_offer_bases(key, named.words, survey.round().asking.hlc, history, context.state.floor(),
-                      q);
+  resolve_offer_bases(key, named.words, survey.round().asking.hlc, history, context.state.row(), q);
   for (std::size_t i = 0; i < named.words.size(); ++i)
     if (q.answers[i].kind != named.words[i].entry->answer->kind) named.left_out.push_back(i);
   if (asked.amended != nullptr) {

@@ -37,6 +37,7 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
       encoder_(id()),
       published_(head()),
       row_dirty_(step.epoch_is_new()) {
+  step_.advance_clock(state_.row().floor_hlc);
   if (step_.options().limits.keys > 0) state_.count_owners();
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
 }
@@ -254,7 +255,7 @@ void Ledger::clear(Applied by) {
   for (SwarmService* observer : observers_) observer->on_clear();
   const RecordPtr tombstone = new_record({}, step_.system_writer(), nullptr);
   const WriteOriginPtr origin = cause_.session != nullptr ? cause_.session->origin : nullptr;
-  state_.clear([&](const Key& key, const Record& record) {
+  state_.clear(step_.clock().tick(step_.wall_millis()), [&](const Key& key, const Record& record) {
     note_dropped(key, register_in(&record));
     // A row for each key would take more memory than the keys do.
     if (step_.options().has_log && record.live() &&

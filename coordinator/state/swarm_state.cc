@@ -137,7 +137,7 @@ void SwarmState::forget(const Key& key, std::vector<Row>& rows) {
   records_.erase(item);
 }
 
-void SwarmState::clear(const std::function<void(const Key&, const Record&)>& on_removed) {
+void SwarmState::clear(Hlc hlc, const std::function<void(const Key&, const Record&)>& on_removed) {
   for (const auto& [key, slot] : records_.by_key()) on_removed(key, *records_.record(slot));
   // At once: key by key it takes several times as long, and nobody is served meanwhile.
   tombstones_.clear();
@@ -149,7 +149,8 @@ void SwarmState::clear(const std::function<void(const Key&, const Record&)>& on_
   digest_ = {};
   bytes_ = detached_bytes_ = 0;
   row_.head = row_.head.next();
-  row_.floor = row_.head;
+  row_.floor = row_.cleared = row_.head;
+  row_.floor_hlc = row_.cleared_hlc = hlc;
 }
 
 std::vector<Key> SwarmState::raise_floor(Revision floor, std::uint64_t most,
@@ -162,6 +163,7 @@ std::vector<Key> SwarmState::raise_floor(Revision floor, std::uint64_t most,
     // forgotten or all kept.
     if (forgotten.size() >= most && row_.floor != version) return forgotten;
     forgotten.push_back(tombstones_.begin()->second);
+    row_.floor_hlc = std::max(row_.floor_hlc, find(forgotten.back())->hlc);
     forget(forgotten.back(), rows);
     row_.floor = std::max(row_.floor, version);
   }

@@ -87,7 +87,7 @@ class SwarmState {
   // Replaces a record by one of the same version and content: a receipt was added to it.
   void amend(const Key& key, RecordPtr record, std::vector<Row>& rows);
   // Deletes everything in one commit at head + 1 and raises the floor to it.
-  void clear(const std::function<void(const Key&, const Record&)>& on_removed);
+  void clear(Hlc hlc, const std::function<void(const Key&, const Record&)>& on_removed);
   // Drops the key's earlier versions from memory.
   void forget_earlier(const Key& key) { earlier_.forget(key); }
   // Raises the floor and forgets at most `most` tombstones at or below it. Returns their keys; the

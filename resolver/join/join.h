@@ -20,7 +20,7 @@ struct RoundInput {
   Offer offer;  // with kOffer
   // The author's own value from which a merge starts, if that never became a version of the key.
   RecordPtr earlier_offer = {};
-  // The key was deleted, possibly after the offer was made, and the time of that is forgotten.
+  // The key was deleted, possibly after the offer was made, and has no tombstone any more.
   bool may_predate_deletion = false;
 };
 

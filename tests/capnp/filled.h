@@ -200,7 +200,7 @@ inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 13;
+inline constexpr int kFields<SwarmRow> = 16;
 template <>
 inline constexpr int kFields<WriterRow> = 10;
 template <>

@@ -32,6 +32,12 @@ class OfferCase(program.Case):
     def sync(self, key):
         return json.loads(self.waggle("sync", key, "--json").stdout)["outcome"]
 
+    def restart(self, agent):
+        self.coordinator.signal(signal.SIGKILL)
+        self.coordinator.wait()
+        self.coordinator = self.serve(listen=self.endpoint, config=POLICIES)
+        agent.wait_for("link", state="attached")
+
     def assert_receipts_hold(self, key):
         receipts = self.json("receipt", "verify", key)["receipts"]
         self.assertEqual({one["result"] for one in receipts}, {"holds"}, (key, receipts))
@@ -115,6 +121,34 @@ class Outcomes(OfferCase):
         for key, outcome in (expected | {"lww/2": "taken"}).items():
             self.sync(key)
             self.assertEqual(self.outcome(self.ada, key), outcome, key)
+
+    def test_an_offer_without_a_base_does_not_undo_a_clear_also_after_a_restart(self):
+        eve = self.attached_agent("eve", "--partial")
+        expected = {f"{one}/1": "refused" for one in ("lww", "merge", "vector", "merge-lww")}
+        expected["late/1"] = "taken"
+        for key in expected:
+            self.put(key, TODO)
+            self.call(eve, "offer", key=key, value="before")
+        self.out("clear", "--yes")
+        self.call(eve, "offer", key="lww/2", value="after")
+        self.restart(eve)
+        for key, outcome in (expected | {"lww/2": "taken"}).items():
+            self.sync(key)
+            self.assertEqual(self.outcome(eve, key), outcome, key)
+
+    def test_a_forgotten_deletion_refuses_only_earlier_offers_for_its_key(self):
+        for key in "lww/before", "lww/after":
+            self.put(key, TODO)
+            self.offer(self.ada, key, api="before")
+        self.offer(self.ada, "lww/new")
+        for key in "lww/before", "lww/after":
+            self.out("state", "rm", key)
+        self.call(self.ada, "offer", key="lww/after", value="after")
+        head = self.put("other", 1)
+        self.assertEqual(self.json("compact", "--floor", str(head))["forgotten"], 2)
+        for name, outcome in ("before", "refused"), ("after", "taken"), ("new", "taken"):
+            self.sync(f"lww/{name}")
+            self.assertEqual(self.outcome(self.ada, f"lww/{name}"), outcome, name)
 
     def test_a_put_supersedes_an_offer(self):
         self.put("merge/1", TODO)
@@ -392,6 +426,15 @@ class Reports(OfferCase):
         self.assertEqual(self.sync("merge"), "resolved")
         self.assertEqual(self.value("merge"), {"api": "reopened", "ui": "done", "docs": "done"})
         self.assert_receipts_hold("merge")
+
+    def test_a_restart_does_not_change_the_answer_to_a_report_for_a_detached_value(self):
+        self.report("ada", ["lww"], "oak")
+        ada = self.reporter("ada")
+        self.assertEqual(self.sync("lww"), "resolved")
+        self.out("state", "put", "lww", "oak", "--detach")
+        before = self.sync("lww")
+        self.restart(ada)
+        self.assertEqual(self.sync("lww"), before)
 
     def test_a_repeated_report_neither_undoes_a_deletion_nor_blocks_the_key(self):
         keys = ("merge", "vector")

@@ -158,7 +158,7 @@ BOOST_AUTO_TEST_CASE(clearing_leaves_nothing_and_the_floor_at_the_head) {
   std::vector<Row> rows;
   commit(state, {{"a", "1"}, {"b", nullptr}}, rows);
   rows.clear();
-  state.clear([&](const Key& key, const Record& record) {
+  state.clear({}, [&](const Key& key, const Record& record) {
     rows.emplace_back(ForgetRow{state.id(), key, record.version});
   });
   BOOST_REQUIRE_EQUAL(rows.size(), 2u);

@@ -131,6 +131,17 @@ class Compat(program.Case):
     def test_offers_of_the_other_program_at_this_coordinator(self):
         self.mixed_rounds(THIS, OTHER)
 
+    def test_an_offer_of_the_other_program_does_not_undo_a_clear(self):
+        self.serve()
+        self.out("state", "put", "before", "oak")
+        offering = self.join(OTHER, "offering")
+        offering.ask(op="offer", key="before", value="elm", id=1)
+        self.out("clear", "--yes")
+        offering.ask(op="offer", key="after", value="ash", id=2)
+        for key, took in ("before", False), ("after", True):
+            self.waggle("sync", key)
+            self.assertEqual(offering.wait_for("offer_settled", key=key)["took"], took)
+
     def test_offers_of_this_program_at_the_other_coordinator(self):
         self.mixed_rounds(OTHER, THIS)
 
