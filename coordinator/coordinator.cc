@@ -56,10 +56,7 @@ void Coordinator::step(const Event& event, const Now& now, Actions& actions) {
 
 void Coordinator::dispatch(const Event& event) {
   const Overload handlers{
-      [&](const Received& received) {
-        if (holds_alternative<RealtimePacket>(*received.message)) realtime_active_ = true;
-        router_->on_received(received);
-      },
+      [&](const Received& received) { router_->on_received(received); },
       [&](const Malformed& malformed) { router_->on_malformed(malformed); },
       [&](const Subscribed& subscribed) { membership_->on_subscribed(subscribed); },
       [&](const ChannelOpened& opened) { membership_->on_channel_opened(opened); },
@@ -122,9 +119,7 @@ void Coordinator::finish(const Now& now, Actions& actions) {
 }
 
 void Coordinator::express(const Now& now, ExpressActions& actions) {
-  if (!realtime_active_) return;
   swarms_->express(now.monotonic, actions);
-  realtime_active_ = actions.active;
 }
 
 bool Coordinator::full() const {

@@ -77,7 +77,6 @@ class Coordinator final : public Core {
   std::unique_ptr<coord::Router> router_;          // message dispatch
 
   bool started_ = false;
-  bool realtime_active_ = false;
   Instant last_step_{0};
   Instant next_sweep_;
   Instant expected_wake_ = Instant::never();

@@ -82,8 +82,10 @@ void Router::dispatch(Session& session, const MessagePtr& message, const Admitte
         if (Swarm* swarm = swarms_.find(session.swarm)) swarm->presence.on_ack(ack);
       },
       [&](const RealtimePacket& packet) {
-        with_swarm(session, packet.request, packet.writes > 0,
-                   [&](Swarm& swarm) { swarm.realtime.on_packet(session, packet); });
+        with_swarm(session, packet.request, packet.writes > 0, [&](Swarm& swarm) {
+          swarm.realtime.on_packet(session, packet);
+          swarms_.note_realtime(swarm);
+        });
       },
       [&](const UploadRequest& request) {
         swarms_.write(session, request.request,

@@ -184,6 +184,7 @@ void SwarmMap::retire(Swarm& swarm) {
                        swarm.ephemeral.keys().at()});
   std::erase(touched_, &swarm);
   wakes_.extract(swarm.wake);
+  realtime_.erase(id);
   swarms_.erase(id);
   unused_.erase(id);
 }
@@ -195,7 +196,9 @@ const SwarmRow* SwarmMap::row_of(const SwarmId& id) const {
 }
 
 void SwarmMap::express(Instant now, ExpressActions& actions) {
-  for (const auto& [id, swarm] : swarms_) swarm->realtime.express(now, actions);
+  std::erase_if(realtime_,
+                [&](const auto& entry) { return !entry.second->realtime.express(now, actions); });
+  actions.active = !realtime_.empty();
 }
 
 void SwarmMap::sweep() {

@@ -64,6 +64,8 @@ class SwarmMap {
   void notify(Hook hook, const Args&... args) {
     for (const auto& [id, swarm] : touch_all()) swarm->notify(hook, args...);
   }
+  // express() serves the swarm from now until its real-time traffic has ended.
+  void note_realtime(Swarm& swarm) { realtime_.try_emplace(swarm.ledger.id(), &swarm); }
   // Touches no swarm: real-time packets leave nothing to do at the end of a group.
   void express(Instant now, ExpressActions& actions);
   [[nodiscard]] Instant next_wake();
@@ -102,6 +104,7 @@ class SwarmMap {
   Swarms swarms_;
   std::vector<Swarm*> touched_;   // since the last group
   std::multiset<Instant> wakes_;  // Swarm::wake of each swarm
+  std::map<SwarmId, Swarm*> realtime_;
   std::map<SwarmId, DeletedSwarm> deleted_;
   std::set<SwarmId> unused_;
 };

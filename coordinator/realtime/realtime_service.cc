@@ -80,15 +80,16 @@ RealtimeService::Categories::iterator RealtimeService::close(Categories::iterato
   return categories_.erase(category);
 }
 
-void RealtimeService::express(Instant now, ExpressActions& actions) {
+bool RealtimeService::express(Instant now, ExpressActions& actions) {
   for (Send& refusal : std::exchange(refusals_, {})) actions.send.push_back(std::move(refusal));
-  if (now < active_until_) actions.active = true;
+  bool active = now < active_until_;
   for (const auto& [name, category] : categories_) {
     const Instant wake = category->flush(since_start(now), actions.send);
     if (wake == Instant::never()) continue;
     actions.wake_at = std::min(actions.wake_at, now + (wake - since_start(now)));
-    actions.active = true;
+    active = true;
   }
+  return active;
 }
 
 bool RealtimeService::unused() const {

@@ -26,7 +26,8 @@ class RealtimeService final : public SwarmService {
   ~RealtimeService() override;
 
   void on_packet(const Session& session, const RealtimePacket& message);
-  void express(Instant now, ExpressActions& actions);
+  // Returns false if it has nothing more to do until the next packet.
+  bool express(Instant now, ExpressActions& actions);
   // True if no open category has accepted an update.
   [[nodiscard]] bool unused() const;
 
