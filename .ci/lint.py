@@ -22,7 +22,7 @@ NODE_TOOLS = Path("build/javascript")
 # These take most of clang-tidy's time. `./dev tidy` runs them.
 SLOW_CHECKS = ("clang-analyzer-*", "bugprone-reserved-identifier")
 BARE_MUTEX = re.compile(r"(?<!unique_lock<)\bstd::(recursive_|timed_)*mutex\b")
-SANITIZER_BRANCH = re.compile(r"^#ifdef WAGGLE_[AT]SAN", re.MULTILINE)
+SANITIZER_BRANCH = re.compile(r"\bWAGGLE_(IF_)?[AT]SAN\b")
 MAY_USE_STD_MUTEX = ("base/mutex.h", "bench", "examples", "include", "tests")
 
 Command = list[str | Path]

@@ -44,9 +44,12 @@ if(WAGGLE_SANITIZE)
   add_compile_options("-fsanitize=${WAGGLE_SANITIZE}" -fno-sanitize-recover=all
                       -fno-omit-frame-pointer)
   add_link_options("-fsanitize=${WAGGLE_SANITIZE}")
-  if(WAGGLE_SANITIZE MATCHES "thread")
-    add_compile_definitions(WAGGLE_TSAN)
-  endif()
+endif()
+# For base/sanitizers.h.
+set(waggle_sanitizer "")
+if("-fsanitize=${WAGGLE_SANITIZE} ${CMAKE_CXX_FLAGS}" MATCHES "-fsanitize=[^ ]*(address|thread)")
+  set(waggle_sanitizer ${CMAKE_MATCH_1})
+  add_compile_definitions("WAGGLE_$<IF:$<STREQUAL:${waggle_sanitizer},address>,ASAN,TSAN>")
 endif()
 
 if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

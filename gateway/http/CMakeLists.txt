@@ -8,9 +8,8 @@ target_link_libraries(waggle_http
 set_target_properties(waggle_http PROPERTIES UNITY_BUILD_BATCH_SIZE 0)
 waggle_apart(transport/fiber_context.cc transport/request_parser.cc)
 # See the comment on sanitizers in this source.
-if("-fsanitize=${WAGGLE_SANITIZE} ${CMAKE_CXX_FLAGS}" MATCHES "-fsanitize=[^ ]*(address|thread)")
+if(waggle_sanitizer)
   set_source_files_properties(transport/fiber_context.cc PROPERTIES SKIP_PRECOMPILE_HEADERS ON
-    COMPILE_OPTIONS -fno-sanitize=all
-    COMPILE_DEFINITIONS "WAGGLE_$<IF:$<STREQUAL:${CMAKE_MATCH_1},address>,ASAN,TSAN>")
+    COMPILE_OPTIONS -fno-sanitize=all)
 endif()
 waggle_use_precompiled(waggle_pch waggle_http)

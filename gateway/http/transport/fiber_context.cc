@@ -9,21 +9,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/sanitizers.h"
+
 // Boost.Context also switches stacks where the sanitizers cannot be told. This file is therefore
 // compiled without instrumentation, and announces only the switches to and from the body.
-#ifdef WAGGLE_ASAN
-#include <sanitizer/asan_interface.h>
-#define WAGGLE_IF_ASAN(call) call
-#else
-#define WAGGLE_IF_ASAN(call)
-#endif
-
-#ifdef WAGGLE_TSAN
-#include <sanitizer/tsan_interface.h>
-#define WAGGLE_IF_TSAN(call) call
-#else
-#define WAGGLE_IF_TSAN(call)
-#endif
 
 namespace waggle::gateway::http {
 namespace {

@@ -12,16 +12,9 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/sanitizers.h"
 #include "runtime/io/addresses/address_family.h"
 #include "runtime/io/random.h"
-
-// ThreadSanitizer does not see how libzmq passes a frame to the thread that frees it.
-#ifdef WAGGLE_TSAN
-#include <sanitizer/tsan_interface.h>
-#define WAGGLE_TELL_TSAN(call) call
-#else
-#define WAGGLE_TELL_TSAN(call)
-#endif
 
 namespace waggle {
 
@@ -99,13 +92,14 @@ Frame Frame::adopt(std::string bytes) {
   constexpr std::size_t kCopiedBytesMax = std::size_t{8} << 10;
   if (bytes.size() <= kCopiedBytesMax) return Frame(bytes);
   const auto release = [](void* /*data*/, void* hint) {
-    WAGGLE_TELL_TSAN(__tsan_acquire(hint));
+    WAGGLE_IF_TSAN(__tsan_acquire(hint));
     delete static_cast<std::string*>(hint);
   };
   auto* const owned = new std::string(std::move(bytes));
   Frame frame;
   frame.message_ = zmq::message_t(owned->data(), owned->size(), release, owned);
-  WAGGLE_TELL_TSAN(__tsan_release(owned));
+  // ThreadSanitizer does not see how libzmq passes a frame to the thread that frees it.
+  WAGGLE_IF_TSAN(__tsan_release(owned));
   return frame;
 }
 
@@ -115,7 +109,7 @@ Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
     std::shared_ptr<std::atomic<std::size_t>> total;
   };
   const auto release = [](void* /*data*/, void* hint) {
-    WAGGLE_TELL_TSAN(__tsan_acquire(hint));
+    WAGGLE_IF_TSAN(__tsan_acquire(hint));
     const std::unique_ptr<Counted> counted(static_cast<Counted*>(hint));
     *counted->total -= counted->frame.size();
   };
@@ -123,7 +117,7 @@ Frame Frame::counted_in(std::shared_ptr<std::atomic<std::size_t>> total) const {
   auto* const counted = new Counted{*this, std::move(total)};
   Frame copy;
   copy.message_ = zmq::message_t(counted->frame.message_.data(), size(), release, counted);
-  WAGGLE_TELL_TSAN(__tsan_release(counted));
+  WAGGLE_IF_TSAN(__tsan_release(counted));
   return copy;
 }
 
