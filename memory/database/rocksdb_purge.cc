@@ -12,7 +12,6 @@
 #include <rocksdb/version.h>
 
 #include "memory/rocksdb_store.h"
-#include "memory/rows/store_keys.h"
 
 namespace waggle {
 namespace {
@@ -76,18 +75,23 @@ void delete_obsolete_files(rocksdb::DB& db) {
 #endif
 }
 
+bool may_be_marked(RocksdbDatabase& database, const PurgeTask& task) {
+  const Result<std::string> mark = database.get(task.mark_family, task.mark_key);
+  return mark || mark.error().code != Code::kNotFound;
+}
+
 }  // namespace
 
-PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory, std::string task)
+PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory, PurgeTask task)
     : database_(database),
       directory_(std::move(directory)),
-      task_(std::move(task)),
-      marked_(!database.meta(store_keys::kPurged).value_or("1").empty()),
+      task_(task),
+      marked_(may_be_marked(database, task)),
       sequence_(database.db().GetLatestSequenceNumber()),
       inherited_(marked_) {}
 
 PurgeCompactor::~PurgeCompactor() {
-  database_.failures().report(task_, {});  // the next compactor resumes it
+  database_.failures().report(task_.name, {});  // the next compactor resumes it
   if (!rewrite_.valid()) return;
   stopping_ = true;
   database_.db().DisableManualCompaction();
@@ -118,7 +122,7 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
   bool rewritten = false;
   if (rewrite_.valid()) {
     const Status done = rewrite_.get();
-    database_.failures().report(task_, done);
+    database_.failures().report(task_.name, done);
     rewritten = done.has_value();
     if (!done) next_retry_ = std::chrono::steady_clock::now() + kRewriteRetry;
   }
@@ -129,14 +133,14 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
   }
   if (!progress().pending) {
     marked_ = false;
-    (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
+    (void)batch.Delete(database_.family(task_.mark_family), task_.mark_key);
     return;
   }
   const bool only_routine = !inherited_ && erased_ == purges_;
   if (only_routine && rewritten) {
     // A cluster's standbys rewrite their files when the mark is deleted, which must not wait.
-    (void)batch.Delete(database_.family("meta"), store_keys::kPurged);
-    (void)batch.Put(database_.family("meta"), store_keys::kPurged, "1");
+    (void)batch.Delete(database_.family(task_.mark_family), task_.mark_key);
+    (void)batch.Put(database_.family(task_.mark_family), task_.mark_key, "1");
   }
   if (only_routine && std::chrono::steady_clock::now() < next_routine_rewrite_) return;
   if (std::chrono::steady_clock::now() < next_retry_ || waits_for_snapshot()) return;

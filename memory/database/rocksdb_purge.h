@@ -7,26 +7,35 @@
 // request counts as a purge. Routine rewrites, which follow the deletion of a swarm or the expiry
 // of much history, are spaced by the size of the store.
 //
-// The row store_keys::kPurged marks unfinished work, so that it resumes after a restart.
+// A row marks unfinished work, so that it resumes after a restart. The caller writes it together
+// with each purge.
 
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <future>
 #include <string>
+#include <string_view>
 
 #include <rocksdb/write_batch.h>
 
 #include "memory/database/rocksdb_database.h"
+#include "memory/rows/store_keys.h"
 
 namespace waggle {
+
+// The views have static storage.
+struct PurgeTask {
+  std::string_view name = "erasing deleted data from the store's files";  // in reports of failures
+  std::string_view mark_family = "meta";
+  std::string_view mark_key = store_keys::kPurged;
+};
 
 // Used by the thread that commits, except for progress(). The database must outlive it.
 class PurgeCompactor {
  public:
-  // `directory` is on the database's file system. Failures are reported under the name `task`.
-  PurgeCompactor(RocksdbDatabase& database, std::string directory,
-                 std::string task = "erasing deleted data from the store's files");
+  // `directory` is on the database's file system.
+  PurgeCompactor(RocksdbDatabase& database, std::string directory, PurgeTask task = {});
   ~PurgeCompactor();
   PurgeCompactor(const PurgeCompactor&) = delete;
   PurgeCompactor& operator=(const PurgeCompactor&) = delete;
@@ -57,7 +66,7 @@ class PurgeCompactor {
 
   RocksdbDatabase& database_;
   const std::string directory_;
-  const std::string task_;
+  const PurgeTask task_;
   bool marked_;
   std::uint64_t sequence_ = 0;  // RocksDB's sequence number after the newest purge
   std::chrono::steady_clock::time_point next_step_;

@@ -23,8 +23,8 @@ namespace {
 // while a checkpoint is being restored.
 constexpr std::string_view kIdentityKey = "identity";
 constexpr std::string_view kPositionKey = "position";
-constexpr std::string_view kErasingKey =
-    "erasing";  // present until purged bytes have left the files
+// The owner's log changes the store's purge mark, so the copy has its own.
+constexpr PurgeTask kErasure{"erasing deleted data from the node's copy", "default", "erasing"};
 
 constexpr std::size_t kRowPageBytes = std::size_t{1} << 20;
 
@@ -92,7 +92,6 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   std::shared_ptr<RocksdbDatabase> database_;
   std::string damage_;
   std::optional<PurgeCompactor> purges_;  // created for the first purge
-  bool erasing_ = false;                  // see kErasingKey
   std::atomic<bool> intact_ = false;
   Mutex closing_;  // keeps the database open for read_rows()
   Mutex writing_;  // see position_mutex()
@@ -142,7 +141,7 @@ Status RocksdbShardCopy::recover() {
                                        "; check --cluster, or use an empty data directory");
   const Result<ShardPosition> stored = read_position();
   if (!stored) return std::unexpected(stored.error());
-  if (read_local(kErasingKey)) note_purge();
+  if (read_local(kErasure.mark_key)) note_purge();
   const MutexLock lock(mutex_);
   position_ = *stored;
   intact_ = true;
@@ -151,7 +150,6 @@ Status RocksdbShardCopy::recover() {
 
 void RocksdbShardCopy::close() {
   purges_.reset();
-  erasing_ = false;
   const MutexLock lock(closing_);
   intact_ = false;
   database_.reset();
@@ -251,7 +249,7 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
   rocksdb::WriteBatch batch;
   Status done = add_changes(*database_, record->changes, batch);
   const bool purges = changes_purge_mark(*record, ChangeKind::kDelete);
-  if (purges) (void)batch.Put(kErasingKey, "1");
+  if (purges) (void)batch.Put(kErasure.mark_key, "1");
   if (done) done = advance(batch, record->position);
   if (done && purges) note_purge();
   if (done) step_purges();
@@ -259,21 +257,16 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
 }
 
 void RocksdbShardCopy::note_purge() {
-  if (!purges_)
-    purges_.emplace(*database_, directory_.path(), "erasing deleted data from the node's copy");
+  if (!purges_) purges_.emplace(*database_, directory_.path(), kErasure);
   purges_->on_written(purges_->progress().purges + 1, 0);
-  erasing_ = true;
 }
 
-// The owner's log changes the compactor's mark, so its own changes to that are dropped.
 void RocksdbShardCopy::step_purges() {
   if (!purges_) return;
   rocksdb::WriteBatch batch;
   purges_->step(batch);
-  if (!erasing_ || purges_->progress().pending) return;
-  batch.Clear();
-  (void)batch.Delete(kErasingKey);
-  erasing_ = !write_rows(batch);
+  // If the mark stays, the next start only repeats the rewrite.
+  if (batch.Count() > 0) (void)write_rows(batch);
 }
 
 void RocksdbShardCopy::retry_failed_work() {
