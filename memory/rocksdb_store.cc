@@ -7,7 +7,6 @@
 #include <utility>
 #include <variant>
 
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "base/allocator.h"
@@ -72,7 +71,6 @@ class Store final : public RocksdbStore {
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }
-  [[nodiscard]] Status checkpoint(const std::string& directory) override;
   [[nodiscard]] Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
                                                  const SnapshotSink& sink) override;
   [[nodiscard]] TaskFailures::Causes failing_tasks() const override;
@@ -439,15 +437,6 @@ void Store::close() {
       in_place() && database_->db().SyncWAL().ok())
     (void)set_unsynced_mark(options_.path, false);
   database_.reset();
-}
-
-Status Store::checkpoint(const std::string& directory) {
-  if (mkdir(directory.c_str(), 0750) != 0)
-    return failed(Code::kRejected,
-                  system_text(directory, "cannot create the checkpoint directory", errno));
-  const std::string database = directory + "/" + std::string(StoreDirectory::kDatabase);
-  if (Status copied = database_->checkpoint(database); !copied) return copied;
-  return sync_directory(directory);
 }
 
 Result<SnapshotSummary> Store::snapshot(const SnapshotStamp& stamp, const SnapshotSink& sink) {

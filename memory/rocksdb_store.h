@@ -72,9 +72,6 @@ class RocksdbStore : public CommitStore {
   virtual void set_disk_low(bool low) = 0;
   // Rewrites all files, which drops what was overwritten. Takes as long as the store is large.
   [[nodiscard]] virtual Status compact() = 0;
-  // A copy of the store as it is, in a directory that does not exist yet. On the same file system
-  // it costs links, not bytes. The copy has no marker: opening it needs accept_rollback.
-  [[nodiscard]] virtual Status checkpoint(const std::string& directory) = 0;
   // Everything that was acknowledged before the call, at one moment, as a snapshot, encrypted with
   // the store's key where it has one. Unlike all else
   // here it may be called by any thread, beside the one that commits; commits don't wait for it.

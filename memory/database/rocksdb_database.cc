@@ -18,7 +18,6 @@
 #include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/version.h>
 
 #include "base/check.h"
@@ -622,16 +621,6 @@ Status RocksdbDatabase::verify_tables() {
   const rocksdb::Status status = db_->VerifyChecksum();
   if (!status.ok()) return std::unexpected(open_error(path_, kind_.remedy, status));
   return {};
-}
-
-Status RocksdbDatabase::checkpoint(const std::string& path) {
-  rocksdb::Checkpoint* raw = nullptr;
-  rocksdb::Status status = rocksdb::Checkpoint::Create(db_.get(), &raw);
-  const std::unique_ptr<rocksdb::Checkpoint> checkpoint(raw);
-  if (status.ok()) status = checkpoint->CreateCheckpoint(path);
-  if (status.ok()) return {};
-  return failed(status.IsInvalidArgument() ? Code::kRejected : Code::kUnavailable,
-                path + ": cannot create the checkpoint: " + status.ToString());
 }
 
 std::uint64_t RocksdbDatabase::file_bytes() const {

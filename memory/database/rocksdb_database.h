@@ -116,7 +116,6 @@ class RocksdbDatabase {
   [[nodiscard]] Status flush();
   // Reads every block of every table and checks its checksum.
   [[nodiscard]] Status verify_tables();
-  [[nodiscard]] Status checkpoint(const std::string& path);
   // The size of all tables and blob files.
   [[nodiscard]] std::uint64_t file_bytes() const;
   // The size of all its files.

@@ -340,18 +340,6 @@ BOOST_AUTO_TEST_CASE(an_agents_log_without_its_head_is_not_taken_for_an_empty_on
   BOOST_TEST(open_error(options).code == Code::kCorrupt);
 }
 
-BOOST_AUTO_TEST_CASE(a_copy_is_encrypted_as_its_store_is) {
-  const Encrypted encrypted;
-  const std::string copy = encrypted.root() + "/copy";
-  BOOST_REQUIRE(open_store(encrypted.options())->checkpoint(copy).has_value());
-  BOOST_TEST(telling(copy, {"old oak", "key-1"}).empty());
-  RocksdbOptions options = options_for(copy);
-  options.accept_rollback = true;
-  BOOST_TEST(open_error(options).code == Code::kDenied);
-  options.key = key_of(1);
-  BOOST_TEST(head_in(options) == 60U);
-}
-
 BOOST_AUTO_TEST_CASE(the_doctor_needs_the_key_and_then_reads_everything) {
   const Encrypted encrypted;
   BOOST_TEST(examine_store(encrypted.store(), nullptr, 0).error().code == Code::kDenied);

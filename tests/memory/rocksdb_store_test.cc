@@ -377,17 +377,14 @@ BOOST_AUTO_TEST_CASE(compacting_drops_what_was_overwritten_and_changes_nothing) 
   BOOST_TEST(commits == expected);
 }
 
-BOOST_AUTO_TEST_CASE(a_copy_is_a_store_that_must_begin_a_new_epoch) {
+BOOST_AUTO_TEST_CASE(a_copy_without_the_marker_must_begin_a_new_epoch) {
   const Scratch scratch;
   const std::string copy = scratch.root() + "/copy";
-  const auto store = open_store(options_for(scratch.store()));
   Batch batch = commit_batch("bees", 1);
   batch.rows.emplace_back(StoreRow{Epoch(7), {}});
-  BOOST_REQUIRE(store->commit(batch) == CommitResult::kDone);
-  const Status copied = store->checkpoint(copy);
-  BOOST_REQUIRE_MESSAGE(copied.has_value(), copied.error().text);
-  BOOST_TEST(store->checkpoint(copy).error().code == Code::kRejected);
-  BOOST_REQUIRE(store->commit(commit_batch("bees", 2)) == CommitResult::kDone);
+  BOOST_REQUIRE(open_store(options_for(scratch.store()))->commit(batch) == CommitResult::kDone);
+  std::filesystem::create_directory(copy);
+  std::filesystem::copy(scratch.store() + "/db", copy + "/db");
 
   RocksdbOptions options = options_for(copy);
   const Error error = open_error(options);
