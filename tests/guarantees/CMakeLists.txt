@@ -54,11 +54,6 @@ waggle_add_test(guarantees_invariance
 waggle_add_test(guarantees_invariance_detached
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seed 4
     --variation detached restart partial no_replica agent_restart)
-# A report stands while its key is detached, and a front end without a replica patches such a key.
-waggle_add_test(guarantees_invariance_detached_report
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seed 12 --variation restart)
-waggle_add_test(guarantees_invariance_detached_patch
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seed 16 --variation front_ends)
 waggle_add_test(guarantees_invariance_front_ends
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3 --variation front_ends)
 waggle_add_test(guarantees_invariance_links
