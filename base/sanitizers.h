@@ -11,6 +11,9 @@
 
 #ifdef WAGGLE_TSAN
 #include <sanitizer/tsan_interface.h>
+// The runtime defines these, but its header does not declare them.
+extern "C" void AnnotateIgnoreReadsBegin(const char* file, int line);
+extern "C" void AnnotateIgnoreReadsEnd(const char* file, int line);
 #define WAGGLE_IF_TSAN(call) call
 #else
 #define WAGGLE_IF_TSAN(call)

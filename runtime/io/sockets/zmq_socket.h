@@ -37,7 +37,7 @@ class Frame {
   [[nodiscard]] std::string_view bytes() const { return message_.to_string_view(); }
   [[nodiscard]] std::size_t size() const { return message_.size(); }
   // Who sent it, as the handler of handshakes named him; empty: nobody was asked.
-  [[nodiscard]] std::string_view user_id() const;
+  [[nodiscard]] std::string user_id() const;
   // The descriptor of the connection that it came by; -1: none. It may be another one's by now.
   [[nodiscard]] int connection() const;
   // A copy whose size stays in `total` until libzmq has sent it to every peer, or dropped it.
