@@ -21,14 +21,14 @@ import unittest
 import unittest.mock
 
 PROGRAM = os.environ.get("WAGGLE_PROGRAM", "waggle")
-PATIENCE = 40.0  # seconds; far above what is needed, for slow machines
-REQUEST_TIMEOUT = "35s"  # for requests that are not meant to time out
+SANITIZERS = os.environ.get("WAGGLE_SANITIZE", "")
+PATIENCE = 200.0 if SANITIZERS else 40.0  # seconds; far above what is needed, for slow machines
+REQUEST_TIMEOUT = f"{PATIENCE - 5:.0f}s"  # for requests that are not meant to time out
 
 # An agent reconnects after three silent heartbeats, and its session ends after nine.
 SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time
 LONG_HEARTBEAT = "30s"     # for tests that suspend a process, or that any reconnect would disturb
 
-SANITIZERS = os.environ.get("WAGGLE_SANITIZE", "")
 # Scales a bound on memory: ThreadSanitizer adds shadow memory to every page that is used.
 MEMORY_FACTOR = 4 if "thread" in SANITIZERS else 1
 

@@ -27,7 +27,7 @@ class = "ephemeral"
 prefix = "merge/"
 strategy = "merge"
 `;
-export const PATIENCE = 40_000;
+export const PATIENCE = process.env.WAGGLE_SANITIZE ? 200_000 : 40_000;
 
 export async function until(condition) {
   const deadline = Date.now() + PATIENCE;
