@@ -24,6 +24,7 @@ PROGRAM = os.environ.get("WAGGLE_PROGRAM", "waggle")
 SANITIZERS = os.environ.get("WAGGLE_SANITIZE", "")
 PATIENCE = 200.0 if SANITIZERS else 40.0  # seconds; far above what is needed, for slow machines
 REQUEST_TIMEOUT = f"{PATIENCE - 5:.0f}s"  # for requests that are not meant to time out
+BRIEF_TIMEOUT = "5s" if SANITIZERS else "1s"  # for those that are, after doing part of their work
 
 # An agent reconnects after three silent heartbeats, and its session ends after nine.
 SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time

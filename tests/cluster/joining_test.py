@@ -76,7 +76,7 @@ class Joining(DatabaseCase):
 
         self.sql("UPDATE waggle.shard SET loss = 'it is broken', owner = 0, address = '' "
                  "WHERE id = 2")
-        brief = (*ada, "--timeout", "1s")
+        brief = (*ada, "--timeout", program.BRIEF_TIMEOUT)
         wait_until(lambda: "shard 2: it is broken" in self.waggle("health", *brief).stdout, "it")
         self.expect(5, "health", *brief)
         self.assertEqual(self.json("status", *brief, code=5)["shards"][2],
