@@ -9,7 +9,7 @@ import sys
 import signal
 import time
 
-from program import PATIENCE, PROGRAM, Case, main
+from program import PATIENCE, PROGRAM, REQUEST_TIMEOUT, Case, main
 
 ABSENT = object()
 
@@ -40,7 +40,8 @@ class WindowsTest(McpCase):
     """Several processes with one configuration."""
 
     def open_windows(self, count, *flags, coordinator=None):
-        windows = [self.start("mcp", "--coordinator", coordinator or self.endpoint, *flags)
+        windows = [self.start("mcp", "--coordinator", coordinator or self.endpoint, *flags,
+                              "--timeout", REQUEST_TIMEOUT)
                    for _ in range(count)]
         for window in windows:
             window.send({"jsonrpc": "2.0", "method": "ping", "id": 0})
@@ -51,7 +52,8 @@ class WindowsTest(McpCase):
     def names(self, windows):
         names = []
         for self.mcp in windows:
-            self.assertTrue(self.call("state_write", action="incr", key="n")["ok"])
+            written = self.call("state_write", action="incr", key="n")
+            self.assertTrue(written["ok"], written)
             names.append(self.call("swarm", action="agent_list")["you"])
         return names
 
