@@ -85,16 +85,16 @@ UnusedOffer typed_offer_for_register(const RoundInput& input) {
                       to_text(*input.offer.hints.crdt))};
 }
 
-// With a fallback, the next strategy decides between the deletion and the offer instead. That needs
-// a tombstone. Without one `late_write` decides, as it does for a put.
+// `merge` and `vector` notice a deletion by the offer's base, and leave it to their fallback. If
+// there is no base to compare, or no tombstone for `lww`, `late_write` decides, as for a put.
 bool is_outdated_by_deletion(const RoundQuestion& q, const RoundInput& input) {
   if (input.kind != AnswerKind::kOffer) return false;
   const Policy& policy = *q.policy;
   const bool is_late = input.may_predate_deletion && policy.late_write == LateWrite::kConflict;
   if (is_late && policy.uses(Strategy::kLww) && policy.strategy != Strategy::kQuorum) return true;
-  const bool uses_base = policy.strategy == Strategy::kMerge ||
-                         (policy.strategy == Strategy::kVector && input.offer.hints.clock.empty());
-  return uses_base && policy.otherwise == Strategy::kKeep && (is_late || misses_deletion(q, input));
+  if (policy.strategy != Strategy::kMerge && policy.strategy != Strategy::kVector) return false;
+  const bool uses_base = policy.strategy == Strategy::kMerge || input.offer.hints.clock.empty();
+  return uses_base && misses_deletion(q, input) ? policy.otherwise == Strategy::kKeep : is_late;
 }
 
 // The question as if the members at these indexes had answered without an offer.

@@ -9,6 +9,7 @@ STRATEGIES = ("crdt", "lww", "fww", "keep", "merge", "manual", "quorum", "vector
 POLICIES = "".join(f'[[policy]]\nprefix = "{s}"\nstrategy = "{s}"\n' for s in STRATEGIES)
 POLICIES += "".join(f'[[policy]]\nprefix = "{s}-lww"\nstrategy = "{s}"\notherwise = "lww"\n'
                     for s in ("merge", "vector"))
+POLICIES += '[[policy]]\nprefix = "merge-manual"\nstrategy = "merge"\notherwise = "manual"\n'
 POLICIES += '[[policy]]\nprefix = "late"\nlate_write = "apply"\n'
 TODO = {"api": "todo", "ui": "todo"}
 
@@ -111,7 +112,8 @@ class Outcomes(OfferCase):
         self.assertEqual(self.outcome(self.ada, key, id=self.calls), "lost")
 
     def test_only_an_offer_made_after_a_clear_creates_the_key_again(self):
-        expected = {"lww/1": "refused", "merge-lww/1": "refused", "late/1": "taken"}
+        expected = {"lww/1": "refused", "merge-lww/1": "refused", "merge-manual/1": "parked",
+                    "late/1": "taken"}
         for key in *expected, "lww/2":
             self.put(key, TODO)
             self.offer(self.ada, key, api="before")
@@ -124,7 +126,8 @@ class Outcomes(OfferCase):
 
     def test_an_offer_without_a_base_does_not_undo_a_clear_also_after_a_restart(self):
         eve = self.attached_agent("eve", "--partial")
-        expected = {f"{one}/1": "refused" for one in ("lww", "merge", "vector", "merge-lww")}
+        expected = {f"{one}/1": "refused"
+                    for one in ("lww", "merge", "vector", "merge-lww", "merge-manual")}
         expected["late/1"] = "taken"
         for key in expected:
             self.put(key, TODO)
