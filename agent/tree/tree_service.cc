@@ -84,11 +84,6 @@ Status TreeService::read(const TreeCommand& command) {
 
 Status TreeService::edit(const TreeCommand& command) {
   if (Status allowed = link_.check_can_write(); !allowed) return allowed;
-  // A refused write can leave the view before its outcome arrives, which the index does not notice.
-  if (const auto* change = std::get_if<tree::NodeUpdate>(&command.call->action)) {
-    for (const tree::Field field : {tree::Field::kText, tree::Field::kMeta})
-      trees_.invalidate(tree::make_key(command.call->tree, field, change->id));
-  }
   if (view_.outbox().empty()) last_position_ = {};
   const tree::Undecided undecided{[this](const Key& key) { return value_if_committed(view_, key); },
                                   last_position_};

@@ -1,6 +1,7 @@
 #include "agent/tree/tree_views.h"
 
 #include <utility>
+#include <vector>
 
 #include "features/tree/planner.h"
 
@@ -11,10 +12,27 @@ namespace {
 constexpr std::size_t kMaxStaleTreeKeys = 500'000;
 constexpr std::size_t kMaxIndexedTrees = 4'096;
 
+// The keys of the writes that are known to be decided. They are at the front of the outbox.
+std::vector<Key> keys_of_decided_writes(const Outbox& outbox) {
+  std::vector<Key> keys;
+  const Pending* const first = outbox.first_unanswered();
+  if (first == nullptr) return keys;
+  for (Seq seq = first->mutation.seq;; seq = seq.next()) {
+    const Pending* const write = outbox.find(first->mutation.incarnation, seq);
+    if (write != nullptr && write->decided_at) {
+      for (const Entry& entry : write->mutation.entries) keys.push_back(entry.key);
+    } else if (seq >= outbox.left_view().seq) {
+      return keys;
+    }
+  }
+}
+
 }  // namespace
 
 const tree::Index& TreeViews::refresh(const std::string& name, const agent_core::View& view) {
   if (indexes_.size() > kMaxIndexedTrees) indexes_.clear();
+  // A refused write can leave the view before its outcome arrives, and so without any delivery.
+  for (const Key& key : keys_of_decided_writes(view.outbox())) invalidate(key);
   const auto due = stale_.upper_bound(view.replica().cursor().revision);
   for (auto stale = stale_.begin(); stale != due; stale = stale_.erase(stale)) {
     const Key& key = stale->second;

@@ -162,6 +162,39 @@ BOOST_FIXTURE_TEST_CASE(a_move_does_not_revive_a_node_that_only_a_pending_write_
   BOOST_TEST(!holds(2, "a"));
 }
 
+BOOST_FIXTURE_TEST_CASE(a_refused_edit_leaves_the_tree_although_its_reply_is_lost, CalmTree) {
+  std::set<std::string> listed;
+  world.on_delivery = [&](std::size_t, const Delivery& delivery) {
+    const auto* read = get_if<TreeDelivery>(&delivery);
+    if (read == nullptr) return;
+    listed.clear();
+    for (const tree::Node& node : read->answer->nodes) listed.insert(node.id);
+  };
+  const auto list = [&] {
+    world.post(1, tree_command({}, tree::Listing{}));
+    world.run_for(30);
+  };
+  for (const char* node : {"a", "b"}) edit(2, tree::NewNode{node});
+  world.run_for(500);
+  world.network().set_tap([](Leg, std::size_t device, const MessagePtr& message) {
+    return device != 1 || !holds_alternative<SubmitResult>(*message);
+  });
+  edit(2, tree::HardDelete{"a"});
+  world.network().cut(1, Leg::kUp, true);
+  edit(1, tree::MoveNode{"a", {"b"}});
+  world.run_for(100);
+  list();
+  BOOST_REQUIRE(listed.contains("a"));
+  world.network().cut(1, Leg::kUp, false);
+  // The broadcast of this write shows that the move was decided too.
+  edit(1, tree::NewNode{"c"});
+  world.run_for(3'000);
+  BOOST_REQUIRE(holds(1, "c"));
+  BOOST_REQUIRE(world.agent(1).outbox().size() == 2u);
+  list();
+  BOOST_TEST(listed == (std::set<std::string>{"b", "c"}));
+}
+
 BOOST_FIXTURE_TEST_CASE(an_edit_after_a_crash_keeps_a_line_that_was_acknowledged_early, CalmTree) {
   const auto text_of = [&](std::size_t device) {
     return register_of(world.agent(device).view(Key("~tree/t/text/a")).get()).value().bytes;
