@@ -182,7 +182,10 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
       if (input.kind != AnswerKind::kOffer) continue;
       input.may_predate_deletion =
           !is_report(words[i], round_time) && may_predate_deletion(input.offer, swarm);
-      if (input.offer.based_on) leave_out_if_outdated(input, swarm.floor);
+      Offer& offer = input.offer;
+      // The deletion counts as seen, as it would with its tombstone.
+      if (offer.basis.absent_at >= std::max(swarm.floor, offer.based_on)) offer.based_on = {};
+      if (offer.based_on) leave_out_if_outdated(input, swarm.floor);
     }
     return;
   }

@@ -139,6 +139,18 @@ class Outcomes(OfferCase):
             self.sync(key)
             self.assertEqual(self.outcome(eve, key), outcome, key)
 
+    def test_an_agent_that_cannot_read_its_key_offers_it_again_after_a_clear(self):
+        eve = self.attached_agent("eve", "--partial")
+        keys = "merge/1", "vector/1"
+        for key in keys:
+            self.call(eve, "put", key=key, value="before")
+        self.out("clear", "--yes")
+        self.call(eve, "put", key="other", value=1)
+        for key in keys:
+            self.call(eve, "offer", key=key, value="after")
+            self.sync(key)
+            self.assertEqual(self.outcome(eve, key), "taken", key)
+
     def test_a_forgotten_deletion_refuses_only_earlier_offers_for_its_key(self):
         for key in "lww/before", "lww/after":
             self.put(key, TODO)
