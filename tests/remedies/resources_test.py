@@ -41,7 +41,7 @@ class Resources(RemedyCase):
         server = self.restart(empty, config=f'[coordinator]\nmemory_budget = "{budget}B"\n')
         value = self.directory / "value"
         value.write_bytes(os.urandom(MEBIBYTE))
-        for number in range(120):
+        for number in range(program.MEMORY_FACTOR * 120):
             done = self.waggle("state", "put", f"big/{number}", "--file", value, "--type", "bytes",
                                "--timeout", "3s", "--json")
             if json.loads(done.stdout).get("reason") == "state_full":
