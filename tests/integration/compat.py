@@ -330,7 +330,8 @@ class Compat(program.Case):
             serve = self.serve()
         agent = self.join(before, "a")
         self.write(agent)
-        head = self.json("status")["swarms"][0]
+        with run_by(before):
+            head = self.json("status")["swarms"][0]
         self.kill(serve)
         waits = self.write(agent, settle=False)
         self.kill(agent)
