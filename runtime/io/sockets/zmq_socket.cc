@@ -79,11 +79,13 @@ int jittered(int millis) {
 // ---- Frame -------------------------------------------------------------------------------------
 
 // message_t::gets() and get() throw if the property is absent, which is routine for these two.
-std::string Frame::user_id() const {
-  // ThreadSanitizer does not see how libzmq passes the properties from its own thread.
+std::string_view Frame::user_id() const {
+  // ThreadSanitizer does not see how libzmq passes the properties from its own thread, so callers
+  // get a copy in that build.
   WAGGLE_IF_TSAN(AnnotateIgnoreReadsBegin(__FILE__, __LINE__));
   const char* const property = zmq_msg_gets(message_.handle(), "User-Id");
-  std::string name = property == nullptr ? "" : property;
+  std::string_view name = property == nullptr ? "" : property;
+  WAGGLE_IF_TSAN(name = user_id_.assign(name));
   WAGGLE_IF_TSAN(AnnotateIgnoreReadsEnd(__FILE__, __LINE__));
   return name;
 }

@@ -14,6 +14,7 @@
 
 #include <zmq.hpp>
 
+#include "base/sanitizers.h"
 #include "base/status.h"
 #include "memory/parent_only.h"
 #include "runtime/io/keys/keys.h"
@@ -37,7 +38,7 @@ class Frame {
   [[nodiscard]] std::string_view bytes() const { return message_.to_string_view(); }
   [[nodiscard]] std::size_t size() const { return message_.size(); }
   // Who sent it, as the handler of handshakes named him; empty: nobody was asked.
-  [[nodiscard]] std::string user_id() const;
+  [[nodiscard]] std::string_view user_id() const;
   // The descriptor of the connection that it came by; -1: none. It may be another one's by now.
   [[nodiscard]] int connection() const;
   // A copy whose size stays in `total` until libzmq has sent it to every peer, or dropped it.
@@ -46,6 +47,7 @@ class Frame {
  private:
   friend class Socket;
   mutable zmq::message_t message_;  // copying updates its reference count
+  WAGGLE_IF_TSAN(mutable std::string user_id_;)
 };
 
 class Socket {
