@@ -56,7 +56,7 @@ Revision SessionLink::end_of(Epoch earlier) const {
 }
 
 Status SessionLink::check_can_write() const {
-  if (ended()) return failed(Code::kUnavailable, "cannot write: the agent has left the swarm");
+  if (ended()) return failed(Code::kUnavailable, "cannot write: " + ended_error_.text);
   const Role role = step_.options().role;
   if (role != Role::kMember)
     return failed(Code::kDenied,
@@ -134,6 +134,7 @@ void SessionLink::rejoin(Code code, std::string why) {
 
 void SessionLink::end(Code code, const std::string& why) {
   drop_session();
+  if (code != Code::kCommitted) ended_error_.text += ": " + why;
   report(Link::kEnded, code, why);
   const Error left{Code::kUnavailable, "the agent left the swarm before the request completed"};
   step_.notify(&Component::on_ended, code == Code::kCommitted ? left : Error{code, why});

@@ -26,6 +26,8 @@ class SessionLink final : public Component {
 
   [[nodiscard]] Link state() const { return state_; }
   [[nodiscard]] bool ended() const { return state_ == Link::kEnded; }
+  // What a call fails with once the agent has ended.
+  [[nodiscard]] const Error& ended_error() const { return ended_error_; }
   [[nodiscard]] SessionId session() const { return session_; }  // 0: none
   [[nodiscard]] bool welcomed() const { return static_cast<bool>(session_); }
   [[nodiscard]] bool attached() const { return attached_; }
@@ -115,6 +117,7 @@ class SessionLink final : public Component {
   const bool token_stored_;
 
   Link state_ = Link::kJoining;
+  Error ended_error_{Code::kUnavailable, "the agent has left the swarm"};
   SessionId session_;
   SessionId previous_session_;
   Welcome welcome_;

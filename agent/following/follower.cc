@@ -25,8 +25,7 @@ Follower::Follower(const Parts& parts, std::uint64_t stored_view)
       held_view_(stored_view) {}
 
 void Follower::catch_up(RequestId request) {
-  if (link_.ended())
-    return step_.fail(request, {Code::kUnavailable, "the agent has left the swarm"});
+  if (link_.ended()) return step_.fail(request, link_.ended_error());
   if (catch_ups_.size() >= limits::kWaitingRequests)
     return step_.fail(request,
                       {Code::kOverloaded, "too many pending catch-up requests; retry later"});

@@ -74,7 +74,7 @@ void PartialFollower::subscribe(const SubscriptionCommand& command) {
 
 Status PartialFollower::change_subscriptions(const SubscriptionCommand& command) {
   using Verb = SubscriptionCommand::Verb;
-  if (link_.ended()) return failed(Code::kUnavailable, "the agent has left the swarm");
+  if (link_.ended()) return std::unexpected(link_.ended_error());
   if (unanswered_.size() >= limits::kWaitingRequests)
     return failed(Code::kOverloaded, "too many pending subscription requests; retry later");
   if (command.verb == Verb::kList) return {};

@@ -36,8 +36,7 @@ class PresenceService final : public Service {
   void finish() override {
     if (!client_) return;
     if (link_.ended()) {
-      client_->fail_all({Code::kUnavailable, "the agent has left the swarm"}, step_.now(),
-                        step_.actions());
+      client_->fail_all(link_.ended_error(), step_.now(), step_.actions());
     } else {
       client_->time_out_after(step_.after_transfers({}));
       client_->flush(link_.session(), step_.now(), step_.actions());

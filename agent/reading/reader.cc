@@ -31,8 +31,8 @@ void Reader::when_readable(const ReadCommand& command, std::function<void()> ser
   const RequestId begun = follower_.begin_read();
   if (try_read(command, begun, serve)) return;
   if (link_.ended())
-    return step_.fail(command.request, {Code::kUnavailable,
-                                        why_waiting(command) + "; the agent has left the swarm"});
+    return step_.fail(command.request,
+                      {Code::kUnavailable, why_waiting(command) + "; " + link_.ended_error().text});
   waiting_.push_back({command, step_.in(std::max<std::int64_t>(command.timeout_millis, 0)), begun,
                       std::move(serve), read_command_bytes(command)});
   waiting_bytes_ += waiting_.back().bytes;

@@ -27,7 +27,7 @@ class RealtimeService final : public Service {
   void express(Instant now, ExpressActions& actions) override {
     if (!client_) return;
     client_->advance(link_.session(), now);
-    if (link_.ended()) client_->close_all({Code::kUnavailable, "the agent has left the swarm"});
+    if (link_.ended()) client_->close_all(link_.ended_error());
     client_->flush(actions);
   }
 

@@ -87,7 +87,7 @@ void RoundResponder::offer(const OfferCommand& command) {
 }
 
 Status RoundResponder::change_offer(const OfferCommand& command) {
-  if (link_.ended()) return failed(Code::kUnavailable, "the agent has left the swarm");
+  if (link_.ended()) return std::unexpected(link_.ended_error());
   if (step_.options().role != Role::kMember)
     return failed(Code::kDenied, "only a member can offer a value");
   if (Status valid = check_key(command.key.value()); !valid) return valid;

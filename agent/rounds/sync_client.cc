@@ -29,7 +29,7 @@ void SyncClient::request(const SyncCommand& command) {
 }
 
 Status SyncClient::check(const SyncCommand& command) const {
-  if (link_.ended()) return failed(Code::kUnavailable, "the agent has left the swarm");
+  if (link_.ended()) return std::unexpected(link_.ended_error());
   if (!command.keys.empty() && command.all)
     return failed(Code::kRejected, "give either keys or `all`, not both");
   if (Status valid = check_sync_keys(command.keys, command.all); !valid) return valid;

@@ -24,7 +24,7 @@ bool WaitClient::on_command(const Command& command) {
   const auto* wanted = get_if<AwaitCommand>(&command);
   if (wanted == nullptr) return false;
   if (link_.ended()) {
-    step_.fail(wanted->request, {Code::kUnavailable, "the agent has left the swarm"});
+    step_.fail(wanted->request, link_.ended_error());
     return true;
   }
   if (waits_.size() >= kOpenWaitsMax) {
