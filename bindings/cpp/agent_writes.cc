@@ -6,6 +6,7 @@
 
 #include "base/element.h"
 #include "base/limits.h"
+#include "bindings/cpp/application_code.h"
 #include "bindings/cpp/swarm_agent_parts.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/writes.h"
@@ -19,15 +20,11 @@ namespace {
 Result<std::vector<Entry>> entries_made(
     const std::function<Expected<WriteGroup>(const StateItem&)>& make, const StateItem& item) {
   const InCallback in_callback;
-  try {
-    const Expected<WriteGroup> group = make(item);
-    if (group) return entries_of(*group, /*store=*/nullptr);  // unused in a callback
-    return failed(static_cast<Code>(group.error().code), group.error().text);
-  } catch (const std::exception& thrown) {
-    return failed(Code::kRejected, std::string("the update callback threw: ") + thrown.what());
-  } catch (...) {
-    return failed(Code::kRejected, "the update callback threw");
-  }
+  const auto made = call_application([&] { return make(item); });
+  if (!made) return failed(Code::kRejected, "the update callback threw: " + made.error().text);
+  const Expected<WriteGroup>& group = *made;
+  if (group) return entries_of(*group, /*store=*/nullptr);  // unused in a callback
+  return failed(static_cast<Code>(group.error().code), group.error().text);
 }
 
 }  // namespace

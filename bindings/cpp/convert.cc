@@ -9,6 +9,7 @@
 
 #include "base/element.h"
 #include "base/time.h"
+#include "bindings/cpp/application_code.h"
 #include "bindings/cpp/offers.h"
 #include "crdt/extensions.h"
 #include "crdt/stub.h"
@@ -183,7 +184,10 @@ Result<StateItem> copy_value(StateItem item, std::ostream& out, bool has_group_k
   if (item.stub && item.stub->content == ContentKind::kSealed && !has_group_keys)
     return refused(Code::kDenied, "it is sealed, and its group key is missing");
   const auto write = [&](std::string_view bytes) -> Status {
-    if (out.write(bytes.data(), std::ssize(bytes)).flush()) return {};
+    const Status written =
+        call_application([&] { out.write(bytes.data(), std::ssize(bytes)).flush(); });
+    if (!written) return refused(Code::kInternal, "the stream threw: " + written.error().text);
+    if (out) return {};
     return refused(Code::kInternal, "writing to the stream failed");
   };
   if (!item.stub) {

@@ -6,6 +6,7 @@
 
 #include "base/element.h"
 #include "base/json/json_document.h"
+#include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
 #include "ops/builders.h"
 #include "protocol/detached.h"
@@ -62,11 +63,9 @@ void sort_elements(Op& op) {
 
 Result<std::string> read_chunk(std::istream& in) {
   std::string chunk(kValueChunkBytes, '\0');
-  try {
-    in.read(chunk.data(), std::ssize(chunk));
-  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch): the state is checked below
-  }
-  if (in.fail() && (in.bad() || !in.eof()))
+  // A stream may also throw at its regular end, so its state decides.
+  const Status read = call_application([&] { in.read(chunk.data(), std::ssize(chunk)); });
+  if ((!read || in.fail()) && (in.bad() || !in.eof()))
     return failed(Code::kRejected, "reading the value from its stream failed");
   chunk.resize(static_cast<std::size_t>(in.gcount()));
   return chunk;
@@ -76,12 +75,13 @@ Result<Register> store_stream(const Key& key, ContentType content, std::istream&
                               const StoreValue& store) {
   if (!in) return failed(Code::kRejected, "the stream is not open, or was already read");
   ValueSource source{content, [&in] { return read_chunk(in); }};
-  if (const std::streampos start = in.rdbuf()->pubseekoff(0, std::ios::cur, std::ios::in);
+  // Some buffers throw to say that they cannot seek.
+  const auto position = [&in] { return in.rdbuf()->pubseekoff(0, std::ios::cur, std::ios::in); };
+  if (const std::streampos start = call_application(position).value_or(-1);
       start != std::streampos(-1))
     source.rewind = [&in, start] {
       in.clear();
-      in.seekg(start);  // a failure shows in the next read
-      return Status();
+      return call_application([&] { in.seekg(start); });  // other failures show in the next read
     };
   Result<Register> stored = store(key, std::move(source));
   if (!stored || stored->content != ContentType::kJson) return stored;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/json/json_document.h"
+#include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
 
 namespace waggle {
@@ -34,8 +35,10 @@ StateHandler to_handler(decltype(AgentEvents::on_state_request) callback) {
         RoundRequest request{
             requested.round.value(), {}, std::chrono::milliseconds(requested.remaining_millis)};
         for (const Key& key : requested.keys) request.keys.push_back(key.value());
+        const auto offers = call_application([&] { return answer(request); });
+        if (!offers) return failed(Code::kInternal, offers.error().text);
         std::vector<OfferCommand> commands;
-        for (const StateOffer& offer : answer(request)) {
+        for (const StateOffer& offer : *offers) {
           Result<OfferCommand> command = to_command(offer);
           if (command)
             commands.push_back(*std::move(command));

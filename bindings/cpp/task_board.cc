@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <exception>
 #include <map>
 #include <utility>
 
@@ -10,6 +9,7 @@
 #include <waggle/tasks.h>
 
 #include "base/parse_number.h"
+#include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
 #include "bindings/cpp/proposed_values.h"
 #include "bindings/cpp/running_tasks.h"
@@ -71,13 +71,9 @@ Result<std::string> done_report(const TaskEnd& end) {
 
 std::expected<TaskEnd, WorkFailure> run_catching(const TaskWork& work, const HeldTask& task,
                                                  std::stop_token stop) {
-  try {
-    return work(task, std::move(stop));
-  } catch (const std::exception& thrown) {
-    return std::unexpected(WorkFailure{thrown.what()});
-  } catch (...) {
-    return std::unexpected(WorkFailure{"the work threw an exception"});
-  }
+  auto end = call_application([&] { return work(task, std::move(stop)); });
+  if (!end) return std::unexpected(WorkFailure{end.error().text});
+  return *std::move(end);
 }
 
 }  // namespace

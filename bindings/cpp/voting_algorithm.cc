@@ -1,9 +1,10 @@
 #include "bindings/cpp/voting_algorithm.h"
 
-#include <exception>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "bindings/cpp/application_code.h"
 
 namespace waggle {
 namespace {
@@ -30,19 +31,15 @@ Status add_algorithms(const std::vector<VotingAlgorithm>& given, BallotAlgorithm
       tried.decide = [&one](const Electorate& electorate, const Votes& votes, bool complete) {
         return ask(one, electorate, votes, complete);
       };
-    try {
-      if (Status fine = check_algorithm(one.name, tried); !fine) return fine;
-    } catch (const std::exception& thrown) {
+    const Result<Status> fine = call_application([&] { return check_algorithm(one.name, tried); });
+    if (!fine)
       return failed(Code::kRejected,
-                    fmt::format("the algorithm '{}' throws: {}", one.name, thrown.what()));
-    }
+                    fmt::format("the algorithm '{}' throws: {}", one.name, fine.error().text));
+    if (!*fine) return *fine;
     BallotAlgorithm kept;
     kept.decide = [one](const Electorate& electorate, const Votes& votes, bool complete) {
-      try {
-        return ask(one, electorate, votes, complete);
-      } catch (...) {
-        return BallotState::kOpen;
-      }
+      return call_application([&] { return ask(one, electorate, votes, complete); })
+          .value_or(BallotState::kOpen);
     };
     if (!algorithms.emplace(one.name, std::move(kept)).second)
       return failed(Code::kRejected, fmt::format("the algorithm '{}' is given twice", one.name));
