@@ -12,7 +12,6 @@
 #include "bindings/cpp/interval.h"
 #include "features/presence/calls.h"
 #include "features/realtime/calls.h"
-#include "ops/agent_events.h"
 #include "protocol/calls/claims.h"
 #include "protocol/calls/ephemeral.h"
 #include "protocol/calls/presence.h"
@@ -21,6 +20,7 @@
 #include "protocol/calls/waits.h"
 #include "protocol/calls/writes.h"
 #include "protocol/shape.h"
+#include "protocol/work_keys.h"
 
 namespace waggle {
 namespace {
@@ -97,6 +97,15 @@ CatchUpReport to_report(const CaughtUp& caught_up) {
           .state_bytes = caught_up.state_bytes};
 }
 
+StateChange to_state_change(const StateChanged& changed) {
+  return {.from = to_version(changed.from),
+          .to = to_version(changed.to),
+          .origin = static_cast<ChangeOrigin>(changed.source),
+          .round = changed.round.value(),
+          .cleared = changed.cleared,
+          .items = to_items(changed.changes)};
+}
+
 // ---- call order --------------------------------------------------------------------------------
 
 void AgentDesk::adapt(AgentRuntimeOptions& options) {
@@ -110,6 +119,7 @@ void AgentDesk::adapt(AgentRuntimeOptions& options) {
 void AgentDesk::connect(AgentRuntime& runtime, std::size_t recovered_writes) {
   const std::lock_guard lock(mutex_);
   runtime_ = &runtime;
+  warnings_->connect(&runtime);
   scheduler_.set_recovered_writes(recovered_writes);
 }
 
@@ -133,10 +143,11 @@ Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t c
   cli::Footprint touched = cli::footprint_of(command);
   std::unique_lock lock(mutex_);
   AgentRuntime* const runtime = runtime_;
-  if (const auto* offer = get_if<OfferCommand>(&command))
-    offer_calls_[request] = {offer->key, !offer->value};
+  if (closed_) return std::unexpected(ended_failure());
+  track_call(request, command);
   if (scheduler_.admit(request, std::move(touched), handlers_->any())) {
-    lock.unlock();
+    // A ScopedClaim may end while another thread destroys the agent. The lock delays close().
+    if (!holds_alternative<ClaimCommand>(command)) lock.unlock();
     if (runtime->post(std::move(command), captured_bytes)) return {};
   } else if (!scheduler_.full()) {
     const std::size_t bytes = held_bytes(command) + captured_bytes;
@@ -156,6 +167,31 @@ Expected<void> AgentDesk::post(RequestId request, Command command, std::size_t c
   scheduler_.finish(request);
   lock.unlock();
   return refuse(request);
+}
+
+// REQUIRES: the mutex is held.
+void AgentDesk::track_call(RequestId request, const Command& command) {
+  if (const auto* offer = get_if<OfferCommand>(&command))
+    offer_calls_[request] = {offer->key, !offer->value};
+  auto* const open = find_write(request);
+  if (open == nullptr) return;
+  if (const auto* update = get_if<UpdateCommand>(&command)) open->key = update->key;
+  if (const auto* put = get_if<EphemeralCommand>(&command)) open->key = put->key;
+  if (const auto* write = get_if<WriteCommand>(&command); write && !write->entries.empty())
+    open->key = write->entries.front().key;
+}
+
+Expected<Delivery> AgentDesk::ask(Command command, Deadline deadline, std::string_view what,
+                                  const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  if (closed_) return std::unexpected(ended_failure());
+  const RequestId request = runtime_->next_request();
+  open_.add(request, {});
+  lock.unlock();
+  if (Expected<void> posted = post(request, std::move(command)); !posted)
+    return std::unexpected(std::move(posted.error()));
+  const std::stop_callback on_stop(stop, [&] { withdraw(request); });
+  return wait(request, deadline, what);
 }
 
 void AgentDesk::withdraw(RequestId request) {
@@ -219,7 +255,12 @@ void AgentDesk::start_due_calls() {
 }
 
 void AgentDesk::warn(const std::string& text) {
-  runtime_->inspect([&](const Agent&) { call_back(Alarm{text}); });
+  run_as_callback([&] { call_back(Alarm{text}); });
+}
+
+void AgentDesk::run_as_callback(const std::function<void()>& task) {
+  if (InCallback::here()) return task();
+  runtime_->inspect([&](const Agent&) { task(); });
 }
 
 // REQUIRES: the mutex is held.
@@ -233,13 +274,10 @@ void AgentDesk::track_offers(const Delivery& delivery) {
     unsettled_offers_.insert(key);
 }
 
-void AgentDesk::warn_of_unsettled_offers() {
-  std::unique_lock lock(mutex_);
-  if (unsettled_offers_.empty()) return;
-  const std::string text = cli::unsettled_offers_text(std::exchange(unsettled_offers_, {}));
-  lock.unlock();
-  if (InCallback::here()) return call_back(Alarm{text});
-  warn(text);
+bool AgentDesk::note_received(ReceivedCommand command) {
+  const std::lock_guard lock(mutex_);
+  if (!closed_ && !hands_over_changes_) scheduler_.note_received(std::move(command));
+  return !closed_;
 }
 
 void AgentDesk::report_unstarted() {
@@ -252,6 +290,7 @@ void AgentDesk::report_unstarted() {
 // ---- the agent's thread ------------------------------------------------------------------------
 
 void AgentDesk::deliver(const Delivery& delivery) {
+  claims_.note(delivery);
   bool any_unstarted = false;
   {
     const std::lock_guard lock(mutex_);
@@ -259,9 +298,9 @@ void AgentDesk::deliver(const Delivery& delivery) {
       if (auto* const write = find_write(queued->request))
         open_.mark(*write, /*is_write=*/true, /*unqueued=*/false);
     } else if (const auto* settled = get_if<WriteSettled>(&delivery)) {
-      if (settled->request) settle(settled->request, to_result(*settled));
+      settle(settled->request, to_result(*settled), {settled->incarnation, settled->seq});
     } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
-      if (stands->request) settle(stands->request, to_result(*stands));
+      settle(stands->request, to_result(*stands));
     } else if (const auto* refused = get_if<CommandFailed>(&delivery);
                refused && find_write(refused->request)) {
       settle(refused->request, to_result(refused->error));
@@ -294,8 +333,12 @@ void AgentDesk::answer(RequestId request, const Delivery& delivery) {
     found->answer = std::make_unique<Delivery>(delivery);
 }
 
-void AgentDesk::settle(RequestId request, WriteResult result) {
-  if (find_write(request)) open_.take(request);
+void AgentDesk::settle(RequestId request, WriteResult result, OwnThrough write) {
+  const Key key = find_write(request) ? open_.take(request).key : Key();
+  if (result.ok() && is_task_key(key.value())) claims_.forget(key.value());
+  if (!result.ok() && !events_.on_settled && !awaited_.contains(request))
+    warnings_->add_refusal(request, result.key.empty() ? key.value() : result.key, result, write);
+  if (!request) return;
   settled_.insert_or_assign(request, std::move(result));
   settled_order_.push_back(request);
   if (settled_order_.size() <= kSettledKept) return;
@@ -318,16 +361,16 @@ void AgentDesk::call_back(const Delivery& delivery) {
       listener = open_.take(request).tell;
   }
   const InCallback within;
-  if (listener) {
-    listener(delivery);
-  } else if (const auto* changed = get_if<StateChanged>(&delivery)) {
-    if (events_.on_change)
-      events_.on_change({.from = to_version(changed->from),
-                         .to = to_version(changed->to),
-                         .origin = static_cast<ChangeOrigin>(changed->source),
-                         .round = changed->round.value(),
-                         .cleared = changed->cleared,
-                         .items = to_items(changed->changes)});
+  warnings_->run_callback("a callback",
+                          [&] { listener ? listener(delivery) : dispatch(delivery); });
+  watches_.deliver(delivery);
+  // A call that could not start fails on its caller's thread.
+  if (!holds_alternative<CommandFailed>(delivery)) warnings_->emit_queued();
+}
+
+void AgentDesk::dispatch(const Delivery& delivery) {
+  if (const auto* changed = get_if<StateChanged>(&delivery)) {
+    if (events_.on_change) events_.on_change(to_state_change(*changed));
   } else if (const auto* news = get_if<EphemeralChanged>(&delivery)) {
     if (events_.on_ephemeral) events_.on_ephemeral({to_items(news->changes)});
   } else if (const auto* stands = get_if<EphemeralSettled>(&delivery)) {
@@ -352,9 +395,13 @@ void AgentDesk::call_back(const Delivery& delivery) {
     if (events_.on_progress && progress->expected > 0)
       events_.on_progress({progress->done, progress->expected});
   } else if (const auto* claim_lost = get_if<ClaimLost>(&delivery)) {
-    running_tasks_.note_loss(claim_lost->token.value(), claim_lost->text);
+    const bool stops_work = running_tasks_.note_loss(claim_lost->token.value(), claim_lost->text);
     if (events_.on_claim_lost)
       events_.on_claim_lost({claim_lost->pattern, claim_lost->token.value(), claim_lost->text});
+    else if (!stops_work)
+      warnings_->add(
+          AgentWarnings::Topic::kClaim,
+          fmt::format("the claim on '{}' was lost: {}", claim_lost->pattern, claim_lost->text));
   } else if (const auto* gained = get_if<ClaimGained>(&delivery)) {
     if (events_.on_claim_gained)
       events_.on_claim_gained({.pattern = gained->pattern,
@@ -444,7 +491,8 @@ Expected<Delivery> AgentDesk::wait(RequestId request, Deadline deadline, std::st
   const std::unique_ptr<Delivery>& answer = open_.at(request).answer;
   // An agent that ended still answers what it can from its copy, unless it stopped by a failure.
   const auto over = [&] {
-    return answer || (link_.state == LinkState::kEnded && link_.code == StatusCode::kUnknown);
+    return answer || closed_ ||
+           (link_.state == LinkState::kEnded && link_.code == StatusCode::kUnknown);
   };
   while (!over() && std::chrono::steady_clock::now() < deadline) {
     const Deadline expiry = pause_ ? deadline : scheduler_.next_expiry().value_or(deadline);
@@ -481,10 +529,13 @@ bool AgentDesk::stays_open(const Requests::Open& write) const {
 Expected<WriteResult> AgentDesk::wait_write(RequestId request, Deadline deadline) {
   const Kept kept(*this, request);
   std::unique_lock lock(mutex_);
+  warnings_->forget_refusal(request);
+  const auto awaited = awaited_.insert(request);
   changed_.wait_until(lock, deadline, [&] {
     const auto* const write = find_write(request);
     return write == nullptr || stays_open(*write);
   });
+  awaited_.erase(awaited);
   if (const auto settled = settled_.find(request); settled != settled_.end())
     return settled->second;
   if (!find_write(request))
@@ -559,11 +610,6 @@ Expected<void> AgentDesk::wait_ended(Deadline deadline) {
 LinkStatus AgentDesk::link() const {
   const std::lock_guard lock(mutex_);
   return link_;
-}
-
-void AgentDesk::close() {
-  const std::lock_guard lock(mutex_);
-  closed_ = true;
 }
 
 }  // namespace waggle

@@ -20,7 +20,10 @@
 
 #include <waggle/agent.h>
 
+#include "bindings/cpp/agent_warnings.h"
+#include "bindings/cpp/granted_claims.h"
 #include "bindings/cpp/running_tasks.h"
+#include "bindings/cpp/scoped_watches.h"
 #include "ops/call_scheduler.h"
 #include "ops/open_requests.h"
 #include "ops/running_handlers.h"
@@ -31,12 +34,14 @@
 namespace waggle {
 
 [[nodiscard]] CatchUpReport to_report(const CaughtUp& caught_up);
+[[nodiscard]] StateChange to_state_change(const StateChanged& changed);
 
 class AgentDesk {
  public:
   // `coordinator`: the address, for what is said of the link.
-  AgentDesk(AgentEvents events, std::string coordinator)
-      : events_(std::move(events)),
+  AgentDesk(AgentEvents events, std::shared_ptr<AgentWarnings> warnings, std::string coordinator)
+      : warnings_(std::move(warnings)),
+        events_(std::move(events)),
         coordinator_(std::move(coordinator)),
         scheduler_(scheduler_hooks()) {}
 
@@ -47,6 +52,8 @@ class AgentDesk {
 
   // ---- the agent's thread
   void deliver(const Delivery& delivery);
+  // Call this before a watch's callback. Returns false if no callback may run any more.
+  [[nodiscard]] bool note_received(ReceivedCommand command);
 
   // ---- any thread
   using Deadline = std::chrono::steady_clock::time_point;
@@ -59,6 +66,9 @@ class AgentDesk {
   // `captured_bytes`, see AgentRuntime::post().
   [[nodiscard]] Expected<void> post(RequestId request, Command command,
                                     std::size_t captured_bytes = 0);
+  // Posts a command and waits for its answer. It fails like post() and wait().
+  [[nodiscard]] Expected<Delivery> ask(Command command, Deadline deadline, std::string_view what,
+                                       const std::stop_token& stop = {});
   // Ends the wait of a posted request, unless it has been answered.
   void withdraw(RequestId request);
   // Forgets a request that could not be posted, and fails with kOverloaded.
@@ -88,15 +98,27 @@ class AgentDesk {
   [[nodiscard]] Expected<void> wait_ended(Deadline deadline);
   [[nodiscard]] LinkStatus link() const;
   [[nodiscard]] RunningTasks& running_tasks() { return running_tasks_; }
-  // Calls on_warning if offers have had no outcome, and forgets them.
-  void warn_of_unsettled_offers();
-  // No callback any more.
+  [[nodiscard]] AgentWarnings& warnings() { return *warnings_; }
+  [[nodiscard]] GrantedClaims& claims() { return claims_; }
+  [[nodiscard]] ScopedWatches& watches() { return watches_; }
+  // Runs `task` on the agent's thread and waits for it. In a callback, runs it directly.
+  void run_as_callback(const std::function<void()>& task);
+
+  // ---- ending; see agent_closing.cc. These do not wait in a callback or without a link.
+  // Releases a claim, and warns if that fails. The release continues after the deadline.
+  void release(const ClaimCommand& command, Deadline deadline = {});
+  // Waits for the answers to all writes and to those releases.
+  void drain(Deadline deadline);
+  // Warns of unreceived refusals and unsettled offers, and forgets them.
+  void report_unsettled();
+  // Warns of all that is left. No callback starts afterwards.
   void close();
 
  private:
   struct Caller {
     std::function<void(const Delivery&)> tell;
     std::unique_ptr<Delivery> answer;  // for wait()
+    Key key{};                         // of a write: its first
   };
   using Requests = cli::OpenRequests<Caller>;
 
@@ -106,11 +128,13 @@ class AgentDesk {
   void track_offers(const Delivery& delivery);
   void start_due_calls();
   void report_unstarted();
-  // Calls on_warning on the agent's thread, which must not be the caller.
+  void track_call(RequestId request, const Command& command);
   void warn(const std::string& text);
   void answer(RequestId request, const Delivery& delivery);
-  void settle(RequestId request, WriteResult result);
+  void settle(RequestId request, WriteResult result, OwnThrough write = {});
   void call_back(const Delivery& delivery);
+  void dispatch(const Delivery& delivery);
+  [[nodiscard]] bool can_await_answers() const;
   [[nodiscard]] Failure ended_failure() const;
   [[nodiscard]] Failure unanswered_failure() const;
   [[nodiscard]] LinkStatus status_of(const LinkChanged& link) const;
@@ -118,10 +142,13 @@ class AgentDesk {
   // Includes those of earlier processes.
   [[nodiscard]] std::size_t unanswered_writes() const;
 
+  const std::shared_ptr<AgentWarnings> warnings_;
   const AgentEvents events_;
   const std::string coordinator_;
   const std::shared_ptr<cli::RunningHandlers> handlers_ = std::make_shared<cli::RunningHandlers>();
   RunningTasks running_tasks_{[this](const std::string& text) { warn(text); }};
+  GrantedClaims claims_;
+  ScopedWatches watches_{*this};
   bool hands_over_changes_ = false;
   bool batches_ = false;  // in interval mode
 
@@ -131,6 +158,8 @@ class AgentDesk {
   std::map<RequestId, WriteResult> settled_;
   std::deque<RequestId> settled_order_;
   std::multiset<RequestId> kept_;
+  std::multiset<RequestId> awaited_;           // their outcomes are certain to reach a caller
+  std::map<RequestId, std::string> releases_;  // unanswered, with their patterns
   std::map<RequestId, std::pair<Key, bool>> offer_calls_;  // unanswered; true for a withdrawal
   std::set<Key> unsettled_offers_;
   cli::CallScheduler scheduler_;

@@ -42,19 +42,20 @@ void RunningTasks::note_report(std::string_view id, TaskOutcome outcome) {
     if (state.id == id && !state.superseded && !state.reported) state.reported = outcome;
 }
 
-void RunningTasks::note_loss(std::uint64_t token, std::string_view text) {
+bool RunningTasks::note_loss(std::uint64_t token, std::string_view text) {
   MutexLock lock(mutex_);
   const TaskOutcome outcome = outcome_of_loss(text);
   const auto found = by_token_.find(token);
   if (found == by_token_.end()) {
     if (recent_losses_.size() >= kRecentLossesMax) recent_losses_.pop_front();
     recent_losses_.emplace_back(token, outcome);
-    return;
+    return false;
   }
   found->second.ended = outcome;
   std::stop_source stop = found->second.stop;
   lock.unlock();  // the application's stop callbacks run now
   stop.request_stop();
+  return true;
 }
 
 }  // namespace waggle

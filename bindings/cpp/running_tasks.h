@@ -37,8 +37,8 @@ class RunningTasks {
   void remove(std::uint64_t token);
 
   void note_report(std::string_view id, TaskOutcome outcome);
-  // `text` is that of the ClaimLost.
-  void note_loss(std::uint64_t token, std::string_view text);
+  // `text` is that of the ClaimLost. Returns true if it stopped the work on a task.
+  bool note_loss(std::uint64_t token, std::string_view text);
   void warn(const std::string& text) const { warn_(text); }
 
  private:

@@ -1,4 +1,4 @@
-// Opens and closes a SwarmAgent, and reports the state of its link.
+// Opens a SwarmAgent, ends its session, and reports the state of its link.
 
 #include <algorithm>
 #include <utility>
@@ -20,7 +20,6 @@ namespace waggle {
 namespace {
 
 using std::chrono::milliseconds;
-using std::chrono::steady_clock;
 
 constexpr milliseconds kGoodbyeTime = std::chrono::seconds(1);
 
@@ -78,25 +77,6 @@ class Leaders {
   std::map<std::string, std::uint64_t> tokens_;  // of the names that have a leader
 };
 
-// A write of an earlier process has no ticket, so without on_settled nobody would learn its fate.
-void warn_of_refused_earlier_writes(AgentEvents& events) {
-  if (events.on_settled || !events.on_warning) return;
-  events.on_settled = [warn = events.on_warning](const SettledWrite& write) {
-    const WriteResult& result = write.result;
-    if (write.ticket.number != 0 || result.ok()) return;
-    warn(fmt::format("an earlier write to '{}' was not applied: {}: {}", result.key,
-                     name_of(result.code), result.text.empty() ? result.conflict : result.text));
-  };
-}
-
-// Lets all holders of copies of the callback share its state.
-template <typename Argument>
-void share(std::function<void(Argument)>& callback) {
-  if (!callback) return;
-  callback = [one = std::make_shared<std::function<void(Argument)>>(std::move(callback))](
-                 Argument argument) { (*one)(argument); };
-}
-
 }  // namespace
 
 Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config,
@@ -116,13 +96,15 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
   options.accept_new_store = config.accept_new_store;
   options.hands_over_changes = events.on_change != nullptr;
   options.on_state_request = to_handler(std::move(events.on_state_request));
-  share(events.on_warning);
-  warn_of_refused_earlier_writes(events);
+  const auto warnings = std::make_shared<AgentWarnings>(config.agent, std::move(events.on_warning));
+  warnings->adapt(events);
   auto partial = to_partial_replica(config, events);
   if (!partial) return failure_of(partial);
   options.partial = *std::move(partial);
   auto parts = std::make_unique<Parts>();
   parts->id = config.agent;
+  parts->partial = options.partial.has_value();
+  parts->drain_timeout = config.drain_timeout;
   parts->batches = config.interval.has_value();
   parts->has_group_keys = !config.group_keys.empty();
   if (config.interval) options.interval = to_interval_options(*config.interval);
@@ -144,7 +126,7 @@ Expected<std::unique_ptr<SwarmAgent>> SwarmAgent::open(const AgentConfig& config
       answers->look(change);
     };
   }
-  parts->desk = std::make_shared<AgentDesk>(std::move(events), config.coordinator);
+  parts->desk = std::make_shared<AgentDesk>(std::move(events), warnings, config.coordinator);
   parts->desk->adapt(options);
   std::shared_ptr<AgentLoop> loop =
       config.host ? config.host->parts().loop : std::make_shared<AgentLoop>();
@@ -195,20 +177,6 @@ const std::string& SwarmAgent::id() const {
 
 SwarmAgent::SwarmAgent(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 
-SwarmAgent::~SwarmAgent() {
-  // A handler may use the agent and whatever it has captured until it returns.
-  const AgentDesk::Deadline never = deadline_after(milliseconds::max());
-  parts_->desk->release_held_calls();
-  if (parts_->answers) parts_->answers->calls().stop();
-  parts_->runtime->stop_responding(never);
-  if (parts_->answers) parts_->answers->calls().wait_until_idle(never - steady_clock::now());
-  // A question behind all writes: when it is answered, they are in the outbox.
-  if (!InCallback::here())
-    static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
-  parts_->desk->warn_of_unsettled_offers();
-  parts_->desk->close();
-}
-
 Expected<void> SwarmAgent::leave(milliseconds timeout) {
   if (Expected<void> may = may_block("leave()"); !may) return may;
   const AgentDesk::Deadline deadline = deadline_after(timeout);
@@ -225,7 +193,7 @@ Expected<void> SwarmAgent::leave(milliseconds timeout) {
           parts_->desk->wait_ended(std::max(deadline, deadline_after(kGoodbyeTime)));
       !ended)
     return ended;
-  parts_->desk->warn_of_unsettled_offers();
+  parts_->desk->run_as_callback([this] { parts_->desk->report_unsettled(); });
   const std::size_t open = parts_->desk->wait_handed_over(deadline);  // over: nothing changes it
   if (open == 0) return {};
   if (const Error failed = parts_->runtime->stopped(); !failed.text.empty())

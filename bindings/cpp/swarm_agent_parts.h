@@ -36,6 +36,8 @@ struct SwarmAgent::Parts {
   std::string id;
   bool batches = false;  // in interval mode
   bool has_group_keys = false;
+  bool partial = false;
+  std::chrono::milliseconds drain_timeout{0};
   std::shared_ptr<ProposalAnswers> answers;  // null without a proposal handler
   std::unique_ptr<AgentRuntime> runtime;     // destroyed first, since it runs the callbacks
 
@@ -52,12 +54,7 @@ struct SwarmAgent::Parts {
   [[nodiscard]] Expected<Delivery> ask(Command command, std::chrono::milliseconds time,
                                        std::string_view what, const std::stop_token& stop = {}) {
     if (Expected<void> may = may_block(what); !may) return std::unexpected(std::move(may.error()));
-    const RequestId request = runtime->next_request();
-    desk->expect(request);
-    if (Expected<void> posted = desk->post(request, std::move(command)); !posted)
-      return std::unexpected(std::move(posted.error()));
-    const std::stop_callback withdraw(stop, [&] { desk->withdraw(request); });
-    return desk->wait(request, deadline_after(time), what);
+    return desk->ask(std::move(command), deadline_after(time), what, stop);
   }
   // Waits for as long as the agent may take.
   [[nodiscard]] Expected<Delivery> ask(Command command, std::string_view what,
@@ -92,10 +89,16 @@ struct SwarmAgent::Parts {
   [[nodiscard]] Expected<HeldClaim> claim(ClaimCommand command, std::string_view pattern,
                                           std::optional<std::string> checkpoint,
                                           std::string_view what, const std::stop_token& stop = {});
-  // Like ask(). Inside a callback it does not wait, and so cannot report the command's error.
+  // Like ask(). Inside a callback it does not wait, so the command's error becomes a warning.
   [[nodiscard]] Expected<void> tell(Command command, std::string_view what) {
-    if (InCallback::here()) return desk->post(runtime->next_request(), std::move(command));
-    return without_value(ask(std::move(command), what));
+    if (!InCallback::here()) return without_value(ask(std::move(command), what));
+    const RequestId request = runtime->next_request();
+    desk->expect(
+        request, [&warnings = desk->warnings(), call = std::string(what)](const Delivery& answer) {
+          if (const auto* refused = get_if<CommandFailed>(&answer))
+            warnings.add(AgentWarnings::Topic::kRefusal, call + " failed: " + refused->error.text);
+        });
+    return desk->post(request, std::move(command));
   }
 };
 

@@ -14,8 +14,8 @@
 // Thread-safe, unless said otherwise. Callbacks run on the host's thread, in the order of the
 // revisions, and must not block; they may write. A blocking call within a callback is refused with
 // kRejected, since the thread that it waits for is the one it runs on; blocking calls are those
-// that take a timeout, reads, claims and rounds. An exception that leaves a callback ends the
-// process. The first callbacks may run before open() has returned; the destructor waits for one
+// that take a timeout, reads, claims and rounds. An exception that leaves a callback becomes a
+// warning. The first callbacks may run before open() has returned; the destructor waits for one
 // that runs, so don't hold a lock there that a callback takes.
 
 #include <chrono>
@@ -35,6 +35,7 @@
 #include <waggle/handles.h>
 #include <waggle/interval.h>
 #include <waggle/offers.h>
+#include <waggle/scoped.h>
 #include <waggle/subscriptions.h>
 #include <waggle/types.h>
 
@@ -101,6 +102,8 @@ struct AgentConfig {
   // An agent with `data` stays offline if its coordinator has a new, unrelated store. With this, it
   // discards its replica instead and sends its queued writes to that store.
   bool accept_new_store = false;
+  // How long the destructors of the agent and of a ScopedClaim wait for the coordinator's answers.
+  std::chrono::milliseconds drain_timeout = std::chrono::seconds(2);
 };
 
 enum class ChangeOrigin : std::uint8_t { kUpdate, kDelta, kSnapshot };
@@ -137,7 +140,7 @@ struct SettledWrite {
   WriteTicket ticket;  // number 0: written by an earlier process with the same `data`
   WriteResult result;
 };
-// A write of an earlier process that was refused. `result.returned` has what it wrote.
+// A refused write whose outcome nobody received. `result.returned` has what it wrote.
 struct KeptWrite {
   std::uint64_t number = 0;
   std::vector<std::string> keys;
@@ -262,12 +265,14 @@ struct AgentEvents {
   std::function<void(const DivergedCopy&)> on_diverged = {};
   // Answers each sync round with the application's current state. Unlike the other callbacks it
   // has its own thread and may block, which makes only this agent late. It must not destroy the
-  // agent. If it throws a std::exception, the agent does not answer. An invalid offer is left out.
+  // agent. If it throws, the agent does not answer. An invalid offer is left out.
   //
   // The calls of a handler run one at a time, but one that has run for 500 ms no longer delays the
   // next. Up to 16 run at once. The destructor waits for them.
   std::function<std::vector<StateOffer>(const RoundRequest&)> on_state_request = {};
-  // A problem that belongs to no call, such as the reason why a round was not answered.
+  // A problem that belongs to no call: a refused write that neither wait() nor on_settled received
+  // within 5 s, a loss whose callback is empty, a callback's exception, or what a closing agent
+  // leaves behind. If this is empty or throws, the warning goes to standard error.
   std::function<void(const std::string&)> on_warning = {};
   std::function<void(const std::string& name)> on_subscription_expired = {};
   // Events of presence watches; see <waggle/presence.h>.
@@ -307,9 +312,13 @@ class SwarmAgent {
   // can't be used; kUnavailable when another process has `data` open; kCorrupt for a damaged one.
   [[nodiscard]] static Expected<std::unique_ptr<SwarmAgent>> open(const AgentConfig& config,
                                                                   AgentEvents events = {});
-  // Saves queued writes to `data` and closes the connection without ending the session. Without
-  // `data`, unanswered writes may be lost. Another process can take the id as soon as the
-  // connection is closed. See leave().
+  // Sends the queued writes, gives back prefetched tasks, and waits up to `drain_timeout` for the
+  // answers. Callbacks still run meanwhile. It does not wait in a callback or if the link is lost.
+  // It then warns of unanswered writes, unreceived refusals, unsettled offers and held claims.
+  // Unanswered writes stay in `data`, and may be lost without it.
+  //
+  // It closes the connection without ending the session, so claims, entities and ephemeral keys
+  // remain until they or the session expire. Another process can take the id at once. See leave().
   ~SwarmAgent();
   SwarmAgent(const SwarmAgent&) = delete;
   SwarmAgent& operator=(const SwarmAgent&) = delete;
@@ -374,6 +383,13 @@ class SwarmAgent {
       std::chrono::milliseconds timeout = std::chrono::seconds(10));
   // One page of such a listing. A page with fewer than `limit` items is the last.
   [[nodiscard]] Expected<ItemList> list(std::string_view pattern, const ListOptions& options);
+  // Calls `on_change` with each later change of the keys that match, until the result is destroyed.
+  // Only those items count as received. For the current values, call list() afterwards. Clearing
+  // the swarm arrives as deletions or as `cleared`. Ephemeral keys arrive with zero `from` and
+  // `to`. In a partial replica this call blocks, and fails with kRejected unless a subscription
+  // covers the pattern.
+  [[nodiscard]] Expected<ScopedWatch> watch(std::string_view pattern,
+                                            std::function<void(const StateChange&)> on_change);
 
   // ---- one key in the words of its type; see waggle/handles.h
   [[nodiscard]] AgentCounter counter(std::string key);
@@ -402,6 +418,9 @@ class SwarmAgent {
   // "~path/src/parser" claims files of a repository; see docs/features/files.md.
   // Where no coordinator answers, each of these calls ends 10 s after its `wait` with kTimeout.
   [[nodiscard]] Expected<HeldClaim> claim(std::string_view pattern, ClaimOptions options = {});
+  // Like claim(), but the result releases the claim when it is destroyed. It rejects tasks.
+  [[nodiscard]] Expected<ScopedClaim> hold(std::string_view pattern,
+                                           const ClaimOptions& options = {});
   // Takes one claim on up to 100 paths of a repository: all of them, or none. Renew, release or
   // hand it over by the `pattern` of the result. It fails like claim().
   [[nodiscard]] Expected<HeldClaim> claim_paths(const std::vector<std::string>& paths,
@@ -435,7 +454,7 @@ class SwarmAgent {
   Expected<void> unsubscribe(std::string_view name);
   [[nodiscard]] Expected<std::vector<SubscriptionStatus>> subscriptions();
 
-  // ---- refused writes of earlier processes, which stay in `data` until they are dismissed
+  // ---- refused writes that nobody received, which stay in `data` until they are dismissed
   [[nodiscard]] Expected<std::vector<KeptWrite>> refused_writes();
   // Fails with kNotFound if no such write is kept.
   Expected<void> dismiss_refused(std::uint64_t number);
@@ -446,9 +465,10 @@ class SwarmAgent {
   // Waits until it is attached and holds all that was committed until then.
   [[nodiscard]] Expected<void> wait_attached(std::chrono::milliseconds timeout);
   [[nodiscard]] Expected<AgentStatus> status();
-  // Waits until all writes are answered, unless no coordinator is there, and says goodbye, so that
-  // the id is free at once. What was not answered within `timeout` stays in `data`; without `data`
-  // it is given up, which is the failure kUnknown. Nothing can be written afterwards.
+  // Waits until all writes are answered, unless the link is lost, and ends the session. That frees
+  // its id, claims, entities and ephemeral keys at once. What was not answered within `timeout`
+  // stays in `data`; without `data` it is given up, which is the failure kUnknown. A refused write
+  // counts as answered. Nothing can be written afterwards.
   Expected<void> leave(std::chrono::milliseconds timeout = std::chrono::seconds(2));
 
  private:

@@ -37,7 +37,8 @@ AgentConfig with_data(AgentConfig config, const TempDirectory& directory) {
 }
 
 std::unique_ptr<SwarmAgent> open_offline(const TempDirectory& directory) {
-  const AgentConfig config{"ipc://" + directory.file("nobody"), "bees", "ada"};
+  AgentConfig config{"ipc://" + directory.file("nobody"), "bees", "ada"};
+  config.drain_timeout = {};
   return take(SwarmAgent::open(with_data(config, directory)));
 }
 

@@ -51,6 +51,7 @@ BOOST_AUTO_TEST_CASE(a_refused_write_of_an_earlier_process_is_a_warning) {
   AgentConfig config = member(*hive, "ada");
   config.data = scratch.file("ada");
   AgentConfig offline = config;
+  offline.drain_timeout = {};
   offline.coordinator = "ipc://" + scratch.file("nobody");
   take(take(SwarmAgent::open(offline))->incr("note", 1));
   take(checked(hive->put_state("bees", "note", "text")));

@@ -105,8 +105,11 @@ BOOST_AUTO_TEST_CASE(an_agent_that_comes_back_is_asked_and_told_what_stands) {
 BOOST_AUTO_TEST_CASE(unsent_writes_of_an_earlier_process_are_sent_and_told) {
   TempDirectory scratch;
   const std::string endpoint = "ipc://" + scratch.file("hive.sock");
-  const AgentConfig config{
-      .coordinator = endpoint, .swarm = "bees", .agent = "one", .data = scratch.file("agent")};
+  const AgentConfig config{.coordinator = endpoint,
+                           .swarm = "bees",
+                           .agent = "one",
+                           .data = scratch.file("agent"),
+                           .drain_timeout = {}};
   {
     const auto agent = take(SwarmAgent::open(config));
     for (int i = 0; i < 5; ++i) take(agent->incr("n", 2));
@@ -137,7 +140,8 @@ struct Backlog {
   const AgentConfig config{.coordinator = "ipc://" + scratch.file("hive.sock"),
                            .swarm = "bees",
                            .agent = "one",
-                           .data = scratch.file("agent")};
+                           .data = scratch.file("agent"),
+                           .drain_timeout = {}};
 };
 
 BOOST_FIXTURE_TEST_CASE(flush_waits_for_the_writes_of_an_earlier_process, Backlog) {
@@ -171,6 +175,7 @@ BOOST_AUTO_TEST_CASE(an_unsent_write_is_counted_once_when_agent_and_coordinator_
                                   .data = scratch.file("hive")};
   AgentConfig one{
       .coordinator = config.listen, .swarm = "bees", .agent = "one", .data = scratch.file("agent")};
+  one.drain_timeout = {};
   constexpr int kRounds = 4;
   constexpr int kWrites = 25;
   for (int round = 0; round < kRounds; ++round) {
