@@ -116,6 +116,11 @@ class Compat(program.Case):
     def test_agents_of_this_program_at_the_other_coordinator(self):
         self.mixed_swarm(OTHER, THIS)
 
+    def require_option(self, option, *command):
+        with run_by(OTHER):
+            if option not in self.out(*command, "--help").split():
+                self.skipTest(f"the other program has no `{' '.join(command)} {option}`")
+
     def mixed_rounds(self, coordinator, guest):
         with run_by(coordinator):
             self.serve()
@@ -129,6 +134,7 @@ class Compat(program.Case):
         self.assertEqual(offering.ask(op="put", key="nest", value="ash", id=1)["code"], "committed")
 
     def test_offers_of_the_other_program_at_this_coordinator(self):
+        self.require_option("--on-state-request", "agent", "run")
         self.mixed_rounds(THIS, OTHER)
 
     def test_an_offer_of_the_other_program_does_not_undo_a_clear(self):
@@ -250,6 +256,7 @@ class Compat(program.Case):
             self.assertEqual(reader.ask(op="status")["digest"], head["digest"])
 
     def test_older_agents_read_detached_values_whole(self):
+        self.require_option("--subscribe", "agent", "run")
         self.require_no_detached_values()
         self.serve(config=DETACH, heartbeat="500ms")
         writer = self.join(THIS, "writer")
@@ -280,6 +287,7 @@ class Compat(program.Case):
         self.check_reads_whole(self.join(THIS, "full"), "live", written["live"], False)
 
     def test_older_commands_read_detached_values_and_are_told_of_a_large_one(self):
+        self.require_option("--at", "state", "get")
         self.require_no_detached_values()
         self.serve(config=DETACH)
         values = self.write_detached(self.join(THIS, "writer"), "one")
@@ -320,8 +328,8 @@ class Compat(program.Case):
         self.require_no_detached_values()
         with run_by(OTHER):
             self.serve()
-        self.assertIn("needs a newer coordinator", self.waggle(*self.large_put()).stderr)
         agent = self.join(THIS, "new")
+        self.assertIn("needs a newer coordinator", self.waggle(*self.large_put()).stderr)
         self.check_reads_whole(agent, "one", self.write_detached(agent, "one"), True)
 
     def new_program_takes_over(self, before, after):
@@ -366,7 +374,7 @@ class Compat(program.Case):
         with run_by(OTHER):
             self.out("snapshot", "restore", "all.wsnap", "--store", "back")
             self.serve("--data", "back")
-        self.assertEqual(len(self.json("state", "get", "set")["value"]), 202)
+            self.assertEqual(len(self.json("state", "get", "set")["value"]), 202)
 
     def test_a_list_of_paths_survives_or_ends_at_the_other_coordinator(self):
         serve = self.serve()
