@@ -161,6 +161,14 @@ class Realtime(program.Case):
 
         self.until(limited, "the limit applies")
 
+    def test_a_watch_says_that_its_swarm_was_deleted(self):
+        ada, = self.swarm("ada")
+        self.put(ada, 1)
+        watch = self.start("realtime", "watch", "c", "--coordinator", self.endpoint)
+        watch.wait_for("realtime")
+        self.out("swarm", "rm", "default", "--yes", "--force")
+        self.assertIn("deleted", "".join(watch.err.rest()))
+
     def test_a_watch_resumes_after_the_coordinator_restarts(self):
         ada, = self.swarm("ada")
         self.put(ada, 1)
