@@ -50,7 +50,8 @@ int main() {
     return must(waggle::SwarmAgent::open({.coordinator = coordinator,
                                           .swarm = "bees",
                                           .agent = name,
-                                          .data = directory + "/" + name}));
+                                          .data = directory + "/" + name,
+                                          .drain_timeout = {}}));
   };
   // All that this agent typed is committed, and it reads all that anybody typed.
   const auto settled = [&](waggle::SwarmAgent& agent) {

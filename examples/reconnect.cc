@@ -33,7 +33,8 @@ int main() {
   const waggle::AgentConfig scout_config{.coordinator = hive_config.listen,
                                          .swarm = "bees",
                                          .agent = "scout",
-                                         .data = directory + "/scout"};
+                                         .data = directory + "/scout",
+                                         .drain_timeout = {}};
   auto hive = must(waggle::StateSynchronizer::open(hive_config));
   const auto write = [&](int from, int to, const std::string& text) {
     for (int i = from; i < to; ++i)

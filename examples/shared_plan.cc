@@ -86,7 +86,8 @@ int main() {
     return must(waggle::SwarmAgent::open({.coordinator = hive_config.listen,
                                           .swarm = "bees",
                                           .agent = name,
-                                          .data = directory + "/" + name}));
+                                          .data = directory + "/" + name,
+                                          .drain_timeout = {}}));
   };
   // All that this agent wrote is committed, and it holds all that anybody wrote.
   const auto settle = [&](waggle::SwarmAgent& agent) {

@@ -89,7 +89,9 @@ Result<Outcome> vote_as_member(const CommandLine& line, const Config& config, co
                                  .data = expand_home(line.arguments.text("data")),
                                  .start_from_head = true,
                                  .key = config.key,
-                                 .coordinator_key = config.coordinator_key});
+                                 .coordinator_key = config.coordinator_key,
+                                 .drain_timeout = {}},
+                                {.on_warning = [](const std::string&) {}});  // the result says it
   const auto failure = [](const Failure& error) {
     return failed(static_cast<Code>(error.code), error.text);
   };
