@@ -177,6 +177,10 @@ void Agent::Parts::run(const Command& command) {
   } else if (const auto* handed_over = get_if<ReceivedCommand>(&command)) {
     received.note(*handed_over);
     if (handed_over->committed.revision) submitter.note_direct_commit(handed_over->committed);
+  } else if (const auto* resume = get_if<ResumeCommand>(&command)) {
+    step.notify(&Component::on_resume, *resume);
+    step.discard_saved();
+    if (resume->request) step.deliver(ResumeChanged{resume->request});
   } else if (const auto* claim = get_if<ClaimCommand>(&command)) {
     claims.request(*claim);
   } else if (const auto* withdrawal = get_if<WithdrawCommand>(&command)) {

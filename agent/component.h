@@ -7,6 +7,7 @@
 
 #include "base/status.h"
 #include "base/time.h"
+#include "protocol/calls/resume.h"
 #include "protocol/event.h"
 #include "protocol/messages/session.h"
 
@@ -28,6 +29,8 @@ class Component {
   virtual void tick() {}
   // Sends what the group of steps has accumulated.
   virtual void finish() {}
+  // A component takes the entries of its own kinds. Their states may be invalid.
+  virtual void on_resume(const ResumeCommand& /*command*/) {}
 
   // ---- Called by the SessionLink.
 

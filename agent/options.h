@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "protocol/interval.h"
 #include "protocol/message.h"
+#include "protocol/resumption.h"
 #include "protocol/signature.h"
 #include "protocol/subscription.h"
 
@@ -39,6 +40,9 @@ struct AgentOptions {
   bool explicit_tokens = false;
   // The application outlives this agent and has other ways to read, so it may know any version.
   bool remote_application = false;
+  // With `resumes.first`, the agent delivers ResumeChanged.
+  Resumption resumes = {};
+  Incarnation process = {};  // 0: chosen at random
 };
 
 }  // namespace waggle

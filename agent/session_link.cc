@@ -101,6 +101,7 @@ void SessionLink::send_hello() {
   hello.token = token_;
   hello.user = options.user;
   hello.device = options.device;
+  hello.resumes = options.resumes;
   if (options.interval) hello.features |= interval_features(*options.interval);
   if (options.stored) hello.features |= kFeatureStoredOutbox;
   // Programs behind a server keep copies from its change events, so those need the whole values.

@@ -3,17 +3,30 @@
 namespace waggle::agent_core {
 
 Step::Step(AgentOptions options)
-    : options_(std::move(options)), random_(options_.seed), process_(random_.id<Incarnation>()) {}
+    : options_(std::move(options)),
+      random_(options_.seed),
+      process_(options_.process ? options_.process : random_.id<Incarnation>()) {}
 
 void Step::begin(const Now& now, Actions& actions) {
   now_ = now;
   actions_ = &actions;
+  first_delivery_ = std::ssize(actions.deliver);
 }
 
 void Step::end(Instant wake_at) {
   if (!options_.stored) actions_->persist = {};
+  if (!saved_.empty())
+    actions_->deliver.insert(actions_->deliver.begin() + first_delivery_,
+                             ResumeChanged{{}, ++saves_, std::exchange(saved_, {})});
   actions_->wake_at = wake_at;
   actions_ = nullptr;
+}
+
+std::uint64_t Step::save(ResumeEntry::Kind kind, std::string name, std::string state) {
+  if (saved_.empty() || saved_.back().kind != kind || saved_.back().state != state)
+    saved_.push_back({kind, {}, std::move(state)});
+  saved_.back().names.push_back(std::move(name));
+  return saves_ + 1;
 }
 
 Instant Step::in_about(std::int64_t millis) {

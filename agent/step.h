@@ -15,6 +15,7 @@
 #include "base/hlc.h"
 #include "base/prng.h"
 #include "base/time.h"
+#include "protocol/calls/resume.h"
 #include "protocol/event.h"
 
 namespace waggle::agent_core {
@@ -65,6 +66,12 @@ class Step {
   void deliver_all(std::vector<Delivery> deliveries);
   void fail(RequestId request, Error error) { deliver(CommandFailed{request, std::move(error)}); }
 
+  [[nodiscard]] bool resumable() const { return static_cast<bool>(options_.resumes.first); }
+  // Adds to this step's ResumeChanged, and returns its number. REQUIRES: resumable().
+  std::uint64_t save(ResumeEntry::Kind kind, std::string name, std::string state);
+  // For a step that has only restored what the application already has.
+  void discard_saved() { saved_.clear(); }
+
   void count(const char* name, std::uint64_t amount = 1) { counters_[name] += amount; }
   [[nodiscard]] const std::map<std::string, std::uint64_t>& counters() const { return counters_; }
 
@@ -92,6 +99,9 @@ class Step {
   Now now_;
   Instant transfers_until_;
   Actions* actions_ = nullptr;
+  std::ptrdiff_t first_delivery_ = 0;  // of this step
+  std::vector<ResumeEntry> saved_;
+  std::uint64_t saves_ = 0;
 };
 
 }  // namespace waggle::agent_core

@@ -16,6 +16,21 @@ std::map<std::string, std::string> read_tree_merges(capnp::List<wire::Pair>::Rea
   return rules;
 }
 
+void write_resumption(wire::Resumption::Builder to, const Resumption& from) {
+  to.setFirst(from.first.value());
+  to.setPrevious(from.previous.value());
+  auto tasks = to.initTasks(static_cast<unsigned>(from.tasks.size()));
+  for (unsigned i = 0; i < tasks.size(); ++i) tasks.set(i, from.tasks[i].value());
+}
+
+// The size of the frame bounds the number of tasks.
+Resumption read_resumption(wire::Resumption::Reader from) {
+  if (from.getFirst() == 0) return {};
+  Resumption resumes{Incarnation(from.getFirst()), Incarnation(from.getPrevious())};
+  for (const std::uint64_t token : from.getTasks()) resumes.tasks.emplace_back(token);
+  return resumes;
+}
+
 }  // namespace
 
 void write(wire::Hello::Builder to, const Hello& from) {
@@ -30,6 +45,7 @@ void write(wire::Hello::Builder to, const Hello& from) {
   if (!from.user.empty()) to.setUser(text_of(from.user));
   if (!from.device.empty()) to.setDevice(text_of(from.device));
   if (!from.acts_for.empty()) to.setActsFor(text_of(from.acts_for));
+  if (from.resumes.first) write_resumption(to.initResumes(), from.resumes);
 }
 
 Hello read(wire::Hello::Reader from) {
@@ -43,7 +59,8 @@ Hello read(wire::Hello::Reader from) {
           .incarnations = read_incarnations(from.getIncarnations()),
           .user = read_text(from.getUser(), "user", kMaxOriginBytes),
           .device = read_text(from.getDevice(), "device", kMaxOriginBytes),
-          .acts_for = read_optional_agent(from.getActsFor())};
+          .acts_for = read_optional_agent(from.getActsFor()),
+          .resumes = read_resumption(from.getResumes())};
 }
 
 void write(wire::Welcome::Builder to, const Welcome& from) {

@@ -276,6 +276,13 @@ struct Hello {
   user @9 :Text;
   device @10 :Text;
   actsFor @11 :Text;  # null unless a client's name is too long for its id
+  resumes @12 :Resumption;  # null unless the application outlives the agent
+}
+
+struct Resumption {
+  first @0 :UInt64;
+  previous @1 :UInt64;
+  tasks @2 :List(UInt64);  # fencing tokens
 }
 
 struct Welcome {

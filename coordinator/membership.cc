@@ -10,6 +10,7 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
+#include "features/claims/limits.h"
 #include "protocol/actor.h"
 #include "protocol/interval.h"
 #include "protocol/round_time.h"
@@ -289,6 +290,8 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
     fresh.process = hello.incarnations.back();
     fresh.resumed.assign(hello.incarnations.begin(), hello.incarnations.end() - 1);
   }
+  if (hello.resumes.tasks.size() <= limits::kClaims) fresh.resumes = hello.resumes;
+  std::ranges::sort(fresh.resumes.tasks);
   fresh.nonce = step_.random().id<Nonce>();
   fresh.heard = step_.now();
   fresh.cursor = hello.cursor;

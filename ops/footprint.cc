@@ -156,6 +156,7 @@ void describe_command(Footprint& /*touched*/, const RealtimeCommand& /*call*/) {
 void describe_command(Footprint& /*touched*/, const StatusCommand& /*status*/) {}
 void describe_command(Footprint& /*touched*/, const RefusedCommand& /*call*/) {}
 void describe_command(Footprint& /*touched*/, const UploadFailedCommand& /*failure*/) {}
+void describe_command(Footprint& /*touched*/, const ResumeCommand& /*resume*/) {}
 void describe_command(Footprint& /*touched*/, const StateReplyCommand& /*reply*/) {}
 void describe_command(Footprint& /*touched*/, const LeaveCommand& /*leave*/) {}
 

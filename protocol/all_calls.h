@@ -10,6 +10,7 @@
 #include "protocol/calls/presence.h"
 #include "protocol/calls/reads.h"
 #include "protocol/calls/realtime.h"
+#include "protocol/calls/resume.h"
 #include "protocol/calls/rounds.h"
 #include "protocol/calls/subscriptions.h"
 #include "protocol/calls/tree.h"
@@ -25,7 +26,7 @@ struct Alternatives<Command>
                       ReadCommand, SyncCommand, CatchUpCommand, StatusCommand, LeaveCommand,
                       StateReplyCommand, SubscriptionCommand, PresenceCommand, RealtimeCommand,
                       TreeCommand, ReceivedCommand, AwaitCommand, WithdrawCommand, RefusedCommand,
-                      UploadFailedCommand> {};
+                      UploadFailedCommand, ResumeCommand> {};
 
 template <>
 struct Alternatives<Delivery>
@@ -34,7 +35,7 @@ struct Alternatives<Delivery>
                       DigestMismatch, StatusDone, EphemeralSettled, EphemeralChanged,
                       WriteOverruled, ClaimDone, ClaimWaits, ClaimGained, ClaimLost, StateRequested,
                       SubscriptionsListed, SubscriptionExpired, PresenceDelivery, RealtimeDelivery,
-                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed, Progress,
-                      UploadWanted> {};
+                      TreeDelivery, RecoveryStep, AwaitDone, RefusedListed, Progress, UploadWanted,
+                      ResumeChanged> {};
 
 }  // namespace waggle

@@ -307,6 +307,8 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.lost_claims = options.lost_claims;
   core.remote_application = options.remote_application;
   core.explicit_tokens = options.explicit_tokens;
+  core.resumes = options.resumes;
+  core.process = options.process;
   core.start_from_head = options.start_from_head;
   core.asks_application = options.on_state_request != nullptr || options.delivers_state_requests;
   core.stored = !options.data.empty();

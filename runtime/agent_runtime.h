@@ -70,6 +70,8 @@ struct AgentRuntimeOptions {
   std::map<std::string, FenceToken> lost_claims = {};  // see AgentOptions
   bool remote_application = false;                     // see AgentOptions
   bool explicit_tokens = false;                        // see AgentOptions
+  Resumption resumes = {};                             // see AgentOptions
+  Incarnation process = {};                            // see AgentOptions
 };
 
 class AgentRuntime {

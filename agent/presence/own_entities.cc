@@ -62,8 +62,11 @@ void OwnEntities::begin_request(Instant now) {
   if (added_since_purge_ < limits::kEntities) return;
   added_since_purge_ = 0;
   for (auto& [space, entities] : spaces_)
-    for (const auto* entry : entities.entries())
-      if (!entry->second.alive(now) && !entry->second.predicting(now)) entities.erase(entry->first);
+    for (const auto* entry : entities.entries()) {
+      if (entry->second.alive(now) || entry->second.predicting(now)) continue;
+      note_change(space, entry->first, true);
+      entities.erase(entry->first);
+    }
   std::erase_if(spaces_, [](const auto& entry) { return entry.second.size() == 0; });
 }
 
@@ -138,6 +141,9 @@ void OwnEntities::prefetch(const std::vector<const SetCall*>& calls) {
 }
 
 void OwnEntities::confirm(const SetCall& call, const Plan& plan, const Response& response) {
+  for (std::size_t i = 0; resumable_ && i < plan.items.size(); ++i)
+    note_change(call.space, call.updates[i].move.entity,
+                plan.items[i].state.settings != plan.items[i].entity->latest().settings);
   if (call.prediction) return confirm_prediction(call, plan, response);
   for (std::size_t i = 0; i < plan.items.size(); ++i) {
     const auto& [entity, state, held] = plan.items[i];
@@ -186,6 +192,7 @@ void OwnEntities::hold(Entity& entity, Name name, const EntityState& state) {
 }
 
 void OwnEntities::forget(const RemoveCall& call) {
+  for (const std::string& entity : call.entities) note_change(call.space, entity, true);
   if (const auto space = spaces_.find(call.space); space != spaces_.end())
     for (const std::string& entity : call.entities) space->second.erase(entity);
 }
@@ -259,6 +266,7 @@ SetCall OwnEntities::prediction_call(const Name& name, const Entity& entity, Ins
 void OwnEntities::disown(const Name& name) {
   Entity* entity = find(name);
   if (entity == nullptr) return;
+  note_change(name.first, name.second, false);
   entity->sent.position = {};
   entity->predicted.reset();
 }

@@ -13,6 +13,7 @@
 
 #include "agent/presence/coalescing.h"
 #include "features/presence/name_table.h"
+#include "protocol/calls/resume.h"
 
 namespace waggle::presence {
 
@@ -31,6 +32,8 @@ class OwnEntities {
     };
     std::vector<Item> items;
   };
+
+  explicit OwnEntities(bool resumable = false) : resumable_(resumable) {}
 
   void begin_request(Instant now);
   // Appends the updates that are not held to `wire`. Returns nothing if the call depends on the
@@ -53,6 +56,13 @@ class OwnEntities {
                                               const std::function<bool(const Name&)>& is_blocked);
   // Stops restoring and coalescing an entity that was refused. Keeps its settings.
   void disown(const Name& name);
+
+  // Reports what has changed since the last call, for the application's next agent.
+  using Save = std::function<void(ResumeEntry::Kind, std::string name, std::string state)>;
+  void save_changes(const Now& now, const Save& save);
+  // Takes what an earlier agent has saved, and adds an event for each entity that it cannot take.
+  // Follow the last entry with begin_session().
+  void resume(const ResumeEntry& entry, const Now& now, std::vector<WatchEvent>& lost);
 
  private:
   struct Held {
@@ -80,6 +90,11 @@ class OwnEntities {
   };
 
   [[nodiscard]] Entity* find(const Name& name);
+  void note_change(const std::string& space, const std::string& entity, bool of_settings) {
+    if (resumable_) unsaved_[{space, entity}] |= of_settings;
+  }
+  [[nodiscard]] static std::string encode_state(const Entity& entity, const Now& now);
+  [[nodiscard]] static Result<Entity> decode_state(const ResumeEntry& entry, const Now& now);
   void hold(Entity& entity, Name name, const EntityState& state);
   // Makes the held updates of the call's entities due. False if there are none.
   bool release_held(const SetCall& call, Instant now);
@@ -94,6 +109,10 @@ class OwnEntities {
   Instant session_began_;
   std::uint64_t request_ = 0;
   std::size_t added_since_purge_ = 0;
+  bool resumable_;
+  std::map<Name, bool> unsaved_;  // true if its settings have changed too
+  std::size_t resumed_bytes_ = 0;
+  bool settings_lost_ = false;  // some could not be resumed
 };
 
 }  // namespace waggle::presence

@@ -23,6 +23,8 @@ namespace waggle::presence {
 
 class Client {
  public:
+  explicit Client(bool resumable = false) : entities_(resumable) {}
+
   void submit(const PresenceCommand& command, Instant now, Actions& actions);
   void on_reply(const PresenceReply& reply, Instant now, Actions& actions);
   // False if the error is not about a presence request.
@@ -34,6 +36,12 @@ class Client {
   // Fails every call that has no response yet.
   void fail_all(const Error& error, Instant now, Actions& actions);
   [[nodiscard]] Instant next_wake() const;
+  // See OwnEntities for these.
+  void save_changes(const Now& now, const OwnEntities::Save& save) {
+    entities_.save_changes(now, save);
+  }
+  void resume(const ResumeEntry& entry, const Now& now) { entities_.resume(entry, now, events_); }
+  void finish_resuming(Instant now) { entities_.begin_session(now); }
 
  private:
   struct Pending {

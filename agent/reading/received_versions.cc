@@ -294,13 +294,10 @@ void ReceivedVersions::note(const ReceivedCommand& command) {
   for (const ReceivedCommand::Item& item : command.items) {
     if (item.note)
       apply_note(*item.note, item.at.revision);
-    else if (item.key.empty())
+    else if (item.key.empty() && !is_undone(item))
       on_own_commit(item.at.revision);
-    else if (tracks(item.key))
-      note(item, static_cast<bool>(command.committed.revision));
-    // A direct edit of a tree has another writer, so later edits must count it as seen.
-    if (!item.note && item.key.empty() && step_.options().remote_application)
-      tree_changes_received_ = std::max(tree_changes_received_, item.at.revision);
+    else if (!item.key.empty() && tracks(item.key))
+      note(item, item.own || static_cast<bool>(command.committed.revision));
   }
 }
 
@@ -314,7 +311,14 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
     return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
   listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision);
-  if (tree::is_tree_key(key) && !item.read_at)
+  // A remote application edits trees by direct calls, which show it no other changes.
+  const bool edits_tree =
+      is_own_write && step_.options().remote_application && tree::is_tree_key(key);
+  const std::optional<Revision> read_before =
+      known != keys_.end() ? known->second.read_at : std::nullopt;
+  if (edits_tree && !is_undone(item))
+    on_own_commit(item.at.revision);
+  else if (!edits_tree && tree::is_tree_key(key) && !item.read_at)
     tree_changes_received_ = std::max(tree_changes_received_, item.at.revision);
   // The replica's copy of the version costs no memory.
   const RecordPtr held = item.absent ? nullptr : view_.replica().find(key);
@@ -322,12 +326,20 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   const bool is_new = known == keys_.end() || known->second.seen.revision < seen.revision;
   const bool is_echo = record && record->writer.agent == step_.options().agent;
   if (!is_own_write && (item.read_at || (is_new && !is_echo))) on_read(key);
+  const Received* const before = item.in_transit ? find({key, {}, DeleteOp{}, {}}) : nullptr;
+  const bool ambiguous = before != nullptr && (before->ambiguous || (is_new && !is_echo));
   Received& received = remember(key, seen, item.absent, record, item.at.revision);
+  received.ambiguous = ambiguous;
+  if (edits_tree && read_before) received.read_at = read_before;
   if (!record && !item.absent && (is_own_write || item.read_at))
     received.version = item.at.revision;
   if (is_own_write) received.reads = 0;
   received.undone = item.edited;
   if (item.at.epoch && item.at.epoch != seen.epoch) go_back(received, link_.end_of(item.at.epoch));
+}
+
+bool ReceivedVersions::is_undone(const ReceivedCommand::Item& item) const {
+  return item.at.epoch && item.at.revision > link_.end_of(item.at.epoch);
 }
 
 void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
@@ -371,6 +383,7 @@ bool ReceivedVersions::filter(Delivery& delivery) {
 void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome,
                                       Received& received) {
   const bool committed = outcome.code == Code::kCommitted;
+  if (committed && received.seen.revision <= outcome.revision) received.ambiguous = false;
   if (committed && received.seen.revision >= outcome.revision && received.reads > 0 &&
       outcome.changed)
     return;
@@ -556,6 +569,11 @@ const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) con
   const auto listing = std::ranges::find_if(
       listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
   return listing != listings_.end() ? &listing->absence : nullptr;
+}
+
+bool ReceivedVersions::is_ambiguous(const Key& key) const {
+  const auto found = keys_.find(key);
+  return found != keys_.end() && found->second.ambiguous;
 }
 
 std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {

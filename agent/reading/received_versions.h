@@ -88,10 +88,14 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] Revision counted_at(const Entry& entry) const;
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
+  // True if the application may have made its call with either of two versions of the key.
+  [[nodiscard]] bool is_ambiguous(const Key& key) const;
   // For an offer.
   [[nodiscard]] KnownVersion known_version(const Key& key) const;
   // When the application last read this key of a tree, or was handed a change of any tree.
   [[nodiscard]] std::optional<Revision> tree_read_at(const Key& key) const;
+  // The recent commits that were made for the application, but have another writer.
+  [[nodiscard]] const std::set<Revision>& own_commits() const { return own_commits_; }
 
   void tick() override;
   // Notes the outcomes of own writes.
@@ -118,6 +122,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
     std::uint32_t generation = 0;  // of the last use; see prune()
     bool absent = false;
     bool undone = false;
+    bool ambiguous = false;  // see is_ambiguous()
     // For take_back(): the earlier states, newest first.
     std::shared_ptr<Received> before = {};
     std::uint32_t reads = 0;  // without those that were taken back; 0 if an own write came last
@@ -148,6 +153,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
                      Revision read_as);
   void remember_view(const Key& key, Revision read_as);
   void note(const ReceivedCommand::Item& item, bool is_own_write);
+  [[nodiscard]] bool is_undone(const ReceivedCommand::Item& item) const;
   void note_overlay(const Key& key, Received& received) const;
   void note_overwrite(const Entry& entry, const Outcome& outcome, Received& received);
   static void note_commit(const Entry& entry, Revision at, Received& received);

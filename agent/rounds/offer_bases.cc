@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/bytes.h"
 #include "base/limits.h"
 
 namespace waggle::agent_core {
@@ -39,24 +38,41 @@ void OfferBases::RecentBases::go_back(Revision end) {
     }
 }
 
+void OfferBases::write_base(ByteWriter& out, const Base& base) {
+  out.number(base.based_on.value());
+  out.number(std::to_underlying(base.basis.source));
+  out.number(base.basis.absent_at.value());
+  out.fixed64(base.basis.own.incarnation.value());
+  out.number(base.basis.own.seq.value());
+  out.fixed64(base.reported.high);
+  out.fixed64(base.reported.low);
+  out.fixed64(base.basis.since.bits);
+  out.number(base.basis.since_head.value());
+  out.number(base.lost_to.value());
+}
+
+OfferBases::Base OfferBases::read_base(ByteReader& in) {
+  const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
+  Base base{revision(),
+            {in.enumerator(OfferBasis::Source::kExplicit),
+             revision(),
+             {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
+            {in.fixed64(), in.fixed64()}};
+  // An older version did not store them.
+  base.basis.since = {in.at_end() ? 1 : in.fixed64()};
+  base.basis.since_head = in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
+  if (!in.at_end()) base.lost_to = revision();
+  return base;
+}
+
 void OfferBases::restore() {
-  if (!step_.options().stored) return;
+  if (!step_.options().stored && !step_.resumable()) return;
   reports_.on_change = [this](const std::string& key, const Base* base) {
     if (base == nullptr) store(key, nullptr);
   };
   for (const AuxRow& row : std::exchange(stored_, {})) {
     ByteReader in("report base", row.value);
-    const auto revision = [&] { return Revision(in.number(limits::kNumberMax)); };
-    Base base{revision(),
-              {in.enumerator(OfferBasis::Source::kExplicit),
-               revision(),
-               {Incarnation(in.fixed64()), Seq(in.number(limits::kNumberMax))}},
-              {in.fixed64(), in.fixed64()}};
-    // An older version did not store them.
-    base.basis.since = {in.at_end() ? 1 : in.fixed64()};
-    base.basis.since_head =
-        in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
-    if (!in.at_end()) base.lost_to = revision();
+    const Base base = read_base(in);
     if (row.table == AuxTable::kReports && !in.failed()) reports_.set(Key(row.key), base);
   }
   reports_.on_change = std::bind_front(&OfferBases::store, this);
@@ -66,19 +82,57 @@ void OfferBases::restore() {
 // report counts as changed once more.
 void OfferBases::store(const std::string& key, const Base* base) {
   ByteWriter out;
-  if (base != nullptr) {
-    out.number(base->based_on.value());
-    out.number(std::to_underlying(base->basis.source));
-    out.number(base->basis.absent_at.value());
-    out.fixed64(base->basis.own.incarnation.value());
-    out.number(base->basis.own.seq.value());
-    out.fixed64(base->reported.high);
-    out.fixed64(base->reported.low);
-    out.fixed64(base->basis.since.bits);
-    out.number(base->basis.since_head.value());
-    out.number(base->lost_to.value());
+  if (step_.resumable()) {
+    if (base != nullptr) write_resumable_base(out, *base);
+    step_.save(ResumeEntry::Kind::kReport, key, out.take());
+    return;
   }
+  if (base != nullptr) write_base(out, *base);
   step_.rows().emplace_back(AuxRow{step_.options().swarm, AuxTable::kReports, key, out.take()});
+}
+
+void OfferBases::write_resumable_base(ByteWriter& out, const Base& base) const {
+  out.fixed64(link_.epoch().value());
+  write_base(out, base);
+}
+
+OfferBases::Base OfferBases::read_resumed_base(ByteReader& in) const {
+  const Revision end = link_.end_of(Epoch(in.fixed64()));
+  Base base = read_base(in);
+  go_back(end, base.based_on, base.basis);
+  if (base.lost_to > end) base.lost_to = {};
+  return base;
+}
+
+// An older coordinator cannot tell the next agent whether a round has used the offer.
+void OfferBases::save_offer(const Key& key, const Offer& offer) {
+  ByteWriter out;
+  if (link_.supports(kFeatureOfferFates)) {
+    out.number(offer.hlc.bits);
+    out.number(offer.serial.bits);
+    write_resumable_base(out, {offer.based_on, offer.basis});
+  }
+  step_.save(ResumeEntry::Kind::kOffer, key.value(), out.take());
+}
+
+Status OfferBases::resume_offer(std::string_view state, Offer& offer) const {
+  if (!step_.resumable() || !link_.supports(kFeatureOfferFates))
+    return failed(Code::kUnsupported, "this membership or its coordinator cannot restore an offer");
+  ByteReader in("resume", state);
+  offer.hlc = {in.number(INT64_MAX)};
+  offer.serial = {in.number(INT64_MAX)};
+  const Base base = read_resumed_base(in);
+  if (offer.hlc == Hlc{} || base.basis.since != Hlc{}) in.fail("it is not the state of an offer");
+  offer.based_on = base.based_on;
+  offer.basis = base.basis;
+  return in.finish();
+}
+
+void OfferBases::resume_reports(const ResumeEntry& entry) {
+  ByteReader in("resumed report", entry.state);
+  const Result<Base> base = in.finish(read_resumed_base(in));
+  if (!base) return step_.deliver(Alarm{base.error().text});
+  for (const std::string& key : entry.names) reports_.set(Key(key), *base);
 }
 
 OwnThrough OfferBases::last_own_write(const Key& key) const {

@@ -13,6 +13,7 @@
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
 #include "agent/reading/view.h"
+#include "base/bytes.h"
 #include "protocol/calls/rounds.h"
 
 namespace waggle::agent_core {
@@ -30,6 +31,10 @@ class OfferBases {
 
   // Reads the stored bases. Call it in the first step.
   void restore();
+  // These pass an offer's id and base to the application's next agent; see ResumeEntry.
+  void save_offer(const Key& key, const Offer& offer);
+  [[nodiscard]] Status resume_offer(std::string_view state, Offer& offer) const;
+  void resume_reports(const ResumeEntry& entry);
   // Sets `based_on` and `basis` of a new offer.
   void assign(const OfferCommand& command, Offer& offer);
   // The same for a handler's report, which keeps its base for as long as its value is unchanged.
@@ -77,6 +82,11 @@ class OfferBases {
   [[nodiscard]] Base base_of(const OfferCommand& command);
   [[nodiscard]] Base report_base(const OfferCommand& command, const StateRequest& request);
   [[nodiscard]] OwnThrough last_own_write(const Key& key) const;
+  static void write_base(ByteWriter& out, const Base& base);
+  [[nodiscard]] static Base read_base(ByteReader& in);
+  // With the epoch, since a restore may come before the next agent.
+  void write_resumable_base(ByteWriter& out, const Base& base) const;
+  [[nodiscard]] Base read_resumed_base(ByteReader& in) const;
   void store(const std::string& key, const Base* base);
 
   Step& step_;

@@ -98,14 +98,33 @@ Status RoundResponder::change_offer(const OfferCommand& command) {
   if (Status valid = check_offer(command.key, *command.value, command.hints); !valid) return valid;
   if (Status valid = check_base(command); !valid) return valid;
   Offer offer{*command.value, {}, {}, command.hints};
+  if (!command.resume.empty()) {
+    const Status valid = bases_.resume_offer(command.resume, offer);
+    return valid ? offers_.add(command.key, std::move(offer)) : valid;
+  }
   bases_.assign(command, offer);
-  return offers_.add(command.key, std::move(offer));
+  if (Status added = offers_.add(command.key, std::move(offer)); !added) return added;
+  if (step_.resumable()) bases_.save_offer(command.key, offers_.find(command.key)->offer);
+  return {};
+}
+
+void RoundResponder::on_resume(const ResumeCommand& command) {
+  for (const ResumeEntry& entry : command.entries)
+    if (entry.kind == ResumeEntry::Kind::kReport) bases_.resume_reports(entry);
+  if (offers_.resuming()) return;
+  for (auto& [request, ends] : std::exchange(postponed_, {})) {
+    request.remaining_millis = (ends - step_.now()).count;
+    if (request.remaining_millis > 0) handle(request);
+  }
 }
 
 // The offers that were made before must not undo what the write has taken in.
 void RoundResponder::on_write_rebased(const Key& key, const OwnThrough& write) {
   bases_.exclude_from_report(key, write);
-  if (auto* held = offers_.find(key)) OfferBases::exclude(write, held->offer.basis);
+  if (auto* held = offers_.find(key)) {
+    OfferBases::exclude(write, held->offer.basis);
+    if (step_.resumable()) bases_.save_offer(key, held->offer);
+  }
   for (AskedRound& asked : asked_) {
     if (!asked.reply) continue;
     const auto answer = std::ranges::lower_bound(*asked.reply, key, {}, &Answer::key);
@@ -192,6 +211,11 @@ void RoundResponder::handle(const StateRequest& request) {
       options.role != Role::kMember)
     return step_.count("ignored_state_request");
   offers_.observe(request.hlc);
+  if (offers_.resuming()) {
+    if (postponed_.size() == limits::kOpenRounds) postponed_.pop_front();
+    postponed_.emplace_back(request, step_.in(request.remaining_millis));
+    return;
+  }
   if (!options.asks_application) return respond(request, nullptr);
   if (AskedRound* const known = find_round(request.round)) {
     const bool polled = request.waits && !request.full && known->replied_at != Instant::never();

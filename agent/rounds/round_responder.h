@@ -40,6 +40,7 @@ class RoundResponder final : public Component {
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
   void finish() override;
+  void on_resume(const ResumeCommand& command) override;
   void on_welcome(const Welcome& welcome) override;
   void on_rolled_back(Revision head) override { go_back(head); }
   void on_write_rebased(const Key& key, const OwnThrough& write) override;
@@ -113,6 +114,8 @@ class RoundResponder final : public Component {
   std::deque<AskedRound> asked_;  // at most limits::kOpenRounds, oldest first
   std::deque<WaitingRound> waiting_;
   std::deque<DelayedAnswer> delayed_;  // at most limits::kOpenRounds
+  // The requests that arrived before the offers were restored, and when their rounds end.
+  std::deque<std::pair<StateRequest, Instant>> postponed_;
 };
 
 }  // namespace waggle::agent_core

@@ -4,13 +4,14 @@
 
 #include <fmt/format.h>
 
+#include "base/bytes.h"
 #include "base/limits.h"
 
 namespace waggle::agent_core {
 
 StandingOffers::StandingOffers(Step& step, SessionLink& link, const Replica& replica,
                                ReceivedVersions& received)
-    : step_(step), link_(link), replica_(replica) {
+    : step_(step), link_(link), replica_(replica), resuming_(step.options().resumes.previous) {
   received.on_read = std::bind_front(&StandingOffers::note_read, this);
   received.on_listed = [this](const Listed& range) {
     for (const auto& [key, held] : offers_)
@@ -33,6 +34,10 @@ Status StandingOffers::add(const Key& key, Offer offer) {
                               "or withdraw some",
                               bytes, limits::kOfferBytes));
   bytes_ = bytes;
+  if (offer.hlc != Hlc{}) {
+    adopt(key, std::move(offer));
+    return {};
+  }
   // The agent's later writes must be stamped after the offer too.
   if (latest_ > step_.hlc().last()) step_.hlc() = HlcClock(latest_);
   offer.hlc = step_.timestamp();
@@ -40,6 +45,29 @@ Status StandingOffers::add(const Key& key, Offer offer) {
   note_unread(key, offer.id());
   offers_[key] = {std::move(offer), step_.next_call()};
   return {};
+}
+
+// The earlier agent may have sent it.
+void StandingOffers::adopt(const Key& key, Offer offer) {
+  correct_timestamp(offer);
+  step_.hlc() = HlcClock(std::max(step_.hlc().last(), offer.hlc));
+  last_id_ = std::max(last_id_, offer.id());
+  const std::uint64_t hash = hash128(key.value()).low;
+  offers_[key] = {.offer = std::move(offer),
+                  .call = step_.next_call(),
+                  .sent_until = step_.now(),
+                  .read_since = !unread_.contains(hash) && !older_unread_.contains(hash)};
+}
+
+void StandingOffers::on_resume(const ResumeCommand& command) {
+  for (const ResumeEntry& entry : command.entries) {
+    if (entry.kind != ResumeEntry::Kind::kUnreadOffer) continue;
+    const Hlc id{ByteReader("offer id", entry.state).number(INT64_MAX)};
+    last_id_ = std::max(last_id_, id);
+    for (const std::string& key : entry.names) note_unread(Key(key), id);
+  }
+  unconfirmed_.erase(unconfirmed_.begin(), unconfirmed_.upper_bound(command.confirmed));
+  if (command.complete) resuming_ = false;
 }
 
 void StandingOffers::withdraw(const Key& key) {
@@ -60,8 +88,14 @@ void StandingOffers::forget_withdrawn(Instant sent_until) {
 }
 
 void StandingOffers::remove(const Key& key) {
-  if (const auto held = offers_.extract(key))
-    bytes_ -= key.value().size() + held.mapped().offer.bytes();
+  const auto held = offers_.extract(key);
+  if (!held) return;
+  const Offer& offer = held.mapped().offer;
+  bytes_ -= key.value().size() + offer.bytes();
+  if (!step_.resumable()) return;
+  const std::uint64_t number = step_.save(ResumeEntry::Kind::kOffer, key.value(), {});
+  Hlc& oldest = unconfirmed_.try_emplace(number, offer.id()).first->second;
+  oldest = std::min(oldest, offer.id());
 }
 
 StandingOffers::Held* StandingOffers::find(const Key& key) {
@@ -73,12 +107,17 @@ void StandingOffers::note_unread(const Key& key, Hlc id) {
   if (Held* held = find(key)) held->read_since = false;
   if (unread_.size() == limits::kOffersPerAgent) older_unread_ = std::exchange(unread_, {});
   unread_[hash128(key.value()).low] = {id};
+  if (!step_.resumable()) return;
+  ByteWriter state;
+  state.number(id.bits);
+  step_.save(ResumeEntry::Kind::kUnreadOffer, key.value(), state.take());
 }
 
 void StandingOffers::note_read(const Key& key) {
   if (Held* held = find(key)) held->read_since = true;
   for (auto* table : {&unread_, &older_unread_})
-    if (!table->empty()) table->erase(hash128(key.value()).low);
+    if (!table->empty() && table->erase(hash128(key.value()).low) > 0 && step_.resumable())
+      step_.save(ResumeEntry::Kind::kUnreadOffer, key.value(), {});
 }
 
 Hlc StandingOffers::supersede(const Key& key) {
@@ -127,23 +166,27 @@ void StandingOffers::on_attached(const Attached& /*attached*/) {
 }
 
 void StandingOffers::on_heartbeat(AgentHeartbeat* heartbeat) {
+  if (resuming_) return;  // it confirms no outcome
   // By then, a late or repeated outcome has arrived.
   constexpr Millis kOutcomeDelay{60'000};
   if (heartbeat->number > 2) forget_withdrawn(step_.now() + Millis{-kOutcomeDelay.count});
   Hlc oldest = next_id(std::max(latest_, HlcClock().tick(step_.wall_millis())));
   for (const auto& [key, held] : offers_)
     oldest = std::min({oldest, held.offer.id(), held.offer.hlc});
+  for (const auto& [number, id] : unconfirmed_) oldest = std::min(oldest, id);
   heartbeat->oldest_offer = oldest;
 }
 
-// An offer keeps its id, because a round may already have used it.
 void StandingOffers::on_clock_reset() {
   latest_ = {};
-  for (auto& [key, held] : offers_) {
-    if (!HlcClock::too_far_ahead(held.offer.hlc, step_.wall_millis())) continue;
-    held.offer.serial = held.offer.id();
-    held.offer.hlc = step_.timestamp();
-  }
+  for (auto& [key, held] : offers_) correct_timestamp(held.offer);
+}
+
+// An offer keeps its id, because a round may already have used it.
+void StandingOffers::correct_timestamp(Offer& offer) {
+  if (!HlcClock::too_far_ahead(offer.hlc, step_.wall_millis())) return;
+  offer.serial = offer.id();
+  offer.hlc = step_.timestamp();
 }
 
 }  // namespace waggle::agent_core

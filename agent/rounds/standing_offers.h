@@ -37,7 +37,7 @@ class StandingOffers final : public Component {
 
   StandingOffers(Step& step, SessionLink& link, const Replica& replica, ReceivedVersions& received);
 
-  // Stamps the offer, which replaces any other for the key.
+  // The offer replaces any other for the key. It is stamped, unless an earlier agent has done that.
   [[nodiscard]] Status add(const Key& key, Offer offer);
   void withdraw(const Key& key);
   void remove(const Key& key);
@@ -55,6 +55,10 @@ class StandingOffers final : public Component {
   // Later offers are stamped after this time of the coordinator, however slow the agent's clock is.
   void observe(Hlc time) { latest_ = std::max(latest_, time); }
 
+  // True until the application has restored the offers of its earlier agents.
+  [[nodiscard]] bool resuming() const { return resuming_; }
+
+  void on_resume(const ResumeCommand& command) override;
   void on_welcome(const Welcome& welcome) override;
   void on_attached(const Attached& attached) override;
   void on_heartbeat(AgentHeartbeat* heartbeat) override;
@@ -70,6 +74,8 @@ class StandingOffers final : public Component {
   [[nodiscard]] Hlc next_id(Hlc at_least) {
     return last_id_ = std::max(at_least, Hlc{last_id_.bits + 1});
   }
+  void adopt(const Key& key, Offer offer);
+  void correct_timestamp(Offer& offer);
   void note_unread(const Key& key, Hlc id);
   void note_read(const Key& key);
   void forget_withdrawn(Instant sent_until);
@@ -86,6 +92,10 @@ class StandingOffers final : public Component {
   // full table replaces the older one.
   std::unordered_map<std::uint64_t, Unread> unread_;
   std::unordered_map<std::uint64_t, Unread> older_unread_;
+  bool resuming_;
+  // By the number of a ResumeChanged that is not confirmed: the oldest offer that it removes. The
+  // application would restore that offer, so the coordinator must keep its outcome.
+  std::map<std::uint64_t, Hlc> unconfirmed_;
 };
 
 }  // namespace waggle::agent_core

@@ -54,6 +54,13 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                   fmt::format("the outbox is full: {} writes ({} bytes) are pending; retry when "
                               "the agent has caught up with the coordinator",
                               outbox_.size(), outbox_.bytes()));
+  for (const Entry& entry : command.entries)
+    if (std::holds_alternative<ExpectUnchanged>(entry.expect) && !options.derived &&
+        !command.as_of && received_.is_ambiguous(entry.key))
+      return failed(Code::kConflict,
+                    fmt::format(R"('{}' has changed since it was read, and that event may have )"
+                                R"(crossed this write; read it again, or use "if_version")",
+                                entry.key.value()));
   const std::uint64_t call = step_.next_call();
   // Its fencing token depends on the answer to that request.
   const bool awaits_claim = claims_.precedes(command.entries, call);

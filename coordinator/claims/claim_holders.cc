@@ -26,6 +26,13 @@ bool has_lost_paths(const Claim& claim) {
   return is_path_list(claim.pattern) && !check_claimed_paths(take);
 }
 
+// A task that was prefetched for the application, or whose grant never reached it.
+bool is_undelivered_task(const Claim& claim, const Resumption& resumes) {
+  return is_task_key(claim.pattern) && resumes.previous &&
+         claim.holder.process == resumes.previous &&
+         !std::ranges::binary_search(resumes.tasks, claim.token);
+}
+
 }  // namespace
 
 // The downtime is unknown, so every lease restarts in full. A claim still ends early if its agent
@@ -77,8 +84,9 @@ void ClaimService::on_session_opened(const Session& session) {
   if (!session.process) return;
   std::vector<Claim> superseded;
   for (const Claim* claim : table_.held_by(session.holder_id())) {
-    if (!claim->of_session) continue;
-    if (claim->holder.process != session.process) {
+    if (!claim->of_session) {
+      if (is_undelivered_task(*claim, session.resumes)) superseded.push_back(*claim);
+    } else if (claim->holder.process != session.process) {
       if (!await_queued_report(*claim, session)) superseded.push_back(*claim);
     } else if (table_.holder_lost(claim->pattern)) {
       table_.ends_at(claim->pattern, step_.now() + Millis{claim->ttl_millis});
@@ -87,7 +95,8 @@ void ClaimService::on_session_opened(const Session& session) {
   // While the store is read-only they are left to expire.
   if (superseded.empty() || !step_.may_delete()) return;
   for (const Claim& claim : superseded)
-    end(claim, ClaimEnd::kLost, "taken over by a later process");
+    end(claim, claim.of_session ? ClaimEnd::kLost : ClaimEnd::kLeft,
+        "taken over by a later process");
   serve_waiters();
 }
 

@@ -145,7 +145,7 @@ void OfferResults::send(StepContext& step) {
       });
     // The agent may have a new session since it answered. The caller's result precedes its report.
     const Session* const session =
-        step.sessions().of_process(round_.request.swarm, process.second, process.first);
+        step.sessions().of_offer_owner(round_.request.swarm, process.second, process.first);
     const bool broadcast = session != nullptr && may_broadcast &&
                            session->id != round_.request.caller_session &&
                            swarm_.publisher.include_result(*session, result);

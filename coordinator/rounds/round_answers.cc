@@ -66,7 +66,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   const bool is_late = swarm->early_decisions.misses(session.agent, response.round);
   if (response.delta && !needed && !is_late) return step_.count("ignored_round_answers");
   if (intake_.full()) joined_.clear();
-  const SpentOffers::Process process{session.process, session.agent};
+  const SpentOffers::Process process{session.offer_owner(), session.agent};
   OutcomesByRound outcomes;
   AnswerIntake::Taken taken = intake_.take(
       session, response, asked != nullptr ? asked->asking.scope : 0,
@@ -101,7 +101,7 @@ void RoundService::on_state_response(const Session& session, const StateResponse
   if (is_late) swarm->early_decisions.on_answer(session.agent, response.round);
   MemberAnswer answer{response.rest, std::move(taken.list)};
   answer.incomplete = response.incomplete;
-  answer.process = session.process;
+  answer.process = session.offer_owner();
   // An offer needs a key and a value, so it cannot be the default answer.
   if (answer.rest == AnswerKind::kOffer) {
     step_.count("offers_refused");
@@ -169,7 +169,7 @@ void RoundService::spend_refused(Swarm& swarm, const Session& session, RoundId i
   std::erase_if(refusals, [](const OfferOutcome& one) { return one.fate != OfferFate::kRefused; });
   for (const OfferOutcome& refusal : refusals)
     if (check_key(refusal.key.value()))
-      swarm.spent_offers.add({session.process, session.agent}, {id, refusal});
+      swarm.spent_offers.add({session.offer_owner(), session.agent}, {id, refusal});
   send_offer_result(step_, session, {session.id, id, std::move(refusals)});
 }
 
@@ -201,7 +201,7 @@ void RoundService::on_belated_answer(RoundId round, Swarm& swarm, const AgentId&
     settle_spent(swarm, {answer.process, agent}, round, *entry.answer, {}, outcomes);
   swarm.early_decisions.on_answer(agent, round);
   if (const Session* session =
-          step_.sessions().of_process(swarm.ledger.id(), agent, answer.process))
+          step_.sessions().of_offer_owner(swarm.ledger.id(), agent, answer.process))
     send_offer_results(step_, *session, std::move(outcomes));
   on_late_answer(round, swarm.ledger.id(), agent, std::move(answer));
 }

@@ -76,7 +76,8 @@ void RoundService::withdraw(const Session& session, RequestId request) {
 void RoundService::on_bye(const Session& session) {
   reports_.forget(call_of(session, {}));
   withdraw(session, {});
-  if (session.role != Role::kMember) return;
+  // The application of a resumable agent may restore the offers in another.
+  if (session.role != Role::kMember || session.resumes.first) return;
   AgentHeartbeat last;
   last.oldest_offer = {UINT64_MAX};
   on_heartbeat(session, last);

@@ -98,14 +98,14 @@ bool SpentOffers::add_superseded(const Process& process, const Key& key, Hlc id,
 }
 
 void SpentOffers::supersede(const Session& writer, const Entry& entry, Revision version) {
-  const Process process{writer.process, writer.agent};
+  const Process process{writer.offer_owner(), writer.agent};
   if (add_superseded(process, entry.key, entry.base.after_offer, {}, version))
     send_offer_result(step_, writer, {writer.id, {}, {last(process, entry.key)->outcome}});
 }
 
 void SpentOffers::on_heartbeat(const Session& member, const AgentHeartbeat& heartbeat,
                                const std::function<bool(const Key&)>& in_use) {
-  const auto found = members_.find({member.process, member.agent});
+  const auto found = members_.find({member.offer_owner(), member.agent});
   // An older agent confirms nothing, and gets an outcome again when it repeats its offer.
   if (found == members_.end() || heartbeat.oldest_offer == Hlc{}) return;
   OutcomesByRound missed;
@@ -126,7 +126,7 @@ void SpentOffers::on_heartbeat(const Session& member, const AgentHeartbeat& hear
 }
 
 void SpentOffers::on_catch_up(const Session& member, Revision since) {
-  const auto found = members_.find({member.process, member.agent});
+  const auto found = members_.find({member.offer_owner(), member.agent});
   if (found == members_.end()) return;
   OutcomesByRound missed;
   for (auto& [key, spent] : found->second.entries)
@@ -143,7 +143,7 @@ void SpentOffers::evict() {
   std::size_t absent_bytes = 0;
   for (auto member = members_.begin(); member != members_.end(); ++member) {
     const auto& [process, agent] = member->first;
-    const bool is_absent = step_.sessions().of_process(ledger_.id(), agent, process) == nullptr;
+    const bool is_absent = step_.sessions().of_offer_owner(ledger_.id(), agent, process) == nullptr;
     (is_absent ? absent : connected).emplace(member->second.last_used, member);
     if (is_absent) absent_bytes += member->second.bytes;
   }

@@ -42,7 +42,7 @@ void send_offer_results(StepContext& step, const Session& session, OutcomesByRou
 
 class SpentOffers final : public SwarmService {
  public:
-  using Process = std::pair<Incarnation, AgentId>;
+  using Process = std::pair<Incarnation, AgentId>;  // see Session::offer_owner()
   struct Spent {
     RoundId round;
     OfferOutcome outcome;

@@ -97,6 +97,11 @@ Session* Sessions::of_process(const SwarmId& swarm, const AgentId& agent, Incarn
   return session != nullptr && session->process == process ? session : nullptr;
 }
 
+Session* Sessions::of_offer_owner(const SwarmId& swarm, const AgentId& agent, Incarnation owner) {
+  Session* const session = holder(swarm, agent);
+  return session != nullptr && session->offer_owner() == owner ? session : nullptr;
+}
+
 std::vector<SessionId> Sessions::expired(Instant now) const {
   std::vector<SessionId> expired;
   for (const auto& [id, session] : by_id_)

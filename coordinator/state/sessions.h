@@ -25,6 +25,7 @@
 #include "protocol/history.h"
 #include "protocol/identity.h"
 #include "protocol/messages/admin.h"
+#include "protocol/resumption.h"
 
 namespace waggle {
 
@@ -50,6 +51,7 @@ struct Session {
   Token token{};
   Incarnation process;               // names the agent's process, see Hello
   std::vector<Incarnation> resumed;  // earlier processes whose queued writes it has yet to send
+  Resumption resumes;
   Nonce nonce;
   bool attached = false;   // the broadcast leg was seen live
   bool left = false;       // it said goodbye
@@ -82,6 +84,8 @@ struct Session {
   [[nodiscard]] Incarnation process_id() const {
     return process ? process : Incarnation(id.value());
   }
+  // The process under which its offers are recorded.
+  [[nodiscard]] Incarnation offer_owner() const { return resumes.first ? resumes.first : process; }
   // The id under which it holds claims and real-time keys. That is never sent as an id, so it
   // includes a name of any length.
   [[nodiscard]] AgentId holder_id() const;
@@ -106,6 +110,7 @@ class Sessions {
   Session* holder(const SwarmId& swarm, const AgentId& agent);
   // The same, but null unless it belongs to that process.
   Session* of_process(const SwarmId& swarm, const AgentId& agent, Incarnation process);
+  Session* of_offer_owner(const SwarmId& swarm, const AgentId& agent, Incarnation owner);
 
   [[nodiscard]] Health health(const Session& session, Instant now) const {
     return beat_.health(now - session.heard);

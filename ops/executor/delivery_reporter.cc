@@ -169,6 +169,11 @@ void report_to(const RequestTable& requests, const SubscriptionExpired& expired)
   requests.emit(event_json("subscription_expired", {}).set("name", expired.name));
 }
 
+void report_to(RequestTable& requests, const ResumeChanged& changed) {
+  if (requests.contains(changed.request))
+    requests.reply(changed.request, {Json::object({{"ok", true}})});
+}
+
 void report_to(RequestTable& requests, const RefusedListed& listed) {
   if (!requests.contains(listed.request)) return;
   Json::Array writes;

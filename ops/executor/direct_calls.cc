@@ -44,9 +44,8 @@ Status DirectCalls::start(RequestId id, Request request) {
     if (!fence) return std::unexpected(fence.error());
     if (*fence) request.arguments.set("token", fence->value());
   }
-  if (const auto* edit = request.command ? get_if<TreeCommand>(&*request.command) : nullptr)
-    runtime_->inspect(
-        [&](const Agent& agent) { request.received_at = node_received_at(agent, *edit->call); });
+  if (request.command && holds_alternative<TreeCommand>(*request.command))
+    runtime_->inspect([&](const Agent& agent) { set_received_node(agent, request); });
   auto& entry = requests_.at(id);
   // One timeout for the call, and one for the replica to catch up.
   entry.deadline =

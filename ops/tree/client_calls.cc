@@ -42,9 +42,9 @@ class TreeLoader {
   // Everything that was loaded is at least this recent.
   [[nodiscard]] const std::optional<Cursor>& seen() const { return seen_; }
 
- private:
   Status load_tree() { return load_prefix(tree::key_prefix(index_.name())); }
 
+ private:
   // Unlike the pages of a listing, a delta is one consistent state.
   Status load_prefix(const std::string& prefix) {
     const auto delta = executor_.client().delta({executor_.client().welcome().epoch, {}}, prefix,
@@ -119,15 +119,44 @@ bool is_deletion(const tree::Call& call) {
   return is_one_of<tree::SoftDelete, tree::HardDelete>(call.action);
 }
 
+// The agent's direct edits have other writers, so a deletion can include them only by its revision.
+// That may advance up to the first change of the subtree that the agent has neither seen nor made.
+std::optional<Revision> revision_received(const tree::Index& index, const Request& request) {
+  if (request.own_commits.empty()) return request.received_at;
+  const auto& action = get_as<TreeCommand>(*request.command).call->action;
+  const auto* const hard = std::get_if<tree::HardDelete>(&action);
+  const tree::Slot* const top =
+      index.find(hard != nullptr ? hard->id : std::get<tree::SoftDelete>(action).id);
+  if (top == nullptr) return request.received_at;
+  Revision seen = request.own_commits.back();
+  const auto stop_before = [&](const Record* record) {
+    if (record != nullptr && record->version > *request.received_at &&
+        !std::ranges::binary_search(request.own_commits, record->version))
+      seen = std::min(seen, Revision(record->version.value() - 1));
+  };
+  tree::walk(*top, [&](const tree::Slot& node, std::size_t /*depth*/) {
+    for (const tree::Field field : tree::kNodeFields)
+      if (hard != nullptr || field != tree::Field::kVector) stop_before(node.record(field));
+    return true;
+  });
+  if (hard != nullptr)
+    (void)index.find_upward(top, [&](const tree::Slot& above) {
+      stop_before(above.record(tree::Field::kPlace));
+      return false;
+    });
+  return seen;
+}
+
 Result<Reply> commit_tree_plan(ClientExecutor& executor, const Request& request, tree::Plan plan,
-                               const std::optional<Cursor>& loaded_at) {
+                               const std::optional<Cursor>& loaded_at,
+                               std::optional<Revision> received_at) {
   const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
   const std::optional<Key> chosen = chosen_key(call);
   Outcome total = tree::initial_outcome(plan, executor.client().known().revision);
   for (std::vector<Entry>& entries : plan.writes) {
     std::optional<Cursor> seen = loaded_at;
-    if (seen && request.received_at && (is_deletion(call) || entries.front().key == chosen))
-      seen->revision = std::min(seen->revision, *request.received_at);
+    if (seen && received_at && (is_deletion(call) || entries.front().key == chosen))
+      seen->revision = std::min(seen->revision, *received_at);
     std::vector<Observed::Write> known = writes_of(entries);
     std::erase_if(known, [&](const Observed::Write& write) {
       return write.key != chosen && !std::holds_alternative<tree::NewNode>(call.action);
@@ -135,10 +164,10 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, const Request& request,
     const auto outcome =
         executor.client().write(std::move(entries), executor.options().timeout_millis, seen);
     if (!outcome) return std::unexpected(outcome.error());
+    known.push_back({Key()});
     executor.observed().add_written(std::move(known), *outcome);
     tree::combine_outcome(total, *outcome);
   }
-  executor.observed().add_written({{Key()}}, total);
   Reply reply{{}, total.code, total.text};
   add_outcome(reply.body, total);
   return reply;
@@ -146,12 +175,19 @@ Result<Reply> commit_tree_plan(ClientExecutor& executor, const Request& request,
 
 }  // namespace
 
-std::optional<Revision> node_received_at(const Agent& agent, const tree::Call& call) {
+void set_received_node(const Agent& agent, Request& request) {
+  const tree::Call& call = *get_as<TreeCommand>(*request.command).call;
   const std::optional<Key> key = chosen_key(call);
-  if (!key) return std::nullopt;
-  if (is_deletion(call)) return agent.received().tree_read_at(*key);
+  if (!key) return;
+  if (is_deletion(call)) {
+    request.received_at = agent.received().tree_read_at(*key);
+    const std::set<Revision>& own = agent.received().own_commits();
+    if (request.received_at)
+      request.own_commits.assign(own.upper_bound(*request.received_at), own.end());
+    return;
+  }
   const agent_core::Basis basis = agent.received().received_basis({*key, {}, DeleteOp{}, {}});
-  return basis.behind ? std::optional(basis.seen.revision) : std::nullopt;
+  if (basis.behind) request.received_at = basis.seen.revision;
 }
 
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
@@ -159,14 +195,15 @@ Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
   tree::Index index(call.tree);
   TreeLoader loader(executor, index);
   // The first write creates a missing swarm.
-  if (Status loaded = loader.load_for(call);
+  if (Status loaded = request.own_commits.empty() ? loader.load_for(call) : loader.load_tree();
       !loaded && !(call.is_edit() && loaded.error().code == Code::kNotFound))
     return std::unexpected(std::move(loaded.error()));
   if (call.is_edit()) {
     Result<tree::Plan> plan = tree::plan_edit(index, call, tree::Coverage::kNamedNodes, {},
                                               executor.client().welcome().tree_merges);
     if (!plan) return std::unexpected(plan.error());
-    return commit_tree_plan(executor, request, *std::move(plan), loader.seen());
+    return commit_tree_plan(executor, request, *std::move(plan), loader.seen(),
+                            revision_received(index, request));
   }
   const Result<tree::Answer> answer = tree::run_query(index, call);
   if (!answer) return std::unexpected(answer.error());

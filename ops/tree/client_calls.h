@@ -13,8 +13,8 @@ struct Call;
 
 namespace waggle::cli {
 
-// For Request::received_at.
-[[nodiscard]] std::optional<Revision> node_received_at(const Agent& agent, const tree::Call& call);
+// Sets Request::received_at and Request::own_commits of a TreeCommand.
+void set_received_node(const Agent& agent, Request& request);
 // REQUIRES: the request's command is a TreeCommand.
 Result<Reply> call_tree(ClientExecutor& executor, const Request& request);
 Result<Reply> call_tree_list(ClientExecutor& executor, const Request& request);

@@ -44,6 +44,8 @@ struct ReceivedCommand {
     std::shared_ptr<const ReceivedNote> note{};  // if set, the other fields are empty
     Revision read_at{};   // of a direct read: the key still had that value at this later revision
     bool edited = false;  // by writes of an earlier membership, which this agent does not know
+    bool own = false;     // an earlier membership put or deleted this version
+    bool in_transit = false;  // the application may have made its next calls before it got this
   };
   std::vector<Item> items;
   Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it

@@ -20,6 +20,7 @@ struct OfferCommand {
   OfferHints hints = {};
   std::optional<Revision> base = {};  // empty: the version that the application last received
   std::string invalid = {};           // only in a handler's report: why this item cannot be read
+  std::string resume = {};            // set if an earlier agent made the offer; see ResumeEntry
 };
 // The application's answer to StateRequested. Its offers count for that round only.
 struct StateReplyCommand {

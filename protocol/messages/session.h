@@ -12,6 +12,7 @@
 #include "protocol/features.h"
 #include "protocol/message.h"
 #include "protocol/mutation.h"
+#include "protocol/resumption.h"
 
 namespace waggle {
 
@@ -29,7 +30,8 @@ struct Hello {
   // Self-reported, for the operation log.
   std::string user = {};
   std::string device = {};
-  AgentId acts_for = {};  // a client's agent, if its name is too long to be part of `agent`
+  AgentId acts_for = {};    // a client's agent, if its name is too long to be part of `agent`
+  Resumption resumes = {};  // needs kFeatureOfferFates
 };
 struct Welcome {
   static constexpr MessageKind kKind{1, "welcome"};

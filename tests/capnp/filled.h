@@ -24,7 +24,9 @@ namespace waggle::testing {
 template <typename T>
 inline constexpr int kFields = 0;  // 0: not taken apart
 template <>
-inline constexpr int kFields<Hello> = 11;
+inline constexpr int kFields<Hello> = 12;
+template <>
+inline constexpr int kFields<Resumption> = 3;
 template <>
 inline constexpr int kFields<Welcome> = 19;
 template <>

@@ -10,6 +10,7 @@
 #include "gateway/http/auth/permissions.h"
 #include "gateway/http/auth/revocations.h"
 #include "gateway/http/members/call_batch.h"
+#include "gateway/http/members/resume_json.h"
 #include "gateway/http/transport/request_parser.h"
 #include "tests/fuzz/target.h"
 
@@ -35,6 +36,11 @@ Seeds seeds() {
 {"abandon":3}
 {"received":2}
 {"answer":{"request_id":1,"offers":[{"key":"k","value":1}]}})"},
+          {"resume", R"({"seq":1}
+{"seen":[{"listing":{"glob":"a*","after":"a","escaped":true},"last":"b","version":2},{"key":"","own":true,"version":3}]}
+{"resume":[{"kind":"entity","names":["yard/van"],"state":"AAE="}]}
+{"op":"offer","key":"k","value":1,"resume":"AAE="}
+{"resumed":true})"},
           {"origin", "HTTPS://App.Example:443/"},
           {"tokens", "# team\n" + gateway::http::token_hash("x") + " ada lab\r\n"}};
 }
@@ -89,6 +95,7 @@ void try_input(const std::uint8_t* data, std::size_t size) {
     WAGGLE_CHECK(parse_authority(authority->text()).value().text() == authority->text());
   if (const auto origin = parse_origin(bytes)) WAGGLE_CHECK(parse_origin(*origin) == origin);
   check_batch(bytes);
+  (void)parse_resumption(bytes);
   for (const std::size_t piece : {7, 16'384}) check_request(bytes, piece);
 }
 

@@ -223,6 +223,7 @@ std::string describe(const Delivery& delivery) {
           [](const RealtimeDelivery&) { return std::string("realtime"); },
           [](const StateRequested&) { return std::string("state requested"); },
           [](const SubscriptionsListed&) { return std::string("subscriptions listed"); },
+          [](const ResumeChanged& d) { return fmt::format("resume state {}", d.number); },
           [](const SubscriptionExpired& d) { return "subscription expired: " + d.name; },
           [](const TreeDelivery&) { return std::string("tree nodes"); },
           [](const RecoveryStep& d) { return "recovery: " + d.text; },

@@ -7,6 +7,7 @@
 
 #include "gateway/http/api/change_stream.h"
 #include "gateway/http/api/value_routes.h"
+#include "ops/table/holdings.h"
 #include "ops/table/replies/reply_schema.h"
 
 namespace waggle::gateway::http {
@@ -212,8 +213,8 @@ Json describe_row(const Operation& row) {
   const Json body =
       object_with("schema", request_schema(row)).set("example", *parse_json(row.example));
   const bool required = !arguments_schema(row).find("required")->array()->empty();
-  Json path = object_with(
-      "post", with_body(describe_method(row.name, row.summary, parameters, reply), body, required));
+  Json post = with_body(describe_method(row.name, row.summary, parameters, reply), body, required);
+  Json path = object_with("post", post.set("x-waggle-holds", cli::holdings_json(row)));
   if (reads)
     path.set("get", describe_method(fmt::format("{}_by_query", row.name), row.summary,
                                     with_query(parameters, row), reply));

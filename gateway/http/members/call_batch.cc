@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/base64.h"
+#include "gateway/http/members/resume_json.h"
 #include "ops/durations.h"
 #include "ops/json_lines.h"
 #include "ops/presence/dropped_calls.h"
@@ -41,6 +43,29 @@ Result<CallBatch> parse_batch_header(std::string_view line) {
   return batch;
 }
 
+CallBatch::Line resume_line(Result<ResumeCommand> command) {
+  if (!command) return command.error();
+  Request request = resume_request(*std::move(command));
+  WriteSubject subject(request);
+  return CallBatch::Call{{.request = std::move(request), .numbered = true}, std::move(subject)};
+}
+
+// An offer of an earlier membership is repeated with its state in "resume".
+Result<Request> make_numbered_request(Json call, const AgentId& agent) {
+  const Json* const given = call.find("resume");
+  if (given == nullptr || given->text() == nullptr) return make_request(std::move(call), agent);
+  std::string state = from_base64(*given->text()).value_or("");
+  Json plain = call;
+  plain.erase("resume");
+  Result<Request> request = make_request(std::move(plain), agent);
+  auto* const offer =
+      request && request->command ? get_if<OfferCommand>(&*request->command) : nullptr;
+  if (offer == nullptr) return make_request(std::move(call), agent);  // refuses the field
+  if (state.empty()) return failed(Code::kRejected, R"("resume": expected the state of the offer)");
+  offer->resume = std::move(state);
+  return request;
+}
+
 // Such a line has one field, and no "op".
 CallBatch::Line parse_control_line(const std::string& name, const Json& value,
                                    const AgentId& agent) {
@@ -50,14 +75,17 @@ CallBatch::Line parse_control_line(const std::string& name, const Json& value,
     return *std::move(answer);
   }
   if (name == "seen" && value.array() != nullptr) return versions_in(*value.array());
+  if (name == "resume" && value.array() != nullptr)
+    return resume_line(parse_resume_entries(*value.array()));
+  if (name == "resumed" && value == Json(true)) return resume_line(ResumeCommand{.complete = true});
   if (std::uint64_t number = 0; value.natural(number)) {
     if (name == "received") return CallBatch::Received{number};
     if (name == "abandon") return CallBatch::Abandon{number};
     if (name == "asked") return CallBatch::Asked{number};
   }
   return Error{Code::kRejected,
-               R"(expected "op", "answer", a list in "seen", or a whole number in "received", )"
-               R"("abandon" or "asked")"};
+               R"(expected "op", "answer", "resumed":true, a list in "seen" or "resume", or a )"
+               R"(whole number in "received", "abandon" or "asked")"};
 }
 
 CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bool is_observer) {
@@ -70,7 +98,7 @@ CallBatch::Line parse_batch_line(std::string_view line, const AgentId& agent, bo
     return parse_control_line(fields->begin()->first, fields->begin()->second, agent);
   Result<Request> request =
       json
-          ? make_request(*std::move(json), agent)
+          ? make_numbered_request(*std::move(json), agent)
           : refuse_call(line, {Code::kRejected, "the call is not valid JSON: " + json.error().text},
                         agent);
   if (!request) return request.error();

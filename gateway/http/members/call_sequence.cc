@@ -7,6 +7,7 @@
 
 #include "gateway/http/api/response_cache.h"
 #include "gateway/http/members/member_agent.h"
+#include "gateway/http/members/resume_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -29,10 +30,11 @@ Member::CallId sequenced_call_id(std::uint64_t seq) {
   return seq | (std::uint64_t{1} << 63);
 }
 
-std::string reply_event(std::uint64_t seq, const Response& response) {
+std::string reply_event(std::uint64_t seq, const Response& response, Json::Array seen = {}) {
   const std::string_view body = response.body;
-  return fmt::format(R"({{"event":"reply","seq":{},"status":{},"body":{}}})", seq, response.status,
-                     body.substr(0, body.rfind('\n')));
+  return fmt::format(R"({{"event":"reply","seq":{},"status":{},"body":{}{}}})", seq,
+                     response.status, body.substr(0, body.rfind('\n')),
+                     seen.empty() ? "" : R"(,"seen":)" + Json(std::move(seen)).dump());
 }
 
 Response erased_reply(std::string_view reason) {
@@ -67,8 +69,11 @@ void CallSequence::run(std::uint64_t seq, const Error& error) {
 
 void CallSequence::run(std::uint64_t seq, CallBatch::Call line) {
   line.call.request->from_handler = agent_.awaits_answer(std::max(confirmed_, asked_));
-  agent_.call(sequenced_call_id(seq), std::move(line.call),
-              std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject)));
+  const auto& command = line.call.request->command;
+  const bool lists_records = command && holds_alternative<ReadCommand>(*command);
+  agent_.call(
+      sequenced_call_id(seq), std::move(line.call),
+      std::bind_front(&CallSequence::on_result, this, seq, std::move(line.subject), lists_records));
 }
 
 void CallSequence::run(std::uint64_t seq, StateAnswer answer) {
@@ -87,12 +92,15 @@ void CallSequence::run(std::uint64_t seq, CallBatch::Received received) {
     return run(seq, Error{Code::kRejected, fmt::format("there is no event {}", received.event)});
   confirmed_ = std::max(confirmed_, received.event);
   member_.events().confirm(confirmed_);
+  std::uint64_t resume_number = 0;
   while (!unconfirmed_.empty() && unconfirmed_.begin()->first <= confirmed_) {
     Unconfirmed kept = std::move(unconfirmed_.extract(unconfirmed_.begin()).mapped());
     unconfirmed_bytes_ -= kept.bytes;
     reply_events_.erase(kept.seq);
     if (!kept.reads.items.empty()) agent_.note_received(std::move(kept.reads));
+    resume_number = std::max(resume_number, kept.resume_number);
   }
+  if (resume_number != 0) agent_.confirm_resume(resume_number);
 }
 
 void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Abandon abandon) {
@@ -105,29 +113,42 @@ void CallSequence::run(std::uint64_t /*seq*/, CallBatch::Asked asked) {
   asked_ = std::max(asked_, asked.event);
 }
 
-void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer) {
+void CallSequence::on_result(std::uint64_t seq, const WriteSubject& subject, bool lists_records,
+                             const Reply& answer) {
   Unconfirmed kept{.seq = seq, .grant = MemberAgent::grant_in(answer.body)};
   if (answer.observed) kept.reads = received_reads(*answer.observed, shown_whole);
   const Reply shown = member_reply(answer, subject);
   kept.may_hold_value = may_hold_value(shown.body);
-  reply(reply_response(shown), std::move(kept));
+  const bool is_resumable = answer.observed && member_.options().resumes.first;
+  reply(reply_response(shown), std::move(kept),
+        is_resumable ? seen_json(*answer.observed, lists_records) : Json::Array());
 }
 
-void CallSequence::reply(const Response& response, Unconfirmed kept) {
+void CallSequence::on_resume_changed(const ResumeChanged& changed) {
+  keep("resume", resume_event(changed).dump(), {.resume_number = changed.number});
+}
+
+void CallSequence::reply(const Response& response, Unconfirmed kept, Json::Array seen) {
   if (response.body.size() > kSmallReplyBytes && unconfirmed_bytes_ > kUnconfirmedReplyBytesMax) {
     discard(kept);
     return reply(erased_reply("too many earlier replies are unconfirmed"), {.seq = kept.seq});
   }
-  kept.bytes = response.body.size();
+  const std::uint64_t seq = kept.seq;
+  reply_events_.emplace(
+      seq, keep("reply", reply_event(seq, response, std::move(seen)), std::move(kept)));
+}
+
+std::uint64_t CallSequence::keep(const char* name, std::string event, Unconfirmed kept) {
+  kept.bytes = event.size();
   kept.stamp = member_.copy_stamp();
-  const std::uint64_t event = member_.events().append_reply(reply_event(kept.seq, response));
-  reply_events_.emplace(kept.seq, event);
+  const std::uint64_t id = member_.events().append_reply(name, std::move(event));
   if (unconfirmed_.size() >= kUnconfirmedRepliesMax)
     member_.close({Code::kOverloaded, R"(too many replies were not confirmed with "received")"});
   kept.at = monotonic_now();
   unconfirmed_bytes_ += kept.bytes;
-  unconfirmed_.emplace(event, std::move(kept));
+  unconfirmed_.emplace(id, std::move(kept));
   member_.notify();
+  return id;
 }
 
 void CallSequence::discard(Unconfirmed& kept) {

@@ -10,6 +10,7 @@
 #include "gateway/http/members/call_batch.h"
 #include "gateway/http/members/member.h"
 #include "gateway/http/transport/message.h"
+#include "protocol/calls/resume.h"
 
 namespace waggle::gateway::http {
 
@@ -20,6 +21,8 @@ class CallSequence {
   // Skips the lines that it has had, and returns the number of the last line so far. Fails without
   // running any if an earlier line is missing.
   [[nodiscard]] Result<std::uint64_t> accept(CallBatch batch);
+  // Adds an event that is kept like a reply.
+  void on_resume_changed(const ResumeChanged& changed);
 
   // True while so much is unconfirmed that further reads should wait.
   [[nodiscard]] bool is_backlogged() const;
@@ -36,6 +39,7 @@ class CallSequence {
     std::size_t bytes = 0;
     CopyStamp stamp{};
     Instant at{};
+    std::uint64_t resume_number = 0;  // of a ResumeChanged, which has no `seq`
   };
 
   void run(std::uint64_t seq, const Error& error);
@@ -45,8 +49,10 @@ class CallSequence {
   void run(std::uint64_t seq, CallBatch::Received received);
   void run(std::uint64_t seq, CallBatch::Abandon abandon);
   void run(std::uint64_t seq, CallBatch::Asked asked);
-  void on_result(std::uint64_t seq, const WriteSubject& subject, const Reply& answer);
-  void reply(const Response& response, Unconfirmed kept);
+  void on_result(std::uint64_t seq, const WriteSubject& subject, bool lists_records,
+                 const Reply& answer);
+  void reply(const Response& response, Unconfirmed kept, Json::Array seen = {});
+  std::uint64_t keep(const char* name, std::string event, Unconfirmed kept);
   void renew_grants_in_transit();
   // Releases its grant, and forgets what it read.
   void discard(Unconfirmed& kept);

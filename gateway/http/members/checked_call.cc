@@ -5,8 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/limits.h"
-#include "base/text.h"
 #include "ops/call_queue.h"
 #include "ops/json_lines.h"
 #include "ops/reports.h"
@@ -90,26 +88,6 @@ Result<StateAnswer> check_answer(Json arguments, const AgentId& agent) {
   Result<std::vector<OfferCommand>> report = cli::parse_report(*list, agent);
   if (!report) return std::unexpected(report.error());
   return StateAnswer{request_id, std::move(report)};
-}
-
-ReceivedCommand versions_in(const Json::Array& changes) {
-  ReceivedCommand command;
-  for (const Json& change : changes) {
-    const Json* const key = change.find("key");
-    const Json* const number = change.find("version");
-    std::uint64_t version = 0;
-    if (key == nullptr || key->text() == nullptr || !check_key(*key->text()) ||
-        change.find("ephemeral") != nullptr || number == nullptr || !number->natural(version) ||
-        version > limits::kNumberMax)
-      continue;
-    const Json* const epoch = change.find("epoch");
-    const std::string_view digits = epoch && epoch->text() ? std::string_view(*epoch->text()) : "";
-    command.items.push_back({.key = Key(*key->text()),
-                             .at = {Epoch(parse_hex_id(digits).value_or(0)), Revision(version)},
-                             .absent = change.find("deleted") != nullptr,
-                             .edited = change.find("edited") != nullptr});
-  }
-  return command;
 }
 
 Code code_of_result(const Json& result) {

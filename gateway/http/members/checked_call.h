@@ -43,8 +43,6 @@ struct StateAnswer {
 // Like parse_json(), but an offer that is not valid JSON spoils only itself.
 [[nodiscard]] Result<Json> parse_answer(std::string_view text);
 [[nodiscard]] Result<StateAnswer> check_answer(Json arguments, const AgentId& agent);
-// The versions in the "changes" of an event. Skips what is not a change of a stored key.
-[[nodiscard]] ReceivedCommand versions_in(const Json::Array& changes);
 
 [[nodiscard]] Code code_of_result(const Json& result);
 [[nodiscard]] Reply member_reply(Reply answer, const WriteSubject& subject);

@@ -21,7 +21,8 @@ std::size_t logged_bytes(const EventLog::Entry& entry) {
 
 bool is_event_without_values(std::string_view name) {
   return name == "caught_up" || name == "claim_lost" || name == "lagged" || name == "link" ||
-         name == "state_request" || name == "watch_ended" || name == "writes_lost";
+         name == "state_request" || name == "subscription_expired" || name == "watch_ended" ||
+         name == "writes_lost";
 }
 
 EventLog::Entry gap_entry(std::uint64_t last_id) {
@@ -43,21 +44,22 @@ void EventLog::append(const Json& event, const CopyStamp& stamp) {
   trim(entries_.back().at);
 }
 
-std::uint64_t EventLog::append_reply(std::string data) {
+std::uint64_t EventLog::append_reply(const char* name, std::string data) {
   const MutexLock lock(mutex_);
-  replies_.emplace(++last_id_, std::move(data));
+  ++last_id_;
+  replies_.emplace(last_id_, Entry{last_id_, name, std::move(data)});
   return last_id_;
 }
 
 void EventLog::replace_reply(std::uint64_t id, std::string data) {
   const MutexLock lock(mutex_);
-  replies_.at(id) = std::move(data);
+  replies_.at(id).data = std::move(data);
 }
 
 bool EventLog::replace_unread_reply(std::uint64_t id, std::string data) {
   const MutexLock lock(mutex_);
   if (id <= last_read_) return false;
-  replies_.at(id) = std::move(data);
+  replies_.at(id).data = std::move(data);
   return true;
 }
 
@@ -121,7 +123,7 @@ std::vector<EventLog::Entry> EventLog::read_after(std::uint64_t id, const CopySt
     } else if (event_is_next()) {
       page.push_back(*next++);
     } else if (reply != replies_.end()) {
-      page.push_back({reply_id, "reply", reply->second});
+      page.push_back(reply->second);
     } else {
       break;
     }

@@ -33,8 +33,9 @@ class EventLog {
   explicit EventLog(std::function<void()> on_drained) : on_drained_(std::move(on_drained)) {}
 
   void append(const Json& event, const CopyStamp& stamp);
-  // Returns the id. The caller bounds the replies.
-  [[nodiscard]] std::uint64_t append_reply(std::string data);
+  // Returns the id. The caller bounds the replies. Any event that must not be dropped counts as
+  // one.
+  [[nodiscard]] std::uint64_t append_reply(const char* name, std::string data);
   void replace_reply(std::uint64_t id, std::string data);
   // Does nothing and returns false if a reader has had it.
   [[nodiscard]] bool replace_unread_reply(std::uint64_t id, std::string data);
@@ -57,7 +58,7 @@ class EventLog {
   const std::function<void()> on_drained_;
   mutable Mutex mutex_;
   std::list<Entry> entries_ WAGGLE_GUARDED_BY(mutex_);
-  std::map<std::uint64_t, std::string> replies_ WAGGLE_GUARDED_BY(mutex_);  // by id
+  std::map<std::uint64_t, Entry> replies_ WAGGLE_GUARDED_BY(mutex_);  // by id
   std::uint64_t last_id_ WAGGLE_GUARDED_BY(mutex_) = 0;
   std::uint64_t last_dropped_ WAGGLE_GUARDED_BY(mutex_) = 0;
   std::uint64_t last_read_ WAGGLE_GUARDED_BY(mutex_) = 0;

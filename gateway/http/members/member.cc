@@ -182,6 +182,8 @@ void Member::note_received(ReceivedCommand command) {
 }
 
 void Member::on_event(const Json& event) {
+  // Offers and real-time watches continue in the next membership.
+  if (options_.resumes.first && (event.find("offer") || event.find("ended")) && !alive()) return;
   if (options_.on_event) {
     options_.on_event(event);
   } else {
@@ -206,7 +208,8 @@ void Member::start(MemberServices& services) {
       *this, client_, services,
       {wake_, [this](const Json& event) { on_event(event); },
        [this] { return events_.is_backlogged(); }, [this] { return sequence_->is_backlogged(); },
-       [this] { return events_.last_id(); }});
+       [this] { return events_.last_id(); },
+       [this](const ResumeChanged& changed) { sequence_->on_resume_changed(changed); }});
   if (opened) {
     running_ = *std::move(opened);
     sequence_ = std::make_unique<CallSequence>(*this, *running_);

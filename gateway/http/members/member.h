@@ -20,6 +20,7 @@
 #include "gateway/http/members/event_log.h"
 #include "gateway/http/members/lost_writes.h"
 #include "ops/observed.h"
+#include "protocol/resumption.h"
 #include "runtime/io/polling/wake_signal.h"
 
 namespace waggle::gateway::http {
@@ -43,6 +44,8 @@ struct MemberOptions {
   std::map<std::string, FenceToken> lost_claims{};
   std::vector<AcknowledgedWrite> acknowledged{};  // in earlier memberships
   bool rejoins = false;                           // it continues an earlier membership
+  Resumption resumes{};                           // see AgentOptions
+  Incarnation process{};
   // If set, it gets the events instead of the member's log.
   std::function<void(const Json&)> on_event{};
 };

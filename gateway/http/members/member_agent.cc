@@ -46,6 +46,8 @@ AgentRuntimeOptions hosted_runtime_options(const Member& member, MemberServices&
   options.delivers_state_requests = wanted.answers_state_requests;
   options.lost_claims = wanted.lost_claims;
   options.remote_application = true;
+  options.resumes = wanted.resumes;
+  options.process = wanted.process;
   options.explicit_tokens = wanted.explicit_tokens;
   options.open_port = services.port_opener(member.swarm(), member.who());
   return options;
@@ -203,6 +205,8 @@ void MemberAgent::on_delivery(const Delivery& delivery) {
     proposals_.on_listed(*listed);
   } else if (const auto* request = get_if<StateRequested>(&delivery)) {
     on_state_request(*request);
+  } else if (const auto* saved = get_if<ResumeChanged>(&delivery)) {
+    if (!saved->entries.empty()) hooks_.on_resume_changed(*saved);
   } else if (const auto* alarm = get_if<Alarm>(&delivery)) {
     hooks_.on_event(event_json("warning", {}).set("text", alarm->text));
   }

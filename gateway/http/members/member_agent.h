@@ -13,6 +13,7 @@
 #include "gateway/http/members/member_services.h"
 #include "gateway/http/members/proposal_notices.h"
 #include "ops/call_queue.h"
+#include "protocol/calls/resume.h"
 
 namespace waggle::gateway::http {
 
@@ -25,6 +26,7 @@ class MemberAgent {
     std::function<bool()> is_backlogged;
     std::function<bool()> pauses_direct_calls;
     std::function<std::uint64_t()> last_event_id;
+    std::function<void(const ResumeChanged&)> on_resume_changed;
   };
 
   [[nodiscard]] static Result<std::unique_ptr<MemberAgent>> open(const Member& member,
@@ -46,6 +48,10 @@ class MemberAgent {
   void give_back(const Json& grant) { calls_->discard(grant); }
   // Renews the claim once, and ignores the result.
   void renew(const Json& grant);
+  // See ResumeCommand::confirmed. If the agent is overloaded, the next confirmation includes this.
+  void confirm_resume(std::uint64_t number) {
+    (void)executor_->runtime().post(ResumeCommand{.confirmed = number});
+  }
 
   void poll();
   // Abandons the waits for claims and tasks, which then fail with kUnavailable.

@@ -13,7 +13,9 @@
 #include "gateway/http/api/request_arguments.h"
 #include "gateway/http/members/member_call.h"
 #include "gateway/http/members/member_stream.h"
+#include "gateway/http/members/resume_json.h"
 #include "ops/durations.h"
+#include "runtime/io/random.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -34,20 +36,46 @@ const Operation& open_member_operation() {
                      {"answers_state_requests", kFlag, "", "Get state_request events"},
                      {"sequenced", kFlag, "", "Send numbered calls"},
                      {"lost_claims", kNumberMap, "", "Fencing tokens by pattern"},
-                     {"acknowledged", kWrites, "", "Writes of earlier memberships"}}};
+                     {"acknowledged", kWrites, "", "Writes of earlier memberships"},
+                     {"resumable", kFlag, "", "Get resume events"},
+                     {"resume", kString, "", "From the previous membership"},
+                     {"tasks", kNumberMap, "", "Fencing tokens of the client's tasks by pattern"}}};
   return kOpen;
 }
 
-Status add_lost_claims(const Json& claims, MemberOptions& options) {
-  if (claims.object()->size() > limits::kClaims)
-    return failed(Code::kRejected, fmt::format("expected at most {}", limits::kClaims));
-  for (const auto& [pattern, number] : *claims.object()) {
-    if (Status valid = check_claim_pattern(pattern); !valid) return valid;
+Status read_claim_tokens(const Arguments& arguments, std::string_view name,
+                         std::map<std::string, FenceToken>& tokens) {
+  const auto refuse = [&](const std::string& text) {
+    return failed(Code::kRejected, fmt::format(R"("{}": {})", name, text));
+  };
+  const Json* const claims = arguments.find(name);
+  if (claims == nullptr) return {};
+  if (claims->object()->size() > limits::kClaims)
+    return refuse(fmt::format("expected at most {}", limits::kClaims));
+  for (const auto& [pattern, number] : *claims->object()) {
+    if (Status valid = check_claim_pattern(pattern); !valid) return refuse(valid.error().text);
     std::uint64_t token = 0;
     if (!number.natural(token) || token == 0)
-      return failed(Code::kRejected, "expected a fencing token for each pattern");
-    options.lost_claims.emplace(pattern, FenceToken(token));
+      return refuse("expected a fencing token for each pattern");
+    tokens.emplace(pattern, FenceToken(token));
   }
+  return {};
+}
+
+Status read_resume_options(const Arguments& arguments, MemberOptions& options) {
+  if (arguments.has("tasks") != arguments.has("resume"))
+    return failed(Code::kRejected, R"("resume" and "tasks" go together; "tasks" may be empty)");
+  if (!arguments.flag("resumable") && !arguments.has("resume")) return {};
+  if (!options.sequenced)
+    return failed(Code::kRejected, R"(only a "sequenced" membership can be resumed)");
+  options.resumes.first = options.process = Incarnation(random_seed() | 1);
+  if (!arguments.has("resume")) return {};
+  Result<Resumption> resumes = parse_resumption(arguments.text("resume"));
+  if (!resumes) return std::unexpected(resumes.error());
+  options.resumes = *std::move(resumes);
+  std::map<std::string, FenceToken> tasks;
+  if (Status valid = read_claim_tokens(arguments, "tasks", tasks); !valid) return valid;
+  for (const auto& [pattern, token] : tasks) options.resumes.tasks.push_back(token);
   return {};
 }
 
@@ -62,16 +90,17 @@ Result<MemberOptions> check_member_options(Json settings) {
                         .exact_id = arguments.flag("exact_id"),
                         .sequenced = arguments.flag("sequenced"),
                         .expected_to_leave = true,
-                        .rejoins = arguments.has("lost_claims") || arguments.has("acknowledged")};
+                        .rejoins = arguments.has("resume") || arguments.has("lost_claims") ||
+                                   arguments.has("acknowledged")};
   if (options.ttl < kMemberTtlMin || options.ttl > kMemberTtlMax)
     return failed(Code::kRejected, fmt::format(R"("ttl" must be between {} and {})",
                                                duration_text(kMemberTtlMin.count),
                                                duration_text(kMemberTtlMax.count)));
   if (options.observer && options.answers_state_requests)
     return failed(Code::kRejected, "an observer cannot answer state requests");
-  if (const Json* claims = arguments.find("lost_claims"))
-    if (const Status valid = add_lost_claims(*claims, options); !valid)
-      return failed(Code::kRejected, R"("lost_claims": )" + valid.error().text);
+  Status valid = read_claim_tokens(arguments, "lost_claims", options.lost_claims);
+  if (valid) valid = read_resume_options(arguments, options);
+  if (!valid) return std::unexpected(valid.error());
   if (const Json* list = arguments.find("acknowledged")) {
     Result<std::vector<AcknowledgedWrite>> writes = parse_acknowledged(*list);
     if (!writes) return std::unexpected(writes.error());
@@ -183,6 +212,7 @@ Response MemberRoutes::join(const Caller& caller, const MemberOptions& options) 
   if (!lost->is_null()) (*member)->events().append(*lost, (*member)->copy_stamp());
   Json reply = Json::object({{"member", (*member)->secret()}});
   reply.add_all(membership_json(**member)).set("body_bytes", body_bytes_);
+  if (options.resumes.first) reply.set("resume", resumption_text(options.resumes, options.process));
   return json_response(reply.set("epoch", to_hex((*member)->state().joined_at.epoch.value())));
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/parse_number.h"
 #include "gateway/http/members/member_call.h"
+#include "gateway/http/members/resume_json.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle::gateway::http {
@@ -24,7 +25,9 @@ std::string stream_notice(std::string_view name, Json data = Json::Object{}) {
 ReceivedCommand changes_in_event(std::string_view data) {
   const Json event = parse_json(data).value_or(Json());
   const Json* const changes = event.find("changes");
-  return changes != nullptr ? versions_in(*changes->array()) : ReceivedCommand();
+  ReceivedCommand sent = changes != nullptr ? versions_in(*changes->array()) : ReceivedCommand();
+  for (ReceivedCommand::Item& item : sent.items) item.in_transit = true;
+  return sent;
 }
 
 // Formats the next events, and advances `last`.

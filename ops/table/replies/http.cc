@@ -74,6 +74,9 @@ MemberRequest: The settings of a new membership
   sequenced? boolean: Send numbered calls; an open stream then does not keep the membership alive
   lost_claims? {integer}: Tokens of an earlier membership by pattern; writes under them are refused
   acknowledged? AcknowledgedWrite[]: Up to 1,024 writes; `writes_lost` reports those that are gone
+  resumable? boolean: Receive what a later membership needs to continue this one; needs `sequenced`
+  resume? string: The `resume` of the previous membership; rounds wait for the line `resumed`
+  tasks? {integer}: With `resume`, the tokens of the client's tasks by pattern; any others are returned
 
 Membership: An open membership
   member string: The secret to send in the header Waggle-Member
@@ -82,6 +85,7 @@ Membership: An open membership
   ttl_millis integer: The membership expires after this time without contact
   body_bytes? integer: The largest request body that the server accepts
   epoch? string: The swarm's epoch
+  resume? string: For the next membership, if this one is `resumable`
 
 PolledEvent: An event of a member's stream
   id integer: Event id
@@ -98,6 +102,16 @@ MemberReplyEvent: The reply to a numbered call
   seq integer: Number of the call
   status integer: The HTTP status that a request of its own would have had
   body any: The body of that response
+  seen? any[]: For a `resumable` member, what else counts as received with it, as items of `seen`
+
+ResumeEntry: State that a client keeps for its next membership
+  kind 'offer'|'unread_offer'|'report'|'entity_settings'|'entity': What it describes
+  names string[]: Keys, or entities as SPACE/ENTITY
+  state? string: Opaque; replaces the earlier state of each name, or removes it if absent
+
+MemberResumeEvent: The state of a `resumable` member has changed
+  @event member resume
+  entries ResumeEntry[]: The changes, in order
 
 MemberAcknowledgement: Confirms a request about a membership
   ok boolean: Always true

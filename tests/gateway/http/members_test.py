@@ -201,6 +201,20 @@ class Anonymous(MemberCase):
         ada("delta")
         ada("put", 202, key="careful", value=7)
 
+    def test_if_unchanged_does_not_count_on_a_change_that_may_have_crossed_it(self):
+        ada = Member(self, id="ada").listen()
+        ada("subscribe", pattern="plan")
+        self.put("plan", "north")
+        for value in ("east", "west"):
+            ada.wait_for("change")
+            ada("put", key="plan", value=value, if_unchanged=True)
+        ada.wait_for("change")
+        self.put("plan", "south")
+        ada.wait_for("change")
+        ada("put", 409, key="plan", value="up", if_unchanged=True)
+        ada("get", key="plan")
+        ada("put", key="plan", value="up", if_unchanged=True)
+
     def test_if_unchanged_works_after_many_reads_and_null_arguments(self):
         ada = Member(self)
         ada("get", keys=["a"])

@@ -47,6 +47,18 @@ class Sequence(MemberCase):
         self.assertEqual([self.ada.wait_for("reply")["seq"] for _ in range(1000)],
                          list(range(1, 1001)))
 
+    def test_invalid_state_of_an_earlier_membership_is_refused(self):
+        for settings in ({"resumable": True}, {"sequenced": True, "resume": "1" * 32},
+                         {"sequenced": True, "resume": "x", "tasks": {}}):
+            self.call("/v1/members", settings, status=400)
+        self.ada = Member(self, id="bob", sequenced=True, resumable=True, ttl="10m").listen()
+        entry = {"kind": "entity", "names": ["yard/van"], "state": "AAE="}
+        lines = [{"resume": [entry | {"kind": "other"}]}, {"resume": [entry | {"state": "?"}]},
+                 *({"op": op, "key": "k", "value": 1, "resume": "AAE="} for op in ("offer", "put"))]
+        self.send(1, *lines, {"resume": [entry]})
+        self.assertEqual([self.reply(seq)["status"] for seq in range(1, 5)], [400] * 4)
+        self.assertEqual(self.ada.wait_for("entity_lost")["entity"], "van")
+
     def test_a_reply_is_kept_until_it_is_confirmed(self):
         self.send(1, {"op": "get", "key": "plan"})
         for _ in range(2):

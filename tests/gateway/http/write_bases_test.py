@@ -135,6 +135,20 @@ class WriteRules:
         self.ask("node_update", tree="t", node="n", content="a\nb\nC\n")
         self.assertEqual(self.value("~tree/t/text/n"), "A\nb\nC\n")
 
+    def test_own_edits_of_a_tree_hide_no_change_from_a_deletion(self):
+        for tree, hard in ("hard", True), ("soft", False):
+            for node in ("shared", "own", "top"):
+                self.call("/v1/node_create", {"tree": tree, "node": node})
+            self.ask("delta")
+            self.ask("tree_show", tree=tree)
+            self.call("/v1/node_create", {"tree": tree, "node": "unseen", "parent": "shared"})
+            self.ask("delta")
+            self.ask("node_create", tree=tree, node="draft", parent="own")
+            self.ask("node_move", tree=tree, node="shared", parent="top")
+            codes = [self.ask("node_delete", tree=tree, node=node, hard=hard)["code"]
+                     for node in ("own", "shared")]
+            self.assertEqual(codes, ["committed", "conflict"], tree)
+
     def test_first_guesses_change_the_json(self):
         for first, op, arguments, expected in [
                 (0, "incr", {"amount": 0.1}, 0.1),
