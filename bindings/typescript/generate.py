@@ -28,6 +28,26 @@ FIRST = {"claim": "pattern", "claim_renew": "pattern", "claim_release": "pattern
 WIDE_FIELDS = {"value", "free", "reserved"}
 SCALARS = {"string": "string", "number": "number", "boolean": "boolean", "null": "null"}
 
+TRAITS = """
+/** A row of ops/table/holdings.cc. */
+export type Holding = {
+  rejoin: "restored" | "ends";
+  kind: HeldKind;
+  event: string;
+  named_by: string[];
+  releases: boolean;
+  flag?: string;
+};
+
+type Traits = {
+  reads: boolean;
+  durations: string[];
+  fields: string[];
+  receives: boolean;
+  holds: Holding[];
+};
+"""
+
 OPERATIONS_CLASS = """\
 /** Cancels a call. A write that has been sent may still take effect. */
 export type CallOptions = { signal?: AbortSignal };
@@ -134,6 +154,7 @@ class Operation:
     arguments: Schema
     reply: Schema
     fields: list[str]  # a successful reply has one of them
+    holds: list[Schema]  # what it leaves with its agent
 
     def positional(self) -> list[tuple[str, bool]]:
         """The arguments before the options, and whether each is required."""
@@ -167,8 +188,13 @@ class Operation:
     def traits(self) -> str:
         properties = self.arguments["properties"]
         durations = [name for name, schema in properties.items() if is_duration(schema)]
+        if not self.holds:
+            sys.exit(f"add {self.name} to the table in ops/table/holdings.cc")
+        holds = [row for row in self.holds if "event" in row]
+        receives = any(row["rejoin"] == "received" for row in self.holds)
         return (f"  {self.name}: {{ reads: {json.dumps(self.reads)}, "
-                f"durations: {json.dumps(durations)}, fields: {json.dumps(self.fields)} }},\n")
+                f"durations: {json.dumps(durations)}, fields: {json.dumps(self.fields)}, "
+                f"receives: {json.dumps(receives)}, holds: {json.dumps(holds)} }},\n")
 
 
 def telling_fields(reply: Schema, schemas: Schema) -> list[str]:
@@ -191,7 +217,8 @@ def operations_in(document: Schema) -> Iterator[Operation]:
             reply = body_schema(post["responses"]["200"])
             yield Operation(name, post["summary"], "get" in methods,
                             body_schema(post["requestBody"]), reply,
-                            telling_fields(reply, document["components"]["schemas"]))
+                            telling_fields(reply, document["components"]["schemas"]),
+                            post["x-waggle-holds"])
 
 
 def types_file(operations: list[Operation], schemas: Schema) -> str:
@@ -214,11 +241,12 @@ def types_file(operations: list[Operation], schemas: Schema) -> str:
 
 
 def operations_file(operations: list[Operation]) -> str:
+    kinds = sorted({row["kind"] for one in operations for row in one.holds if "event" in row})
     return "".join([
         NOTICE,
         '\nimport type { Input } from "../values.js";\n'
         'import type { Arguments, OperationName, Replies } from "./types.js";\n',
-        "\ntype Traits = { reads: boolean; durations: string[]; fields: string[] };\n",
+        f"\nexport type HeldKind = {' | '.join(map(json.dumps, kinds))};\n", TRAITS,
         "\nexport const OPERATIONS: Record<OperationName, Traits> = {\n",
         *(one.traits() for one in operations), "};\n\n",
         OPERATIONS_CLASS, *(one.method() for one in operations), "}\n"])

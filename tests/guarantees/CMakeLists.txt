@@ -60,8 +60,10 @@ waggle_add_test(guarantees_invariance_links
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation links)
 waggle_add_test(guarantees_invariance_during_rounds
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 4 --variation during_rounds)
+waggle_add_test(guarantees_invariance_rejoins
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation rejoins)
 waggle_add_test(guarantees_invariance_takeover
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)
-waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_front)"
+waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_(front|rejoins))"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

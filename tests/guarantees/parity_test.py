@@ -39,12 +39,14 @@ class ParityTest(program.Case):
                 self.compare_as(testbed, name, topic, [*rows, boss("list")])
 
     def compare_as(self, testbed, name, topic, rows):
-        for row, python, typescript in zip(rows, run_in_python(testbed, name, topic, rows),
-                                           run_in_typescript(testbed, name, topic, rows)):
-            with self.subTest(agent=name, call=row.typescript[:200]):
-                check_same(self, topic, row, python, typescript)
-                if name == "admin":
-                    self.assertTrue(fails_with(python, row.fails), python)
+        expected = run_in_python(testbed, name, topic, rows)
+        for rejoins in (False, True) if name == "admin" else (False,):
+            outcomes = run_in_typescript(testbed, name, topic, rows, rejoins)
+            for row, python, typescript in zip(rows, expected, outcomes):
+                with self.subTest(agent=name, rejoins=rejoins, call=row.typescript[:200]):
+                    check_same(self, topic, row, python, typescript)
+                    if name == "admin":
+                        self.assertTrue(fails_with(python, row.fails), python)
 
 
 for title, one in TOPICS.items():

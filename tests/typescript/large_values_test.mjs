@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { createReadStream } from "node:fs";
 import { connect, createServer } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 
@@ -184,4 +185,43 @@ await scenario("a task travels only to the worker that runs it", async (swarm) =
   assert(relay.down - before < 3 * 200_000, `${relay.down - before} bytes`);
   stop.abort();
   await Promise.all(working);
+});
+
+await scenario("putStream takes Node's read streams", async (swarm) => {
+  const [client, path] = [swarm.client({ url: swarm.directUrl }), swarm.file("data", DATA)];
+  await client.putStream("file", createReadStream(path));
+  assertSame(await client.get("file"), DATA);
+  await assert.rejects(client.putStream("file", createReadStream(`${path}.missing`)), /ENOENT/);
+  await assert.rejects(client.putStream("file", createReadStream(path, "utf8")), /encoding/);
+});
+
+await scenario("only the same Blob continues the upload of a failed put", async (swarm) => {
+  const relay = await relayTo(swarm);
+  const [client, file] = [swarm.client({ url: relay.url }), new Blob([DATA])];
+  // The first attempt gets no further than 4 MiB.
+  const start = [DATA.subarray(0, 4 * MIB)];
+  const pull = (source) => source.enqueue(start.pop() ?? assert.fail("interrupted"));
+  file.stream = () => new ReadableStream({ pull }, { highWaterMark: 0 });
+  await assert.rejects(client.putStream("file", file), /interrupted/);
+  const changed = DATA.slice().fill(0, 3 * MIB);
+  await client.putStream("file", new Blob([changed]));
+  assertSame(await client.get("file"), changed);
+  relay.up = 0;
+  await client.putStream("file", file);
+  assert(relay.up < 6 * MIB, `${relay.up} bytes`);
+  assertSame(await client.get("file"), DATA);
+});
+
+await scenario("if_unchanged notices a change that is read during the upload", async (swarm) => {
+  const [other, ada] = await connectBoth(swarm);
+  const condition = { if_unchanged: true };
+  await assert.rejects(ada.put("plan", DATA, condition), Rejected);
+  await Promise.all([ada.put("plan", "north"), ada.put("plan", DATA, condition)]);
+  async function* slowly() {
+    yield DATA;
+    await other.put("plan", "south");
+    await ada.get("plan");
+  }
+  await assert.rejects(ada.putStream("plan", slowly(), condition), Conflict);
+  await ada.put("plan", "east", condition);
 });

@@ -4,29 +4,32 @@ import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
-import { Closed, isTemporary, NotFound, Rejected, WaggleError } from "./errors.js";
+import { Closed, isTemporary, listOf, NotFound, Rejected, WaggleError } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
 import type { CallOptions } from "./generated/operations.js";
 import type {
   Arguments,
   GrantReply,
+  MemberResumeEvent,
   OperationName,
   Replies,
   StateRequestEvent,
 } from "./generated/types.js";
 import { HeldClaims } from "./held_claims.js";
+import { Holdings } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
-import { Subscriptions } from "./subscriptions.js";
+import { parseCursor } from "./shown_versions.js";
 import { Supervisor } from "./supervisor.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { type Duration, encodeArguments, type Input, millis, valueOf } from "./values.js";
 import { type ProposalHandler, Voter } from "./voter.js";
+import { WatchGaps } from "./watch_gaps.js";
 import { type Outcomes, runPool } from "./worker_pool.js";
 
 export interface AgentOptions extends ClientOptions {
@@ -84,13 +87,23 @@ export class Agent extends Client {
   private readonly membership: Membership;
   private readonly hub = new EventHub();
   private readonly claims = new HeldClaims();
-  private readonly subscribed = new Subscriptions();
+  private readonly holdings: Holdings = new Holdings(
+    () => this.membership.latest!.resume !== undefined,
+    (event, loss) => {
+      this.hub.emit(event);
+      if (loss) this.warn(loss);
+    },
+  );
+  private readonly gaps = new WatchGaps(this.holdings);
+  /** Why the agent cannot reach its server, or the server its coordinator. */
+  private outages: { server?: string; coordinator?: string } = {};
   private readonly unseenChanges = new WeakMap<AgentEvent, Session>();
   private readonly openTasks = new Map<string, Lease>(); // by claim pattern
   private readonly claiming = new Scope(this.connection.closed); // until close() is called
   private claimLostAt = -Infinity;
   private serverTakesBatches = true;
   private mayHaveMissedTask = false;
+  private hasSettledOffer = false;
   private rejoinedAt = -Infinity;
   private closing: Promise<void> | undefined;
 
@@ -100,19 +113,29 @@ export class Agent extends Client {
     const answers_state_requests = onStateRequest !== undefined;
     const settings = { id, exact_id, ttl, observer, answers_state_requests };
     const encoded = encodeArguments(settings, ["ttl"]);
-    this.membership = new Membership(
-      this.connection,
-      (isFirst) => (isFirst ? encoded : { ...encoded, lost_claims: this.claims.tokens() }),
-      (event, session) => this.onEvent(event as AgentEvent, session),
-    );
-    this.calls = new MemberCalls(this.connection, this.membership, this.claims, this.subscribed);
+    this.membership = new Membership(this.connection, {
+      settings: (isFirst) =>
+        isFirst ? encoded : { ...encoded, lost_claims: this.claims.tokens() },
+      tasks: () => this.holdings.tasks(),
+      onEvent: (event, session) => {
+        if (event.event === "resume") this.holdings.save((event as MemberResumeEvent).entries);
+        else if (event.event === "rejoined") void this.restoreSession(session);
+        else this.onEvent(event as AgentEvent, session);
+      },
+      onReachability: (trouble) => this.setOutage("server", trouble?.message),
+    });
+    this.calls = new MemberCalls(this.connection, this.membership, this.claims, this.holdings);
   }
 
   /** Joins a swarm. Throws Unavailable if no server answers within the timeout. */
   static async connect(options: AgentOptions): Promise<Agent> {
     const agent = new Agent(options);
     await agent.start();
-    runAtExit(() => agent.reportUnsettledOffers(agent.connection.report), agent.connection.closed);
+    const { closed, report } = agent.connection;
+    onAbort(
+      closed,
+      runAtExit(() => agent.reportUnsettledOffers(report)),
+    );
     return agent;
   }
 
@@ -123,6 +146,11 @@ export class Agent extends Client {
 
   get swarm(): string {
     return this.membership.latest!.swarm;
+  }
+
+  /** False from the event "offline" until "online", and after close(). */
+  get online(): boolean {
+    return !this.outages.server && !this.outages.coordinator && !this.connection.closed.aborted;
   }
 
   override call<Name extends OperationName>(
@@ -273,9 +301,9 @@ export class Agent extends Client {
     this.claiming.abort(new Closed("the client is closed"));
     await pause(0); // lets the tasks that were just granted register
     // Its reply shows that the server has learned of the aborted requests, and follows the
-    // outcomes of offers that are still on their way.
-    const offers = this.calls.unsettledOffers;
-    if (this.mayHaveMissedTask || (offers.size > 0 && !this.membership.trouble))
+    // outcomes of offers that are still on their way. It also lets the coordinator forget the others.
+    const hasOffered = this.hasSettledOffer || this.holdings.names("offer").length > 0;
+    if (this.mayHaveMissedTask || (hasOffered && !this.membership.trouble))
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
@@ -361,7 +389,7 @@ export class Agent extends Client {
     }
   }
 
-  /** A former membership may hold tasks that never arrived. They are ready once they expire. */
+  /** Before version 0.4.0, a server lets the tasks that never reached a former membership expire. */
   private async hasMissedTask(): Promise<boolean> {
     if (this.rejoinedAt < 0) return false;
     const listed = await this.claimList("~task/*").catch(ignore);
@@ -384,29 +412,42 @@ export class Agent extends Client {
     this.openTasks.set(grant.pattern, lease);
     const ending = await new Attempt(this, grant, lease, { ...options, closed, report }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
+    this.holdings.forget("claim", grant.pattern, grant.token);
     return ending;
   }
 
   private onEvent(event: AgentEvent, session: Session): void {
     if (event.event === "claim_lost") this.claimLostAt = performance.now();
+    if (event.event === "offer_settled") this.hasSettledOffer = true;
     if (event.event === "claim_gained") this.claims.add(event);
     if (event.event === "state_request") void this.answerRound(event, session);
-    if (event.event === "offer_settled") this.calls.unsettledOffers.delete(event.key);
     const { event: name, text } = event as JsonObject;
     if (name === "warning" && INVALID_OFFER.test(String(text)))
       this.warn(new Rejected(String(text)));
-    if (event.event === "subscription_expired") this.subscribed.forget(event.name);
-    if (event.event === "rejoined") this.restoreSession(session.ended.signal);
     if (event.event === "change") this.unseenChanges.set(event, session);
+    this.holdings.onEvent(event);
+    this.gaps.amend(event);
     this.hub.emit(event);
+    if (event.event === "membership_lost") this.holdings.onMembershipLost(event.text);
+    if (event.event === "link")
+      this.setOutage(
+        "coordinator",
+        event.state === "lost" ? event.text || "no coordinator answers" : undefined,
+      );
+  }
+
+  private setOutage(of: keyof Agent["outages"], text: string | undefined): void {
+    const wasOnline = this.online;
+    this.outages[of] = text;
+    if (this.online === wasOnline) return;
+    if (text && of === "server") this.connection.streams.interrupt();
+    this.hub.emit(text ? { event: "offline", text } : { event: "online" });
   }
 
   private reportUnsettledOffers(report: (error: Error) => void): void {
-    const offers = [...this.calls.unsettledOffers].sort();
+    const offers = this.holdings.names("offer").sort();
     if (offers.length === 0) return;
-    const keys = offers.slice(0, 4).map((key, at) => (at < 3 ? `'${key}'` : "..."));
-    const count = `${offers.length} unsettled offer${offers.length > 1 ? "s" : ""}`;
-    report(new WaggleError(`${this.id} closed with ${count}: ${keys.join(", ")}`));
+    report(new WaggleError(`${this.id} closed with ${listOf(offers, "unsettled offer")}`));
   }
 
   /** An exception from onError must not interrupt the caller. */
@@ -425,18 +466,34 @@ export class Agent extends Client {
           .map(
             ({ key, version, deleted, type }) => ({ key, version, deleted, type }) as JsonObject,
           );
-        for (const change of seen) this.calls.received.add(change);
+        const { epoch } = parseCursor(event.to);
+        for (const change of seen)
+          this.calls.received.noteChange({ ...change, epoch }, session.ended.signal.aborted);
         this.calls.send({ seen }, session.ended.signal).catch(ignore);
       }
       yield event;
     }
   }
 
-  private restoreSession(ended: AbortSignal): void {
+  /** Its lines precede all calls in the new membership. */
+  private async restoreSession(session: Session): Promise<void> {
+    const ended = session.ended.signal;
     this.rejoinedAt = performance.now();
-    const report = (error: unknown) => ended.aborted || this.connection.report(error);
-    for (const line of [...this.subscribed.lines(), ...this.calls.received.lines()])
-      this.calls.send(line, ended, true).catch(report);
+    this.setOutage("coordinator", undefined);
+    this.gaps.begin();
+    const lines = [...this.holdings.restore(this.calls.received.restore())];
+    const replies = lines.map(({ line, onRefusal }) =>
+      this.calls.send(line, ended, { urgent: true }).catch((error: Error) => {
+        if (ended.aborted) return;
+        if (onRefusal) onRefusal(error.message);
+        else this.warn(error);
+      }),
+    );
+    await Promise.all(replies);
+    if (ended.aborted) return;
+    const emptied = this.gaps.end();
+    if (emptied) this.onEvent(emptied, session);
+    this.hub.emit({ event: "rejoined", agent: session.agent });
   }
 
   private async answerRound(event: StateRequestEvent, session: Session): Promise<void> {

@@ -3,6 +3,7 @@
 import { Conflict, NotFound, Overloaded, Timeout, type WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
+import type { Basis, ReceivedVersions } from "./received_versions.js";
 import { type Duration, durationText, millis } from "./values.js";
 
 // A policy can make a round last ten minutes, and committing it takes a little longer.
@@ -19,9 +20,15 @@ export interface RunOptions {
   signal?: AbortSignal | undefined;
   /** The application does not get the reply, so what it reads does not count as received. */
   internal?: boolean;
+  /** What the application had received when it made the call. */
+  basis?: Basis | undefined;
+  /** The call has waited for an upload since then. */
+  held?: boolean;
 }
 
 export interface Calls {
+  /** Only an agent has it. */
+  readonly received?: ReceivedVersions;
   run(name: OperationName, args: JsonObject, options?: RunOptions): Promise<JsonObject>;
   /** Resolves when the calls so far have ended, except for waits and rounds. */
   settled(): Promise<unknown>;

@@ -45,6 +45,13 @@ export interface Batch<T> {
   swarm?: string;
 }
 
+interface FollowOptions {
+  /** `since` was just read. Unlike an event id, it does not name the read rules that applied. */
+  isCurrent?: boolean;
+  /** Called when a request has failed. */
+  onBreak?: () => void;
+}
+
 export const FROM_START = "0";
 
 export async function* followBatches<T>(
@@ -52,8 +59,7 @@ export async function* followBatches<T>(
   pattern: string,
   since: string,
   signal: AbortSignal,
-  /** `since` was just read. Unlike an event id, it does not name the read rules that applied. */
-  isCurrent = false,
+  { isCurrent, onBreak }: FollowOptions,
 ): AsyncGenerator<Batch<T>> {
   if (!/^[\w@.]+$/.test(since)) throw new Rejected(`'${since}' is not a cursor`);
   const prefix = prefixOf(pattern);
@@ -62,6 +68,7 @@ export async function* followBatches<T>(
     { method: "GET", path: "events", query },
     isCurrent ? undefined : since,
     signal,
+    onBreak,
   );
   let cursor = since;
   let commit: JsonObject[] = []; // only a commit's last change has an id

@@ -1,4 +1,4 @@
-import type { Calls, RunOptions } from "./calls.js";
+import { ACQUIRING, type Calls, type RunOptions } from "./calls.js";
 import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
 import { ClientCalls } from "./client_calls.js";
@@ -9,12 +9,21 @@ import { type CallOptions, OPERATIONS, Operations } from "./generated/operations
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
 import type { JsonObject } from "./json.js";
-import { blobOf, bytesOf, encodePut, loadValue, streamOf } from "./large_values.js";
+import { blobOf, bytesOf, loadValue, streamOf } from "./large_values.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
+import { OpenWrites } from "./open_writes.js";
 import { PrivacyGuard } from "./privacy_guard.js";
+import { type ByteSource, Uploads } from "./uploads.js";
 import { encodeArguments, type Input, type Value } from "./values.js";
 
 const CLOSE_GRACE = 5_000;
+
+// For `await using`, also where the compiler's library lacks the symbol.
+declare global {
+  interface SymbolConstructor {
+    readonly asyncDispose: unique symbol;
+  }
+}
 
 export interface ChangesOptions extends CallOptions {
   /** A change's cursor, or 0 to start with the current values. By default, only new changes. */
@@ -52,6 +61,9 @@ export class Client extends Operations {
   protected calls: Calls;
   protected runningHandlers = 0; // of state requests
   private readonly privacyGuard = new PrivacyGuard();
+  private readonly openWrites: OpenWrites;
+  private readonly uploads: Uploads;
+  private readonly streamedPuts = new Set<Promise<unknown>>();
   private readonly lastUpdateByKey = new Map<string, Promise<unknown>>();
   private lastHeldCall: Promise<void> | undefined; // resolves when it has been started
 
@@ -59,6 +71,8 @@ export class Client extends Operations {
     super();
     this.connection = new Connection(options);
     this.calls = new ClientCalls(this.connection);
+    this.openWrites = new OpenWrites(this.connection.report);
+    this.uploads = new Uploads(this.connection);
   }
 
   override async call<Name extends OperationName>(
@@ -70,14 +84,17 @@ export class Client extends Operations {
     if ("0" in others)
       throw new Rejected(`${name} expected an object of options, not text or a list`);
     this.connection.closed.throwIfAborted();
-    return (await this.privacyGuard.run(name, others as object, signal, (stop) => {
+    const result = this.privacyGuard.run(name, others as object, signal, (stop) => {
       stop?.throwIfAborted();
-      const encoded =
-        name === "put"
-          ? encodePut(this.connection, others as object as Arguments["put"], stop)
-          : encodeArguments(others, OPERATIONS[name].durations);
-      return this.runInOrder(name, encoded, { signal: stop });
-    })) as Replies[Name];
+      const basis = this.calls.received?.basisOf(name, others as JsonObject);
+      const run = (encoded: JsonObject | Promise<JsonObject>) =>
+        this.runInOrder(name, encoded, { signal: stop, basis });
+      return name === "put"
+        ? this.uploads.put(others as object as Arguments["put"], stop, run)
+        : run(encodeArguments(others, OPERATIONS[name].durations));
+    }) as Promise<Replies[Name]>;
+    if (OPERATIONS[name].reads || ACQUIRING.has(name)) return await result;
+    return await this.openWrites.track(String((others as JsonObject).key ?? name), result);
   }
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
@@ -103,15 +120,23 @@ export class Client extends Operations {
 
   /**
    * Writes up to 1 GiB, as bytes unless `type` says otherwise. Unlike put(), it holds up no other
-   * call: it takes its place in the order of calls when the upload has ended.
+   * call: it takes its place in the order of calls when the upload has ended. It refers to the version
+   * that was received before the call. After a failure, putting the same Blob again sends only the rest.
    */
   async putStream(
     key: string,
-    source: Blob | ReadableStream<Uint8Array>,
+    source: ByteSource,
     { signal, ...options }: PutStreamOptions = {},
   ): Promise<Replies["put"]> {
-    const encoded = await encodePut(this.connection, { ...options, key, value: source }, signal);
-    return (await this.runInOrder("put", encoded, { signal })) as Replies["put"];
+    const basis = this.calls.received?.basisOf("put", { ...options, key } as JsonObject);
+    const result = this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
+      this.runInOrder("put", await encoded, { signal, basis, held: true }),
+    );
+    this.streamedPuts.add(result);
+    const reply = this.openWrites
+      .track(key, result)
+      .finally(() => this.streamedPuts.delete(result));
+    return reply as Promise<Replies["put"]>;
   }
 
   /** Reads the values of all matching keys. */
@@ -141,7 +166,7 @@ export class Client extends Operations {
       if (this.lastUpdateByKey.get(key) === finished) this.lastUpdateByKey.delete(key);
     });
     this.lastUpdateByKey.set(key, finished);
-    return abortable(result, options.signal);
+    return abortable(this.openWrites.track(key, result), options.signal);
   }
 
   /** Follows the matching keys. The feed continues across reconnects and server restarts. */
@@ -152,13 +177,9 @@ export class Client extends Operations {
     const { streams, closed } = this.connection;
     async function* produce(stop: AbortSignal): AsyncGenerator<Change<T>> {
       const cursor = await abortable(start, stop);
-      for await (const batch of followBatches<T>(
-        streams,
-        pattern,
-        cursor,
-        stop,
-        since === undefined,
-      ))
+      for await (const batch of followBatches<T>(streams, pattern, cursor, stop, {
+        isCurrent: since === undefined,
+      }))
         yield* batch.changes;
     }
     return new Feed(produce, closed, signal);
@@ -173,7 +194,11 @@ export class Client extends Operations {
     options: LocalCopyOptions<T> = {},
   ): Promise<LocalCopy<T>> {
     const afterWrites = () => this.currentCursor(pattern);
-    const copy = new LocalCopy(this.connection, afterWrites, pattern, options);
+    const { received } = this.calls;
+    if (options.received && !received)
+      throw new Rejected("a client remembers no versions; use an Agent, or if_version");
+    const shown = options.received ? received?.fromCopies : received?.uncounted;
+    const copy = new LocalCopy(this.connection, afterWrites, pattern, options, shown);
     await copy.open();
     return copy;
   }
@@ -194,13 +219,18 @@ export class Client extends Operations {
   /** Waits up to 5 s for pending calls, and ends all feeds and copies. */
   async close(): Promise<void> {
     const grace = new Scope().abortAfter(CLOSE_GRACE);
-    const updated = Promise.all(this.lastUpdateByKey.values());
+    const updated = Promise.allSettled([...this.lastUpdateByKey.values(), ...this.streamedPuts]);
     await abortable(
       updated.then(() => this.lastHeldCall).then(() => this.calls.settled()),
       grace.signal,
     ).catch(ignore);
     grace.detach();
     this.connection.close(new Closed("the client is closed"));
+  }
+
+  /** Calls close() at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   /** While a call waits for its arguments, later calls wait behind it. */
@@ -212,7 +242,7 @@ export class Client extends Operations {
     if (!this.lastHeldCall && !(args instanceof Promise))
       return this.calls.run(name, args, options);
     const ready = Promise.allSettled([this.lastHeldCall, args]).then(() => args);
-    const result = ready.then((all) => this.calls.run(name, all, options));
+    const result = ready.then((all) => this.calls.run(name, all, { ...options, held: true }));
     const started = ready.catch(ignore).then(() => {
       if (this.lastHeldCall === started) this.lastHeldCall = undefined;
     });

@@ -115,3 +115,9 @@ export function errorFrom(reply: JsonObject): WaggleError {
 export function isTemporary(error: unknown): error is Unavailable | Timeout {
   return error instanceof Unavailable || error instanceof Timeout;
 }
+
+/** For a message, such as "5 keys: 'a', 'b', 'c', ...". */
+export function listOf(names: string[], noun: string): string {
+  const first = names.slice(0, 4).map((name, at) => (at < 3 ? `'${name}'` : "..."));
+  return `${names.length} ${noun}${names.length > 1 ? "s" : ""}: ${first.join(", ")}`;
+}

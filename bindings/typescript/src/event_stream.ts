@@ -8,6 +8,7 @@ import type { Servers } from "./servers.js";
 import { noAnswer, type Request, type Transport } from "./transport.js";
 
 // The server sends a heartbeat after 15 s without events.
+const HEARTBEAT_OVERDUE = 18_000;
 const SILENCE_MAX = 45_000;
 const POLL_INTERVAL = 500;
 
@@ -60,11 +61,13 @@ export async function* readEvents(
   const response = await server.openStream(request, watchdog.signal);
   const pieces = server.textOf(response, request, watchdog.signal);
   const parser = new EventParser();
-  while (true) {
-    watchdog.abortAfter(SILENCE_MAX, () => noAnswer(server));
+  for (let isIdle = false; ;) {
+    // Between events, little is lost by a reconnect.
+    watchdog.abortAfter(isIdle ? HEARTBEAT_OVERDUE : SILENCE_MAX, () => noAnswer(server));
     const piece = await pieces.next().catch(() => watchdog.signal.throwIfAborted());
     watchdog.stopTimer();
     if (!piece || piece.done) return;
+    isIdle = piece.value.endsWith("\n\n");
     yield* parser.push(piece.value);
   }
 }
@@ -84,26 +87,36 @@ async function backlogOf(
 }
 
 export class EventStreams {
+  /** The requests that have caught up, and wait for new events. */
+  private readonly idle = new Set<Scope>();
+
   constructor(
     private readonly servers: Servers,
     private readonly longRequests: LongRequests,
   ) {}
 
+  /** The server seems unreachable. Reconnecting shows whether the streams are affected. */
+  interrupt(): void {
+    for (const connection of this.idle) connection.abort(noAnswer(this.servers.current));
+  }
+
   /**
    * Yields the events of a change stream, and reconnects after the last one that had an id. Throws
    * the signal's reason, or an error that is not temporary. Nothing is read while the consumer is
-   * busy.
+   * busy. `onBreak` is called when a request has failed.
    */
   async *follow(
     request: Request,
     lastEventId: string | undefined,
     signal: AbortSignal,
+    onBreak: () => void = ignore,
   ): AsyncGenerator<ServerEvent, never> {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
       const release = await this.longRequests.tryAcquire();
       const [server, connection] = [this.servers.current, new Scope(signal)];
       onAbort(connection.signal, release ?? ignore); // also if the consumer never returns
+      onAbort(connection.signal, () => this.idle.delete(connection));
       this.servers.watch(server, connection);
       const resumed = lastEventId
         ? { ...request, headers: { "Last-Event-ID": lastEventId } }
@@ -115,11 +128,14 @@ export class EventStreams {
           if (event.name === "error") break; // a lasting cause also refuses the next request
           lastEventId = event.id ?? lastEventId;
           if (event.name === "synced") failures = 1;
+          if (event.name === "synced" && !connection.signal.aborted) this.idle.add(connection);
           yield event;
         }
+        if (release) onBreak();
       } catch (error) {
         if (signal.aborted || !isTemporary(error)) throw error;
         this.servers.noteFailure(server, error);
+        onBreak();
       } finally {
         connection.abort();
       }

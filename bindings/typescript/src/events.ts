@@ -11,9 +11,12 @@ type Flattened<Event> = Event extends { event: infer Name; data: infer Data }
 
 /** An event of docs/reference/replies.md, or one about the membership. */
 export type AgentEvent =
-  | Flattened<Exclude<MemberStreamEvent, { event: "reply" }>>
+  | Flattened<Exclude<MemberStreamEvent, { event: "reply" | "resume" }>>
   | { event: "membership_lost"; text: string }
-  | { event: "rejoined"; agent: string };
+  | { event: "rejoined"; agent: string }
+  | { event: "ephemeral_lost"; key: string; text: string }
+  | { event: "offline"; text: string }
+  | { event: "online" };
 
 const UNREAD_MAX = 100_000;
 const UNREAD_BYTES_MAX = 64 * 2 ** 20;

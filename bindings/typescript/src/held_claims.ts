@@ -4,6 +4,7 @@
 import { isTemporary, WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import type { JsonObject } from "./json.js";
+import { RecentMap } from "./recent_map.js";
 
 const CLAIMS_MAX = 10_000;
 
@@ -13,7 +14,7 @@ interface Held {
 }
 
 export class HeldClaims {
-  private readonly claims = new Map<string, Held>(); // by pattern
+  private readonly claims = new RecentMap<Held>(CLAIMS_MAX); // by pattern
 
   /** By pattern. */
   tokens(): JsonObject {
@@ -24,9 +25,7 @@ export class HeldClaims {
   add(grant: JsonObject): void {
     const pattern = String(grant.pattern);
     if (/^~(path|task)\//.test(pattern)) return; // it covers no ordinary keys
-    this.claims.delete(pattern);
     this.claims.set(pattern, { token: Number(grant.token) });
-    if (this.claims.size > CLAIMS_MAX) this.claims.delete(this.claims.keys().next().value!);
   }
 
   /** Takes the outcome of any call. */

@@ -42,6 +42,7 @@ export * from "./generated/types.js";
 export type { Json, JsonObject } from "./json.js";
 export type { LocalCopy, LocalCopyOptions } from "./local_copy.js";
 export type { Offer, Offers, StateRequest } from "./offers.js";
+export type { ByteSource } from "./uploads.js";
 export { type Duration, type Input, type Value, valueOf } from "./values.js";
 export type { Ballot, ProposalHandler } from "./voter.js";
 export type { Outcomes } from "./worker_pool.js";

@@ -1,5 +1,5 @@
 // In Node, lets workers stop cleanly before SIGINT or SIGTERM ends the process,
-// and agents warn at exit.
+// and clients warn at exit.
 
 interface NodeProcess {
   readonly pid: number;
@@ -24,12 +24,12 @@ let deferred: string | undefined; // the signal that would have ended the proces
 const atExit = new Set<() => void>();
 const onExit = () => atExit.forEach((action) => action());
 
-/** Calls `action` when the process exits, unless `until` is aborted first. */
-export function runAtExit(action: () => void, until: AbortSignal): void {
+/** Calls `action` when the process exits. Returns a function that cancels this. */
+export function runAtExit(action: () => void): () => void {
   if (atExit.add(action).size === 1) process?.prependListener?.("exit", onExit);
-  until.addEventListener("abort", () => {
+  return () => {
     if (atExit.delete(action) && atExit.size === 0) process?.off?.("exit", onExit);
-  });
+  };
 }
 
 function onSignal(signal: string): void {

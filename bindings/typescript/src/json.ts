@@ -6,6 +6,7 @@ import { uniqueId } from "./unique_id.js";
 export type Json = null | boolean | number | bigint | string | Json[] | JsonObject;
 export type JsonObject = { [name: string]: Json };
 
+const GROUP_SIZE = 2_048;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 // These are as valid as the primitive that they wrap.
@@ -114,4 +115,17 @@ export function sizeOf(value: unknown): number {
   let size = 2;
   for (const [name, member] of Object.entries(value)) size += name.length + sizeOf(member);
   return size;
+}
+
+/** Splits a list into parts that each fit well into a request. */
+export function* inGroups<T>(items: Iterable<T>): Generator<T[]> {
+  let [group, size]: [T[], number] = [[], 0];
+  for (const item of items) {
+    group.push(item);
+    size += sizeOf(item);
+    if (size < GROUP_SIZE) continue;
+    yield group;
+    [group, size] = [[], 0];
+  }
+  if (group.length > 0) yield group;
 }

@@ -4,17 +4,26 @@ import { abortable, ignore, Scope } from "./cancellation.js";
 import { Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
 import { isTemporary, Rejected, Unavailable } from "./errors.js";
+import { matchesKey } from "./glob.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
+import { parseCursor, type ShownVersions } from "./shown_versions.js";
 import { isOffline } from "./transport.js";
 import { type Value, valueOf } from "./values.js";
 
 export interface LocalCopyOptions<T = Value> {
+  /**
+   * What the copy shows counts as received, so the agent's writes refer to it. Use it if the program
+   * edits what it reads here. Only for an Agent.
+   */
+  received?: boolean;
   /** The result of an earlier copy's save(). Only the changes since then are fetched. */
   saved?: string | null;
   /** Return a saved copy at once, and catch up later. The default is true in an offline browser. */
   offline?: boolean;
   /** Called after the copy has changed, also for its first contents. */
   onChange?: (changes: Change<T>[], copy: LocalCopy<T>) => void;
+  /** Called when `caughtUp` has changed. */
+  onCaughtUp?: (caughtUp: boolean) => void;
   /** Closes the copy. */
   signal?: AbortSignal;
 }
@@ -23,6 +32,7 @@ export interface LocalCopyOptions<T = Value> {
 export class LocalCopy<T = Value> {
   private readonly records = new Map<string, JsonObject>();
   private position = FROM_START;
+  private at = parseCursor(FROM_START); // the same, parsed
   private swarm = ""; // that the position belongs to; empty if unknown
   private hasCaughtUp = false;
   private readonly lifetime: Scope;
@@ -38,6 +48,7 @@ export class LocalCopy<T = Value> {
     private readonly afterWrites: () => Promise<unknown>,
     readonly pattern: string,
     private readonly options: LocalCopyOptions<T>,
+    private readonly shown?: ShownVersions,
   ) {
     if (options.saved) this.restore(options.saved);
     this.lifetime = new Scope(connection.closed, options.signal);
@@ -48,7 +59,7 @@ export class LocalCopy<T = Value> {
     return this.position;
   }
 
-  /** False while a saved copy has only its saved contents. */
+  /** False until a saved copy has caught up, and while the copy cannot reach the server. */
   get caughtUp(): boolean {
     return this.hasCaughtUp;
   }
@@ -59,16 +70,20 @@ export class LocalCopy<T = Value> {
 
   /** Throws Rejected for a large value, of which the copy has only the record. */
   get(key: string): T | undefined {
-    return valueOf(this.records.get(key) ?? {}) as T | undefined;
+    return valueOf(this.getRecord(key) ?? {}) as T | undefined;
   }
 
   /** The key's record, with its version, type and writer. */
   getRecord(key: string): JsonObject | undefined {
-    return this.records.get(key);
+    const record = this.records.get(key);
+    if (record || matchesKey(this.pattern, key)) this.shown?.add(key, record, this.at);
+    return record;
   }
 
   getAll(): Record<string, T> {
-    return Object.fromEntries(this.keys().map((key) => [key, this.get(key) as T]));
+    const all = Object.fromEntries(this.keys().map((key) => [key, this.get(key) as T]));
+    this.shown?.addListing(this.pattern, this.at);
+    return all;
   }
 
   keys(): string[] {
@@ -121,7 +136,7 @@ export class LocalCopy<T = Value> {
     const wanted = this.connection.servers.current.swarm;
     if (pattern !== this.pattern || (swarm && wanted && swarm !== wanted))
       throw new Rejected("`saved` was made for another pattern or swarm");
-    [this.position, this.swarm] = [cursor, String(swarm ?? "")];
+    [this.position, this.at, this.swarm] = [cursor, parseCursor(cursor), String(swarm ?? "")];
     for (const record of records as JsonObject[]) this.records.set(String(record.key), record);
   }
 
@@ -150,8 +165,11 @@ export class LocalCopy<T = Value> {
     const pending = new Map<string, Change<T>>();
     if (since !== this.position) pending.set("", new Change({}, since, true));
     let swarm = this.swarm;
+    const onBreak = () => signal.aborted || this.setCaughtUp(false);
     try {
-      for await (const batch of followBatches<T>(streams, this.pattern, since, signal)) {
+      for await (const batch of followBatches<T>(streams, this.pattern, since, signal, {
+        onBreak,
+      })) {
         if (signal.aborted) return;
         swarm = batch.swarm ?? swarm;
         // The token may have selected another swarm, in which the saved cursor means nothing.
@@ -163,7 +181,7 @@ export class LocalCopy<T = Value> {
         }
         if (batch.changes.length > 0) this.extendWait();
         if (!batch.consistent) continue;
-        [this.swarm, this.hasCaughtUp] = [swarm, true];
+        this.swarm = swarm;
         this.apply([...pending.values()], batch.cursor);
         pending.clear();
         this.waiter?.resolve();
@@ -171,6 +189,7 @@ export class LocalCopy<T = Value> {
     } catch (error) {
       if (signal.aborted) return;
       if (!this.waiter) this.connection.report(error);
+      this.setCaughtUp(false);
       this.lifetime.abort(error);
     }
   }
@@ -181,9 +200,20 @@ export class LocalCopy<T = Value> {
       else if (change.deleted) this.records.delete(change.key);
       else this.records.set(change.key, change.record);
     }
-    this.position = cursor;
+    [this.position, this.at] = [cursor, parseCursor(cursor)];
+    this.setCaughtUp(true);
+    for (const { key, reset } of this.options.onChange ? changes : [])
+      if (reset) this.shown?.addListing(this.pattern, this.at);
+      else this.getRecord(key);
     const notify = async () => this.options.onChange?.(changes, this);
     if (changes.length > 0) notify().catch(this.connection.report);
+  }
+
+  private setCaughtUp(caughtUp: boolean): void {
+    if (caughtUp === this.hasCaughtUp) return;
+    this.hasCaughtUp = caughtUp;
+    const notify = async () => this.options.onCaughtUp?.(caughtUp);
+    notify().catch(this.connection.report);
   }
 
   /** A large state may take any time, as long as it keeps arriving. */

@@ -13,17 +13,17 @@ import {
 import { backOff, ignore, LONGEST_TIMER, onAbort, pause, Scope } from "./cancellation.js";
 import { keysOf } from "./client_queue.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, NotFound, Timeout, Unavailable, WaggleError } from "./errors.js";
+import { isTemporary, NotFound, Rejected, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import type { HeldClaims } from "./held_claims.js";
+import type { Holdings } from "./holdings.js";
 import { type JsonObject, sizeOf } from "./json.js";
 import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
-import { ReceivedVersions } from "./received_versions.js";
+import { type Basis, ReceivedVersions, writesOf } from "./received_versions.js";
 import { failureTimer, unknownOutcome } from "./retry.js";
-import type { Subscriptions } from "./subscriptions.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
 import { millis } from "./values.js";
@@ -39,7 +39,6 @@ const REPEATABLE = new Set<OperationName>([
   "claim_release",
   "claim_renew",
   "message_ack",
-  "offer",
   "presence_release",
   "presence_set",
   "subscribe",
@@ -67,9 +66,10 @@ interface Pending {
 }
 
 export class MemberCalls implements Calls {
-  readonly received = new ReceivedVersions(() => this.membership.writes.epoch);
-  /** The keys of offers without an outcome, including those that ended with a membership. */
-  readonly unsettledOffers = new Set<string>();
+  readonly received = new ReceivedVersions(
+    () => this.membership.writes.epoch,
+    (key) => this.holdings.noteRead(key),
+  );
   /** The calls that can hold up later ones, in the order made, and their results. */
   private readonly blocking = new Map<Pending, Promise<unknown>>();
   private advancedAt = -Infinity; // when the first of them last stopped holding up others
@@ -81,11 +81,12 @@ export class MemberCalls implements Calls {
     private readonly connection: Connection,
     private readonly membership: Membership,
     private readonly claims: HeldClaims,
-    private readonly subscriptions: Subscriptions,
+    private readonly holdings: Holdings,
   ) {}
 
   async run(name: OperationName, args: JsonObject, options: RunOptions = {}): Promise<JsonObject> {
     checkRoom(this.count, this.bytes);
+    if (options.held && options.basis) this.checkConditions(writesOf(name, args), options.basis);
     // Nothing identifies an async function, so each call counts as a caller of its own.
     if (ACQUIRING.has(name)) args.caller ??= `~caller-${uniqueId()}`;
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
@@ -119,8 +120,12 @@ export class MemberCalls implements Calls {
   }
 
   /** Sends a line that is harmless to repeat, and waits for its reply until `signal` is aborted. */
-  send(line: JsonObject, signal: AbortSignal, urgent = false): Promise<JsonObject> {
-    const call = { line: () => line, settle: ignore, repeatable: true, urgent };
+  send(
+    line: JsonObject,
+    signal: AbortSignal,
+    options?: Pick<Call, "urgent" | "preface">,
+  ): Promise<JsonObject> {
+    const call = { line: () => line, settle: ignore, repeatable: true, ...options };
     return this.attempt(call, signal, (sent) => this.membership.withdraw(sent));
   }
 
@@ -141,7 +146,8 @@ export class MemberCalls implements Calls {
       anyNode && this.membership.trouble
         ? servers.use((node, limit) => node.exchange(request, limit), stop)
         : this.sendUnnumbered(request, stop);
-    const numbered = (stop: AbortSignal) => this.send({ ...body, op: "claim_renew" }, stop, true);
+    const numbered = (stop: AbortSignal) =>
+      this.send({ ...body, op: "claim_renew" }, stop, { urgent: true });
     return this.race(numbered, sendAlone, Math.min(overdue, servers.patience), signal);
   }
 
@@ -151,8 +157,10 @@ export class MemberCalls implements Calls {
    */
   answer(body: JsonObject, signal: AbortSignal, keys: readonly string[] = []): Promise<JsonObject> {
     const request: Request = { method: "POST", path: "members/answer", body, fields: ["ok"] };
-    const numbered = (stop: AbortSignal) => this.send({ answer: body }, stop);
-    if (sizeOf(body) > FIRST_WINDOW) return numbered(signal);
+    const basis = this.received.basisOfKeys(keys);
+    const preface = () => this.received.preface(basis);
+    const numbered = (stop: AbortSignal) => this.send({ answer: body }, stop, { preface });
+    if (sizeOf(body) > FIRST_WINDOW || preface()) return numbered(signal);
     const own = new Set(keys);
     const earlier = [...this.blocking]
       .filter(([{ changes }]) => changes?.some((key) => own.has(key)) ?? own.size > 0)
@@ -165,6 +173,13 @@ export class MemberCalls implements Calls {
       });
     };
     return this.race(numbered, sendAlone, ANSWER_OVERDUE, signal);
+  }
+
+  /** Without a received version, the server would compare with the one after the upload. */
+  private checkConditions(writes: JsonObject[], basis: Basis): void {
+    for (const { key, if_unchanged } of writes)
+      if (if_unchanged && !this.received.baseOf(basis, String(key)))
+        throw new Rejected(`during an upload, "if_unchanged" needs an earlier read of '${key}'`);
   }
 
   private sendUnnumbered(request: Request, signal: AbortSignal): Promise<JsonObject> {
@@ -231,7 +246,7 @@ export class MemberCalls implements Calls {
   private async retry(
     pending: Pending,
     args: JsonObject,
-    { internal, current }: RunOptions & { current?: () => JsonObject },
+    { internal, basis, held, current }: RunOptions & { current?: () => JsonObject },
   ): Promise<JsonObject> {
     const { name, limit, waits } = pending;
     const { reads } = OPERATIONS[name];
@@ -239,14 +254,14 @@ export class MemberCalls implements Calls {
     const spendsOffers = name === "sync" && !args.dry_run;
     const call: Call = {
       line: () => ({ ...args, ...current?.(), op: name }),
-      settle: (outcome) => {
+      preface: basis && (() => this.received.preface(basis, held)),
+      settle: (outcome, seen) => {
         this.claims.note(name, args, outcome);
-        if (!(outcome instanceof WaggleError)) this.subscriptions.note(name, args);
         const reply = outcome instanceof WaggleError ? (outcome.reply as JsonObject) : outcome;
-        if (reply === outcome && name === "offer") this.unsettledOffers.add(String(args.key));
-        if (reply === outcome && name === "withdraw") this.unsettledOffers.delete(String(args.key));
+        if (reply === outcome) this.holdings.note(name, args, reply);
+        if (outcome instanceof Timeout) this.holdings.noteDoubt(name, args);
         if (!internal && (reply === outcome || reply.exists === false))
-          this.received.note(name, args, reads, reply);
+          this.received.note(name, args, reply, seen);
       },
       repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,
@@ -255,6 +270,7 @@ export class MemberCalls implements Calls {
       // A release is still delivered, because until then writes are refused or others wait.
       const stays = name === "claim_release" && this.claims.beginRelease(args);
       if (stays || this.membership.withdraw(sent)) pending.inDoubt = true;
+      if (pending.inDoubt) this.holdings.noteDoubt(name, args);
     };
     const noteFailure = failureTimer(this.connection.timeout);
     for (let failures = 1; ; failures++) {
@@ -289,9 +305,9 @@ export class MemberCalls implements Calls {
   ): Promise<JsonObject> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const settle = (outcome: JsonObject | WaggleError) => {
+      const settle: Call["settle"] = (outcome, seen) => {
         unsubscribe();
-        call.settle(outcome);
+        call.settle(outcome, seen);
         if (outcome instanceof WaggleError) reject(outcome);
         else resolve(outcome);
       };

@@ -40,6 +40,16 @@ export interface Session extends Welcome {
   readonly ended: Scope;
 }
 
+export interface MembershipOwner {
+  /** The body of a request to join. */
+  settings(isFirst: boolean): JsonObject;
+  /** The tokens of the tasks that the application has, by pattern. */
+  tasks(): JsonObject;
+  onEvent(event: JsonObject, session: Session): void;
+  /** Requests keep failing with `trouble`, or one has succeeded. */
+  onReachability(trouble: WaggleError | undefined): void;
+}
+
 /** The agent that an instance such as "ada~2" acts for. */
 export function ownerOf(id: string): string {
   return id.replace(/~\d+$/, "");
@@ -64,7 +74,7 @@ export class Membership {
   readonly writes = new AcknowledgedWrites();
   private server: Transport;
   private stream: MemberStream | undefined;
-  private joinRequest: Request | undefined; // repeated unchanged until it is answered
+  private joinRequests: [Request, Request] | undefined; // repeated unchanged until answered
   private streamBroke = false; // since the last request
   private hasProbed = false; // the last request held back calls because of that
   private expectsEvents = false;
@@ -74,11 +84,9 @@ export class Membership {
   private unconfirmedBytes = 0;
   private wake: () => void = ignore;
 
-  /** `settings` returns the body of a request to join. */
   constructor(
     private readonly connection: Connection,
-    private readonly settings: (isFirst: boolean) => JsonObject,
-    private readonly onEvent: (event: JsonObject, session: Session) => void,
+    private readonly owner: MembershipOwner,
   ) {
     this.server = connection.servers.current;
   }
@@ -173,14 +181,18 @@ export class Membership {
       closed.throwIfAborted();
       try {
         await this.step();
-        this.trouble = this.joinRequest = undefined;
+        this.trouble = this.joinRequests = undefined;
         this.keepsFailing = false;
+        this.owner.onReachability(undefined);
         return;
       } catch (error) {
         if (closed.aborted || !isTemporary(error)) throw error;
         this.trouble = error;
       }
       this.keepsFailing = noteFailure();
+      // A single quick failure may be no more than an idle connection that was closed.
+      if (failures > 1 || performance.now() - triedSince >= servers.patience)
+        this.owner.onReachability(this.trouble);
       // Only the server that may have got a request recognizes its repeat.
       const inDoubt = this.trouble instanceof Timeout || this.trouble.reply.in_progress;
       if (!inDoubt || performance.now() - triedSince >= 2 * servers.patience)
@@ -266,7 +278,7 @@ export class Membership {
   private takeStateRequest(session: Session, event: JsonObject): void {
     if (Number(event.request_id) <= this.lastStateRequest) return;
     this.lastStateRequest = Number(event.request_id);
-    this.onEvent(event, session);
+    this.owner.onEvent(event, session);
   }
 
   private request(make: () => Request): Promise<JsonObject> {
@@ -280,10 +292,8 @@ export class Membership {
     // The agent keeps its exact name, because counter shares and reserves belong to it.
     const name = earlier && { id: earlier.agent, exact_id: true };
     const writes = this.writes.argument(earlier?.body_bytes ?? 0);
-    const body = { ...this.settings(!earlier), sequenced: true, ...name, ...writes };
-    const request: Request = { method: "POST", path: "members", body, fields: ["member"] };
-    this.joinRequest ??= { ...request, idempotencyKey: uniqueId() };
-    const welcome = (await this.request(() => this.joinRequest!).catch((error) => {
+    const body = { ...this.owner.settings(!earlier), sequenced: true, ...name, ...writes };
+    const welcome = (await this.requestMembership(body).catch((error) => {
       if (earlier && error instanceof Unavailable && error.message.startsWith("id_in_use"))
         throw new Unavailable(
           `cannot rejoin yet: its earlier membership or another has the id '${earlier.agent}'`,
@@ -312,7 +322,31 @@ export class Membership {
     });
     void this.stream.run(ended.signal);
     void this.keepAlive(session);
-    if (earlier) this.onEvent({ event: "rejoined", agent: session.agent }, session);
+    if (earlier) this.owner.onEvent({ event: "rejoined", agent: session.agent }, session);
+  }
+
+  private async requestMembership(settings: JsonObject): Promise<JsonObject> {
+    const { resume } = this.latest ?? {};
+    const requestOf = (body: JsonObject): Request => {
+      return {
+        method: "POST",
+        path: "members",
+        body,
+        fields: ["member"],
+        idempotencyKey: uniqueId(),
+      };
+    };
+    const resumption = resume && { resume, tasks: this.owner.tasks() };
+    this.joinRequests ??= [
+      requestOf({ ...settings, resumable: true, ...resumption }),
+      requestOf(settings),
+    ];
+    const [resumable, plain] = this.joinRequests;
+    return this.request(() => resumable).catch((error) => {
+      // A server before version 0.4.0 refuses the field.
+      if (!(error instanceof Rejected && error.message.includes('no field "resum'))) throw error;
+      return this.request(() => plain);
+    });
   }
 
   /** The stream and a poll may both bring an event. */
@@ -325,17 +359,17 @@ export class Membership {
     if (event.event === "state_request") return this.takeStateRequest(session, event);
     if (event.event !== "reply") {
       this.writes.onEvent(event as AgentEvent);
-      return this.onEvent(event, session);
+      return this.owner.onEvent(event, session);
     }
-    const { seq, status, body } = event as MemberReplyEvent;
+    const { seq, status, body, seen } = event as MemberReplyEvent;
     this.writes.note(body as JsonObject);
-    this.outbox.reply(seq, outcomeOf(status, body as JsonObject));
+    this.outbox.reply(seq, outcomeOf(status, body as JsonObject), seen as JsonObject[] | undefined);
   }
 
   private end(session: Session, text: string): void {
     if (session.ended.signal.aborted) return;
     session.ended.abort(new Unavailable(text));
     this.outbox.reset();
-    this.onEvent({ event: "membership_lost", text }, session);
+    this.owner.onEvent({ event: "membership_lost", text }, session);
   }
 }

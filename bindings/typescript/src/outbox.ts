@@ -13,11 +13,18 @@ const NO_CALL = '{"received":0}';
 
 const encoder = new TextEncoder();
 
+/** A line that must directly precede a call. */
+export interface Preface {
+  line: JsonObject;
+  onSent(): void;
+}
+
 export interface Call {
   /** Called once for each membership that the call is sent in. */
   line(): JsonObject;
-  /** Called at most once, and not after withdraw(). */
-  settle(outcome: JsonObject | WaggleError): void;
+  preface?(): Preface | undefined;
+  /** Called at most once, and not after withdraw(). `seen` is that of the reply event. */
+  settle(outcome: JsonObject | WaggleError, seen?: JsonObject[]): void;
   /** A new membership may repeat it, even if it has taken effect in an earlier one. */
   readonly repeatable: boolean;
   /** It passes the calls that have not been sent. */
@@ -46,6 +53,7 @@ export class Outbox {
   /** The id of a state request that has arrived ahead of that, until the server is told. */
   asked = 0;
   private confirmed = 0;
+  private onlyUrgent = true; // no other call has been sent in this membership
   private nextSeq = 1; // of the first line of the batch
   private batch: Line[] = [];
   private batchBytes = 0;
@@ -89,9 +97,17 @@ export class Outbox {
       if (!this.append({ abandon: seq })) return;
       this.abandoned.delete(seq);
     }
+    // Restoring a membership can take more lines than may be unconfirmed.
+    if (this.onlyUrgent && this.urgent.size > 0) this.confirm(this.received);
     for (const entry of this.urgent) if (!this.append(entry.call.line(), entry)) return;
-    for (const entry of this.unsent)
-      if (!this.confirm(entry.received) || !this.append(entry.call.line(), entry)) return;
+    for (const entry of this.unsent) {
+      this.onlyUrgent = false;
+      if (!this.confirm(entry.received)) return;
+      const preface = entry.call.preface?.();
+      if (preface && !this.append(preface.line)) return;
+      preface?.onSent();
+      if (!this.append(entry.call.line(), entry)) return;
+    }
     this.confirm(this.received);
   }
 
@@ -114,18 +130,19 @@ export class Outbox {
   }
 
   /** Takes the reply to a line. */
-  reply(seq: number, outcome: JsonObject | WaggleError): void {
+  reply(seq: number, outcome: JsonObject | WaggleError, seen?: JsonObject[]): void {
     const entry = this.numbered.get(seq);
     if (!entry) return;
     if (entry.call.internal || (outcome instanceof WaggleError && outcome.reply.erased))
       this.abandoned.add(seq);
-    this.finish(entry, outcome);
+    this.finish(entry, outcome, seen);
   }
 
   /** The membership has ended. Calls that cannot apply twice are kept for the next one. */
   reset(): void {
     this.accept();
     [this.nextSeq, this.received, this.confirmed, this.asked] = [1, 0, 0, 0];
+    this.onlyUrgent = true;
     for (const one of [this.numbered, this.unsent, this.urgent, this.abandoned]) one.clear();
     const cause = "the membership ended before the answer came";
     for (const entry of this.entries.values()) {
@@ -167,9 +184,9 @@ export class Outbox {
     return true;
   }
 
-  private finish(entry: Entry, outcome: JsonObject | WaggleError): void {
+  private finish(entry: Entry, outcome: JsonObject | WaggleError, seen?: JsonObject[]): void {
     this.remove(entry);
-    entry.call.settle(outcome);
+    entry.call.settle(outcome, seen);
   }
 
   private remove(entry: Entry): void {

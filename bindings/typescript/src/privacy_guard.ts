@@ -14,7 +14,7 @@ type PresenceArguments = Partial<
 type Send<T> = (signal: AbortSignal | undefined) => Promise<T>;
 
 /** The entities of a call, which may be invalid, as SPACE/ENTITY. */
-function entitiesOf({ space, entity, entities }: PresenceArguments): string[] {
+export function entitiesOf({ space, entity, entities }: PresenceArguments): string[] {
   const listed = Array.isArray(entities) ? entities.map((one) => one?.entity) : [];
   const names = [entity, ...listed].flat().filter((name) => typeof name === "string");
   return names.map((name) => `${String(space)}/${name}`);

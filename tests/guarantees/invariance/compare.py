@@ -63,6 +63,9 @@ class VariedSwarm(LiveSwarm):
         """Causes the faults that are due before the step."""
         if fault := self._faults.get(step.number):
             getattr(self._coordinator, fault)()
+            for member in self._members.values():
+                if member.actor.front_end == "typescript":  # a write in flight would be in doubt
+                    member.ask("status")()
         for member in self._members.values() if step.number in self._cuts else ():
             member.cut()
 

@@ -110,6 +110,19 @@ def during_rounds(seed):
     return planner.setup, steps, Variation(round_faults=tuple(faults))
 
 
+def rejoins(seed):
+    """TypeScript agents lose their memberships between the steps of a script of rounds."""
+    draw, planner = random.Random(seed), RoundPlanner(seed)
+    steps = planner.steps()
+    actors = tuple(replace(actor, front_end="typescript", proxied=False, durable=False)
+                   if actor.name != CLIENT else actor for actor in planner.setup.actors)
+    # A restart would end the call of a round that waits.
+    faults = tuple((step.number, draw.choice(["kill_and_restart", "stop_and_restart"]))
+                   for before, step in zip(steps, steps[1:]) if "waits" not in before.calls[0]
+                   and draw.random() < (0.4 if is_round(step) else 0.08))
+    return replace(planner.setup, actors=actors), steps, Variation(faults=faults)
+
+
 def detached(seed):
     return *draw_script(seed, WholeValuePlanner), Variation(detach=True)
 
@@ -137,5 +150,6 @@ VARIATIONS = {
     "front_ends": front_ends,
     "links": links,
     "during_rounds": during_rounds,
+    "rejoins": rejoins,
     "detached": detached,
 }

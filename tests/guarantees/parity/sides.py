@@ -114,7 +114,8 @@ def run_in_python(testbed, name, topic, rows):
         return [outcome_in_python(row, boss if row.by_boss else agent) for row in rows]
 
 
-def run_in_typescript(testbed, name, topic, rows):
+def run_in_typescript(testbed, name, topic, rows, rejoins):
+    call = "(await rejoin(agent), {})" if rejoins else "{}"
     swarm = testbed.new_swarm()
     options = json.dumps({"url": testbed.url, "swarm": swarm, "token": testbed.tokens[name],
                           "observer": name == "observer", "timeout": PATIENCE * 1000})
@@ -123,6 +124,6 @@ def run_in_typescript(testbed, name, topic, rows):
                                   f"{{ ...{options}, {topic.typescript_options} }})).id")
         testbed.case.assertEqual(joined, {"result": name})
         outcomes = [outcome_in_python(row, boss) if row.by_boss
-                    else testbed.evaluate(row.typescript) for row in rows]
+                    else testbed.evaluate(call.format(row.typescript)) for row in rows]
         testbed.evaluate("agent.close()")
         return outcomes

@@ -15,6 +15,12 @@ globalThis.first = async (feed) => {
   for await (const item of feed) return item;
 };
 
+// Claims and area watches end with their membership, as tests/endings checks.
+globalThis.rejoin = async (agent) => {
+  if (["claim", "area_watch"].some((kind) => agent.holdings.names(kind).length > 0)) return;
+  await Promise.all([globalThis.first(agent.events("rejoined")), agent.membership.leave()]);
+};
+
 function plain(name, value) {
   if (value instanceof Uint8Array) return { bytes: [...value] };
   return typeof value === "bigint" ? { integer: String(value) } : value;

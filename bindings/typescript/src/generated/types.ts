@@ -2374,6 +2374,8 @@ export type Membership = {
   body_bytes?: number;
   /** The swarm's epoch */
   epoch?: string;
+  /** For the next membership, if this one is `resumable` */
+  resume?: string;
 };
 
 /** A server-sent event, with its data parsed as JSON */
@@ -2465,6 +2467,10 @@ export type MemberStreamEvent = {
   event: "reply";
   id?: string;
   data: MemberReplyEvent;
+} | {
+  event: "resume";
+  id?: string;
+  data: MemberResumeEvent;
 } | {
   event: "ready";
   id?: string;
@@ -4261,6 +4267,16 @@ export type MemberReplyEvent = {
   status: number;
   /** The body of that response */
   body: Json;
+  /** For a `resumable` member, what else counts as received with it, as items of `seen` */
+  seen?: Json[];
+};
+
+/** The state of a `resumable` member has changed */
+export type MemberResumeEvent = {
+  /** Name of the event */
+  event: "resume";
+  /** The changes, in order */
+  entries: ResumeEntry[];
 };
 
 /** The stream is open */
@@ -5621,6 +5637,16 @@ export type LostWrites = {
   seq: number;
   /** Its revision, if `seq` is 0 or an HTTP member named the write in `acknowledged` */
   revision?: number;
+};
+
+/** State that a client keeps for its next membership */
+export type ResumeEntry = {
+  /** What it describes */
+  kind: "offer" | "unread_offer" | "report" | "entity_settings" | "entity";
+  /** Keys, or entities as SPACE/ENTITY */
+  names: string[];
+  /** Opaque; replaces the earlier state of each name, or removes it if absent */
+  state?: string;
 };
 
 /** An offer that a round could not use */

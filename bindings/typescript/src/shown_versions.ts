@@ -1,0 +1,71 @@
+// The versions that local copies have shown to the application.
+
+import { matchesKey } from "./glob.js";
+import type { JsonObject } from "./json.js";
+import { RecentMap } from "./recent_map.js";
+
+const KEYS_MAX = 1_000_000;
+const PATTERNS_MAX = 128;
+
+interface Position {
+  epoch: string;
+  revision: number;
+}
+
+/** A key's version, or without one its absence. */
+interface Shown {
+  at: Position;
+  version?: number;
+  type?: string;
+}
+
+export function parseCursor(cursor: string): Position {
+  const [epoch = "", revision = "0"] = cursor.split("@");
+  return { epoch, revision: parseInt(revision) };
+}
+
+function isBefore(first: Position, second: Position | undefined): boolean {
+  return first.epoch === second?.epoch && first.revision < second.revision;
+}
+
+export class ShownVersions {
+  private readonly keys = new RecentMap<Shown>(KEYS_MAX);
+  /** By pattern: the application has seen all of its keys. */
+  private readonly listings = new RecentMap<Position>(PATTERNS_MAX);
+  private stopped = false;
+
+  get isEmpty(): boolean {
+    return this.keys.size + this.listings.size === 0;
+  }
+
+  /** A copy that lags behind another takes nothing back. */
+  add(key: string, record: JsonObject | undefined, at: Position): void {
+    const known = this.keys.get(key)?.at;
+    if (this.stopped || known === at || isBefore(at, known)) return;
+    this.keys.set(key, { at, version: record?.version, type: record?.type } as Shown);
+  }
+
+  addListing(pattern: string, at: Position): void {
+    if (!this.stopped && !isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
+  }
+
+  /** Returns an item of a "seen" line. */
+  find(key: string): JsonObject | undefined {
+    let shown = this.keys.get(key);
+    // A forgotten key must not count as absent.
+    for (const [pattern, at] of shown || this.keys.size < KEYS_MAX ? this.listings : [])
+      if ((!shown || isBefore(shown.at, at)) && matchesKey(pattern, key)) shown = { at };
+    if (!shown) return undefined;
+    const { at, version, type } = shown;
+    return version === undefined
+      ? { key, epoch: at.epoch, version: at.revision, deleted: true }
+      : { key, epoch: at.epoch, version, type: type! };
+  }
+
+  /** Forgets everything, and ignores further reads. */
+  stop(): void {
+    this.stopped = true;
+    this.keys.clear();
+    this.listings.clear();
+  }
+}

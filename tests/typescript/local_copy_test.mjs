@@ -1,0 +1,71 @@
+// Writes that follow the reads from a local copy.
+
+import assert from "node:assert/strict";
+import { mock } from "node:test";
+
+import { Conflict, Rejected } from "../../bindings/typescript/dist/index.js";
+import { PATIENCE, scenario } from "./fixture.mjs";
+
+async function open(swarm, options = { received: true }) {
+  const ada = await swarm.agent("ada");
+  return [ada, await ada.localCopy("*", options), swarm.client()];
+}
+
+await scenario("an edit refers to what the copy has shown, not to what it has", async (swarm) => {
+  const [ada, copy, other] = await open(swarm);
+  await ada.put("merge/doc", { status: "open", note: "" });
+  await other.patch("merge/doc", { status: "passed" });
+  await other.append("text", { text: "hello" });
+  await copy.catchUp();
+  const shown = copy.getAll();
+  await other.patch("merge/doc", { note: "unseen" });
+  await other.call("insert", { key: "text", at: 0, text: ">> " });
+  await other.put("new", 1);
+  await copy.catchUp();
+  await ada.put("merge/doc", { ...shown["merge/doc"], status: "open" });
+  await ada.call("insert", { key: "text", at: 5, text: "!" });
+  await ada.call("erase", { key: "text", at: 0, count: 1 });
+  await ada.put("free", 2, { if_unchanged: true });
+  await assert.rejects(ada.put("new", 2, { if_unchanged: true }), Conflict);
+  assert.deepEqual(await other.get("merge/doc"), { status: "open", note: "unseen" });
+  assert.equal(await other.get("text"), ">> ello!");
+});
+
+await scenario("a copy that lags takes no received version back", async (swarm) => {
+  const [ada, copy, other] = await open(swarm);
+  await other.put("plan", "north");
+  await copy.catchUp();
+  copy.close();
+  await other.put("plan", "south");
+  await ada.get("plan");
+  assert.equal(copy.get("plan"), "north");
+  await ada.put("plan", "east", { if_unchanged: true });
+});
+
+await scenario("an offer and a report refer to what the copy has shown", async (swarm) => {
+  let report;
+  const ada = await swarm.agent("ada", { onStateRequest: () => ({ "merge/b": report }) });
+  const [keys, other] = [["merge/a", "merge/b"], swarm.client()];
+  for (const key of keys) await other.put(key, { x: 0, y: 0 });
+  const shown = (await ada.localCopy("merge/*", { received: true })).getAll();
+  for (const key of keys) await other.patch(key, { y: 1 });
+  await ada.offer("merge/a", { ...shown["merge/a"], x: 1 });
+  report = { ...shown["merge/b"], x: 1 };
+  await ada.sync(keys, { timeout: PATIENCE });
+  for (const key of keys) assert.deepEqual(await other.get(key), { x: 1, y: 1 });
+});
+
+await scenario("a default copy does not count, and warns once", async (swarm) => {
+  const [ada, copy, other] = await open(swarm, {});
+  const { mock: warnings } = mock.method(console, "warn", () => {});
+  await ada.put("plan", "north");
+  await copy.catchUp();
+  await ada.put("plan", `${copy.get("plan")}-east`);
+  assert.equal(warnings.callCount(), 0);
+  await other.put("plan", "south");
+  await copy.catchUp();
+  for (let attempt = 0; attempt < 2; attempt++)
+    await assert.rejects(ada.put("plan", copy.get("plan"), { if_unchanged: true }), Conflict);
+  assert.equal(warnings.callCount(), 1);
+  await assert.rejects(other.localCopy("*", { received: true }), Rejected);
+});
