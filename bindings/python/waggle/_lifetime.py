@@ -5,6 +5,8 @@ import contextlib
 import functools
 import multiprocessing.util
 import os
+import weakref
+from collections.abc import Callable
 from typing import Protocol
 
 FORKED = "this object was inherited through fork(); open a new one in the child"
@@ -19,6 +21,8 @@ class Resource(Protocol):
 
 
 _open: dict[int, Resource] = {}
+_reports: dict[object, Callable[[], None]] = {}
+_exiting = False
 
 
 def register(resource: Resource) -> None:
@@ -31,11 +35,33 @@ def unregister(resource: Resource) -> None:
     _open.pop(id(resource), None)
 
 
+def report_later(owner: object, report: Callable[[], None]) -> Callable[[], object]:
+    """Calls `report` when `owner` is collected or the program exits, unless the result is called.
+
+    weakref.finalize alone stops working at its own exit handler, which may run before agents close.
+    """
+    key = object()
+    _reports[key] = report
+    weakref.finalize(owner, _report, key)
+    if _exiting:
+        _report(key)
+    return lambda: _reports.pop(key, None)
+
+
+def _report(key: object) -> None:
+    if report := _reports.pop(key, None):
+        report()
+
+
 def _close_all() -> None:
+    global _exiting
+    _exiting = True
     # Newest first, so that agents leave before their coordinator stops.
     with contextlib.ExitStack() as stack:
         for resource in list(_open.values()):
             stack.callback(resource.close)
+        for key in _reports.copy():
+            _report(key)
 
 
 @functools.cache

@@ -2,11 +2,11 @@
 
 import asyncio
 import contextlib
-import weakref
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from ._lifetime import report_later
 from ._session import Results, Session, log
 from ._transfers import FileOperations
 from .errors import error_from
@@ -43,7 +43,7 @@ class ReplyFuture(Future[T]):
         return self.result()
 
     def fail(self, error: Exception, report: Callable[[], None]) -> None:
-        self._cancel_report = weakref.finalize(self, report).detach
+        self._cancel_report = report_later(self, report)
         self.set_exception(error)
 
     def result(self, timeout: float | None = None) -> T:

@@ -267,8 +267,11 @@ class Session:
         if name == "notice":
             level = logging.WARNING if _INVALID_OFFER.search(event["text"]) else logging.INFO
             log.log(level, "%s: %s", self.id, event["text"])
-        elif name in ("claim_lost", "writes_lost"):
+        elif name == "writes_lost":
             log.warning("%s: %s: %s", self.id, name, event["text"])
+        elif name in ("claim_lost", "entity_lost"):
+            log.warning("%s: %s: '%s': %s", self.id, name, event.get("pattern") or event["entity"],
+                        event.get("text", ""))
         elif name == "settled" and not event["ok"]:
             self.log_failure("an earlier write", event)
         elif name == "ready":
