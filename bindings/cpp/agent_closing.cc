@@ -22,7 +22,7 @@ SwarmAgent::~SwarmAgent() {
   for (const ClaimCommand& unstarted : desk.claims().take_prefetched()) desk.release(unstarted);
   desk.drain(deadline_after(parts_->drain_timeout));
   desk.warnings().flush();
-  // A question behind all writes and kept refusals: when it is answered, they are stored.
+  // Once this request is answered, all earlier writes and kept refusals are stored.
   if (!InCallback::here())
     static_cast<void>(parts_->ask(StatusCommand{}, std::chrono::seconds(10), "closing"));
   desk.run_as_callback([&] { desk.close(); });
@@ -65,6 +65,7 @@ void AgentDesk::release(const ClaimCommand& command, Deadline deadline) {
 
 void AgentDesk::drain(Deadline deadline) {
   std::unique_lock lock(mutex_);
+  draining_ = true;
   if (batches_ && unanswered_writes() > 0) (void)runtime_->post(CatchUpCommand{});
   changed_.wait_until(lock, deadline, [this] {
     return (unanswered_writes() == 0 && releases_.empty()) || !can_await_answers();

@@ -336,7 +336,7 @@ void AgentDesk::answer(RequestId request, const Delivery& delivery) {
 void AgentDesk::settle(RequestId request, WriteResult result, OwnThrough write) {
   const Key key = find_write(request) ? open_.take(request).key : Key();
   if (result.ok() && is_task_key(key.value())) claims_.forget(key.value());
-  if (!result.ok() && !events_.on_settled && !awaited_.contains(request))
+  if (!result.ok() && (draining_ || !events_.on_settled) && !awaited_.contains(request))
     warnings_->add_refusal(request, result.key.empty() ? key.value() : result.key, result, write);
   if (!request) return;
   settled_.insert_or_assign(request, std::move(result));
@@ -359,6 +359,9 @@ void AgentDesk::call_back(const Delivery& delivery) {
     const RequestId request = answered_by(delivery);
     if (const auto* found = open_.find(request); found != nullptr && found->tell)
       listener = open_.take(request).tell;
+    if (const auto* lost = get_if<WritesLost>(&delivery); lost != nullptr && draining_)
+      warnings_->add(AgentWarnings::Topic::kReplica, lost->text);
+    if (draining_ && !releases_.contains(request) && !holds_alternative<Alarm>(delivery)) return;
   }
   const InCallback within;
   warnings_->run_callback("a callback",

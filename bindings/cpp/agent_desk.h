@@ -107,7 +107,8 @@ class AgentDesk {
   // ---- ending; see agent_closing.cc. These do not wait in a callback or without a link.
   // Releases a claim, and warns if that fails. The release continues after the deadline.
   void release(const ClaimCommand& command, Deadline deadline = {});
-  // Waits for the answers to all writes and to those releases.
+  // Waits for the answers to all writes and to those releases. From now on, only on_warning is
+  // called, because the application may have reset its pointer to the agent.
   void drain(Deadline deadline);
   // Warns of unreceived refusals and unsettled offers, and forgets them.
   void report_unsettled();
@@ -168,6 +169,7 @@ class AgentDesk {
   std::vector<CommandFailed> unstarted_;  // not reported yet
   LinkStatus link_;
   bool current_ = false;  // it holds all that was committed when it was attached
+  bool draining_ = false;
   bool closed_ = false;
 };
 

@@ -150,7 +150,7 @@ void AgentWarnings::start_timer() {
 void AgentWarnings::run_timer(const std::stop_token& stop) {
   while (sleep_unless_stopped(kWarningTick, stop)) {
     const MutexLock lock(mutex_);
-    if (runtime_ == nullptr) return;
+    if (runtime_ == nullptr) continue;             // the agent is opening or closing
     if (queued_.empty()) queue_due(Clock::now());  // the queue must not grow while it is not read
     // Any delivery makes the agent's thread call emit_queued().
     if (!queued_.empty()) (void)runtime_->post(StatusCommand{});

@@ -313,7 +313,7 @@ class SwarmAgent {
   [[nodiscard]] static Expected<std::unique_ptr<SwarmAgent>> open(const AgentConfig& config,
                                                                   AgentEvents events = {});
   // Sends the queued writes, gives back prefetched tasks, and waits up to `drain_timeout` for the
-  // answers. Callbacks still run meanwhile. It does not wait in a callback or if the link is lost.
+  // answers. Only on_warning runs meanwhile. It does not wait in a callback or if the link is lost.
   // It then warns of unanswered writes, unreceived refusals, unsettled offers and held claims.
   // Unanswered writes stay in `data`, and may be lost without it.
   //

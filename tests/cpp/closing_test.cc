@@ -97,9 +97,20 @@ BOOST_FIXTURE_TEST_CASE(a_received_refusal_is_no_warning, Swarm) {
   BOOST_TEST(!take(ada->commit(WriteGroup().incr("note"), kPatience)).ok());
   BOOST_TEST(!take(ada->wait(ticket, kPatience)).ok());
   take(ada->leave());
-  take(join(patient_member(*hive, "bob"), log.events({.on_settled = [](const auto&) {
-       }}))->incr("note"));
+  const AgentEvents events{.on_settled = [](const SettledWrite&) {}};
+  const auto bob = join(patient_member(*hive, "bob"), log.events(events));
+  take(bob->incr("note"));
+  take(bob->leave(kPatience));
   BOOST_TEST(log.text() == "");
+}
+
+BOOST_FIXTURE_TEST_CASE(only_warnings_are_delivered_while_the_destructor_waits, Swarm) {
+  config.interval = IntervalConfig{10'000, 5 * kPatience, 5 * kPatience};
+  std::atomic<int> calls = 0;
+  const AgentEvents events{.on_settled = [&](const SettledWrite&) { ++calls; }};
+  take(join(config, log.events(events))->incr("note"));
+  BOOST_TEST(calls == 0);
+  BOOST_TEST(log.text().contains("a write to 'note' was not applied"));
 }
 
 BOOST_FIXTURE_TEST_CASE(a_flood_of_refusals_is_summarized, Swarm) {
