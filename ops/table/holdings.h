@@ -13,7 +13,7 @@ namespace waggle::cli {
 
 struct Holding {
   enum class Rejoin : std::uint8_t {
-    kNothing,   // the call leaves nothing, or only what the coordinator stores
+    kNothing,   // the call leaves nothing, or only what outlives its writer
     kReceived,  // the client names the versions that it has received
     kRestored,  // the client repeats the call or its ResumeEntry; if that fails, it ends
     kEnds,

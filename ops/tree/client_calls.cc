@@ -21,7 +21,7 @@ class TreeLoader {
  public:
   TreeLoader(ClientExecutor& executor, tree::Index& index) : executor_(executor), index_(index) {}
 
-  Status load_for(const tree::Call& call) {
+  Status load_for(const tree::Call& call, const Request& request) {
     return std::visit(
         Overload{[&](const tree::NewNode& node) { return load_placement(node.id, node.place); },
                  [&](const tree::MoveNode& move) { return load_placement(move.id, move.place); },
@@ -34,6 +34,12 @@ class TreeLoader {
                                                     : load_tree();
                  },
                  [&](const tree::HardDelete&) { return load_tree(); },
+                 [&](const tree::SoftDelete& deletion) {
+                   // See revision_received().
+                   const bool needs_subtree =
+                       !request.own_commits.empty() && has_unseen_changes(request);
+                   return needs_subtree ? load_tree() : load_node(deletion.id);
+                 },
                  [&](const tree::Search&) { return load_tree(); },
                  [&](const auto& edit) { return load_node(edit.id); }},
         call.action);
@@ -42,9 +48,20 @@ class TreeLoader {
   // Everything that was loaded is at least this recent.
   [[nodiscard]] const std::optional<Cursor>& seen() const { return seen_; }
 
+ private:
   Status load_tree() { return load_prefix(tree::key_prefix(index_.name())); }
 
- private:
+  // True if the tree has changes since the agent's read that are not its own.
+  bool has_unseen_changes(const Request& request) {
+    const auto delta = executor_.client().delta(
+        {executor_.client().welcome().epoch, *request.received_at}, tree::key_prefix(index_.name()),
+        false, executor_.options().timeout_millis);
+    return !delta || std::ranges::any_of(delta->changes, [&](const Change& change) {
+      return !change.record ||
+             !std::ranges::binary_search(request.own_commits, change.record->version);
+    });
+  }
+
   // Unlike the pages of a listing, a delta is one consistent state.
   Status load_prefix(const std::string& prefix) {
     const auto delta = executor_.client().delta({executor_.client().welcome().epoch, {}}, prefix,
@@ -195,7 +212,7 @@ Result<Reply> call_tree(ClientExecutor& executor, const Request& request) {
   tree::Index index(call.tree);
   TreeLoader loader(executor, index);
   // The first write creates a missing swarm.
-  if (Status loaded = request.own_commits.empty() ? loader.load_for(call) : loader.load_tree();
+  if (Status loaded = loader.load_for(call, request);
       !loaded && !(call.is_edit() && loaded.error().code == Code::kNotFound))
     return std::unexpected(std::move(loaded.error()));
   if (call.is_edit()) {

@@ -6,9 +6,6 @@
 
 namespace waggle {
 class Agent;
-namespace tree {
-struct Call;
-}
 }  // namespace waggle
 
 namespace waggle::cli {

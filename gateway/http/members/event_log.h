@@ -33,8 +33,8 @@ class EventLog {
   explicit EventLog(std::function<void()> on_drained) : on_drained_(std::move(on_drained)) {}
 
   void append(const Json& event, const CopyStamp& stamp);
-  // Returns the id. The caller bounds the replies. Any event that must not be dropped counts as
-  // one.
+  // Adds a reply, or another event that must not be dropped. Returns the id. The caller bounds
+  // these.
   [[nodiscard]] std::uint64_t append_reply(const char* name, std::string data);
   void replace_reply(std::uint64_t id, std::string data);
   // Does nothing and returns false if a reader has had it.
