@@ -220,8 +220,10 @@ await scenario("if_unchanged notices a change that is read during the upload", a
   async function* slowly() {
     yield DATA;
     await other.put("plan", "south");
-    await ada.get("plan");
+    await ada.update("plan", (plan) => `${plan}-west`);
   }
   await assert.rejects(ada.putStream("plan", slowly(), condition), Conflict);
   await ada.put("plan", "east", condition);
+  await ada.getAll("new/*");
+  await ada.put("new/plan", DATA, condition);
 });

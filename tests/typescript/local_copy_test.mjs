@@ -31,7 +31,7 @@ await scenario("an edit refers to what the copy has shown, not to what it has", 
   assert.equal(await other.get("text"), ">> ello!");
 });
 
-await scenario("a copy that lags takes no received version back", async (swarm) => {
+await scenario("an edit of what lags behind a read is refused", async (swarm) => {
   const [ada, copy, other] = await open(swarm);
   await other.put("plan", "north");
   await copy.catchUp();
@@ -39,7 +39,22 @@ await scenario("a copy that lags takes no received version back", async (swarm) 
   await other.put("plan", "south");
   await ada.get("plan");
   assert.equal(copy.get("plan"), "north");
+  await assert.rejects(ada.put("plan", "east", { if_unchanged: true }), Conflict);
+  await ada.get("plan");
   await ada.put("plan", "east", { if_unchanged: true });
+});
+
+await scenario("an edit of what lags behind an own write is refused", async (swarm) => {
+  const [ada, copy] = await open(swarm);
+  const increment = () => ada.put("n", (copy.getAll().n ?? 0) + 1, { if_unchanged: true });
+  const type = () =>
+    ada.call("insert", { key: "text", at: copy.get("text")?.length ?? 0, text: "x" });
+  for (const edit of [increment, type]) {
+    await Promise.all([edit(), assert.rejects(edit(), Conflict)]);
+    await copy.catchUp();
+    await edit();
+  }
+  assert.deepEqual(await ada.getAll(), { n: 2, text: "xx" });
 });
 
 await scenario("an offer and a report refer to what the copy has shown", async (swarm) => {

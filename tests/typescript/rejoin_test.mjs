@@ -214,6 +214,38 @@ await scenario("a write that waits for the rejoin keeps the version of its call"
   await ada.put("plan", "west", { if_unchanged: true });
 });
 
+await scenario(
+  "a write that waits for the rejoin keeps the absence in a listing",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    await ada.subscribe({ pattern: "plan/*" });
+    const [changes, offline] = [ada.events("change"), ada.events("offline")];
+    await ada.getAll("plan/*");
+    await swarm.client().put("plan/a", "theirs");
+    await ada.delta();
+    let refused;
+    await rejoin(swarm, ada, async () => {
+      await take(offline, 1);
+      refused = assert.rejects(ada.put("plan/a", "mine", { if_unchanged: true }), waggle.Conflict);
+      await take(changes, 1);
+    });
+    await refused;
+  },
+);
+
+await scenario(
+  "an agent answers rounds after a proxy has refused its restoration",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    swarm.forbidden = "resumed";
+    const rejoined = rejoin(swarm, ada);
+    await until(() => swarm.errors.pop());
+    swarm.forbidden = undefined;
+    await rejoined;
+    assert.deepEqual((await ada.sync(["nest"], ROUND)).answered, ["ada"]);
+  },
+);
+
 await scenario("an agent and a copy say when they are offline", async (swarm) => {
   const [ada, told] = [await swarm.agent("ada"), []];
   const copy = await swarm.client().localCopy("*", { onCaughtUp: (now) => told.push(now) });

@@ -1,6 +1,6 @@
 import { Attempt, type AttemptOptions, type Ending, type Outcome } from "./attempt.js";
 import { returnOf, Wait } from "./calls.js";
-import { abortable, ignore, onAbort, pause, Scope } from "./cancellation.js";
+import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellation.js";
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
@@ -17,7 +17,7 @@ import type {
   StateRequestEvent,
 } from "./generated/types.js";
 import { HeldClaims } from "./held_claims.js";
-import { Holdings } from "./holdings.js";
+import { Holdings, type Restoration } from "./holdings.js";
 import { runAtExit, stoppingOnSignals } from "./interrupts.js";
 import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
@@ -482,18 +482,28 @@ export class Agent extends Client {
     this.setOutage("coordinator", undefined);
     this.gaps.begin();
     const lines = [...this.holdings.restore(this.calls.received.restore())];
-    const replies = lines.map(({ line, onRefusal }) =>
-      this.calls.send(line, ended, { urgent: true }).catch((error: Error) => {
-        if (ended.aborted) return;
-        if (onRefusal) onRefusal(error.message);
-        else this.warn(error);
-      }),
-    );
-    await Promise.all(replies);
+    await Promise.all(lines.map((one) => this.sendRestoration(one, ended)));
     if (ended.aborted) return;
     const emptied = this.gaps.end();
     if (emptied) this.onEvent(emptied, session);
     this.hub.emit({ event: "rejoined", agent: session.agent });
+  }
+
+  private async sendRestoration(
+    { line, required, onRefusal }: Restoration,
+    ended: AbortSignal,
+  ): Promise<void> {
+    for (let failures = 1; ; failures++) {
+      const refusal = await this.calls
+        .send(line, ended, { urgent: true })
+        .then(ignore, (error: Error) => error);
+      if (!refusal || ended.aborted) return;
+      if (onRefusal) return onRefusal(refusal.message);
+      if (line.seen) this.calls.received.noteUnsent(line.seen as JsonObject[]);
+      if (failures === 1) this.warn(refusal);
+      if (!required) return;
+      await backOff(failures, ended);
+    }
   }
 
   private async answerRound(event: StateRequestEvent, session: Session): Promise<void> {

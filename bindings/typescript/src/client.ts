@@ -13,6 +13,7 @@ import { blobOf, bytesOf, loadValue, streamOf } from "./large_values.js";
 import { LocalCopy, type LocalCopyOptions } from "./local_copy.js";
 import { OpenWrites } from "./open_writes.js";
 import { PrivacyGuard } from "./privacy_guard.js";
+import type { Basis } from "./received_versions.js";
 import { type ByteSource, Uploads } from "./uploads.js";
 import { encodeArguments, type Input, type Value } from "./values.js";
 
@@ -86,12 +87,13 @@ export class Client extends Operations {
     this.connection.closed.throwIfAborted();
     const result = this.privacyGuard.run(name, others as object, signal, (stop) => {
       stop?.throwIfAborted();
-      const basis = this.calls.received?.basisOf(name, others as JsonObject);
-      const run = (encoded: JsonObject | Promise<JsonObject>) =>
-        this.runInOrder(name, encoded, { signal: stop, basis });
-      return name === "put"
-        ? this.uploads.put(others as object as Arguments["put"], stop, run)
-        : run(encodeArguments(others, OPERATIONS[name].durations));
+      return this.withBasis(name, others, (basis) => {
+        const run = (encoded: JsonObject | Promise<JsonObject>) =>
+          this.runInOrder(name, encoded, { signal: stop, basis });
+        return name === "put"
+          ? this.uploads.put(others as object as Arguments["put"], stop, run)
+          : run(encodeArguments(others, OPERATIONS[name].durations));
+      });
     }) as Promise<Replies[Name]>;
     if (OPERATIONS[name].reads || ACQUIRING.has(name)) return await result;
     return await this.openWrites.track(String((others as JsonObject).key ?? name), result);
@@ -120,17 +122,18 @@ export class Client extends Operations {
 
   /**
    * Writes up to 1 GiB, as bytes unless `type` says otherwise. Unlike put(), it holds up no other
-   * call: it takes its place in the order of calls when the upload has ended. It refers to the version
-   * that was received before the call. After a failure, putting the same Blob again sends only the rest.
+   * call: it takes its place in the order of calls when the upload has ended. It refers to the
+   * version that was received before the call. After a failure, the same Blob resumes its upload.
    */
   async putStream(
     key: string,
     source: ByteSource,
     { signal, ...options }: PutStreamOptions = {},
   ): Promise<Replies["put"]> {
-    const basis = this.calls.received?.basisOf("put", { ...options, key } as JsonObject);
-    const result = this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
-      this.runInOrder("put", await encoded, { signal, basis, held: true }),
+    const result = this.withBasis("put", { ...options, key }, (basis) =>
+      this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
+        this.runInOrder("put", await encoded, { signal, basis, held: true }),
+      ),
     );
     this.streamedPuts.add(result);
     const reply = this.openWrites
@@ -197,7 +200,7 @@ export class Client extends Operations {
     const { received } = this.calls;
     if (options.received && !received)
       throw new Rejected("a client remembers no versions; use an Agent, or if_version");
-    const shown = options.received ? received?.fromCopies : received?.uncounted;
+    const shown = received?.shownBy(options);
     const copy = new LocalCopy(this.connection, afterWrites, pattern, options, shown);
     await copy.open();
     return copy;
@@ -231,6 +234,14 @@ export class Client extends Operations {
   /** Calls close() at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  private withBasis(
+    name: OperationName,
+    args: object,
+    run: (basis?: Basis) => Promise<JsonObject>,
+  ): Promise<JsonObject> {
+    return this.calls.received?.withBasis(name, args as JsonObject, run) ?? run();
   }
 
   /** While a call waits for its arguments, later calls wait behind it. */

@@ -54,6 +54,8 @@ const END_FIELDS: Record<HeldKind, (name: string, item: Item, text: string) => o
 /** A line for a new membership, and what to call if that refuses it. */
 export interface Restoration {
   line: JsonObject;
+  /** The membership does not work without it, so it is repeated. */
+  required?: boolean;
   onRefusal?: (text: string) => void;
 }
 
@@ -156,7 +158,9 @@ export class Holdings {
   *restore(received: Iterable<JsonObject>): Generator<Restoration> {
     const resumable = this.isResumable();
     const tooOld = "restoring it needs Waggle 0.4 or later on the server";
-    for (const name of this.names("entity")) this.lose("entity", name, tooOld);
+    for (const [name, { expires }] of tableOf(this.items, "entity"))
+      if (expires! > performance.now()) this.lose("entity", name, tooOld);
+      else this.forget("entity", name);
     if (!resumable) {
       for (const name of tableOf(this.states, "entity").keys()) this.lose("entity", name, tooOld);
       this.states.clear();
@@ -173,7 +177,7 @@ export class Holdings {
       else this.lose("offer", key, resumable ? "its outcome is unknown" : tooOld);
     for (const key of stamps.keys()) if (!offers.has(key)) stamps.delete(key);
     yield* this.repeat("offer");
-    if (resumable) yield { line: { resumed: true } };
+    if (resumable) yield { line: { resumed: true }, required: true };
   }
 
   private *repeat(kind: HeldKind): Generator<Restoration> {

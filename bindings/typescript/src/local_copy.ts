@@ -81,9 +81,11 @@ export class LocalCopy<T = Value> {
   }
 
   getAll(): Record<string, T> {
-    const all = Object.fromEntries(this.keys().map((key) => [key, this.get(key) as T]));
+    const keys = this.keys();
+    const values = keys.map((key) => [key, valueOf(this.records.get(key)!) as T]); // may throw
     this.shown?.addListing(this.pattern, this.at);
-    return all;
+    for (const key of keys) this.getRecord(key);
+    return Object.fromEntries(values);
   }
 
   keys(): string[] {

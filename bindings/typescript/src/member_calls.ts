@@ -13,7 +13,7 @@ import {
 import { backOff, ignore, LONGEST_TIMER, onAbort, pause, Scope } from "./cancellation.js";
 import { keysOf } from "./client_queue.js";
 import type { Connection } from "./connection.js";
-import { isTemporary, NotFound, Rejected, Timeout, Unavailable, WaggleError } from "./errors.js";
+import { isTemporary, NotFound, Timeout, Unavailable, WaggleError } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
 import type { HeldClaims } from "./held_claims.js";
@@ -22,7 +22,7 @@ import { type JsonObject, sizeOf } from "./json.js";
 import { FIRST_WINDOW } from "./link.js";
 import type { Membership } from "./membership.js";
 import type { Call } from "./outbox.js";
-import { type Basis, ReceivedVersions, writesOf } from "./received_versions.js";
+import { ReceivedVersions } from "./received_versions.js";
 import { failureTimer, unknownOutcome } from "./retry.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";
@@ -86,7 +86,7 @@ export class MemberCalls implements Calls {
 
   async run(name: OperationName, args: JsonObject, options: RunOptions = {}): Promise<JsonObject> {
     checkRoom(this.count, this.bytes);
-    if (options.held && options.basis) this.checkConditions(writesOf(name, args), options.basis);
+    if (options.held && options.basis) this.received.checkAfterUpload(options.basis);
     // Nothing identifies an async function, so each call counts as a caller of its own.
     if (ACQUIRING.has(name)) args.caller ??= `~caller-${uniqueId()}`;
     const [allowed, bytes] = [allowance(name, args), sizeOf(args)];
@@ -157,7 +157,7 @@ export class MemberCalls implements Calls {
    */
   answer(body: JsonObject, signal: AbortSignal, keys: readonly string[] = []): Promise<JsonObject> {
     const request: Request = { method: "POST", path: "members/answer", body, fields: ["ok"] };
-    const basis = this.received.basisOfKeys(keys);
+    const basis = this.received.basisOf(keys);
     const preface = () => this.received.preface(basis);
     const numbered = (stop: AbortSignal) => this.send({ answer: body }, stop, { preface });
     if (sizeOf(body) > FIRST_WINDOW || preface()) return numbered(signal);
@@ -173,13 +173,6 @@ export class MemberCalls implements Calls {
       });
     };
     return this.race(numbered, sendAlone, ANSWER_OVERDUE, signal);
-  }
-
-  /** Without a received version, the server would compare with the one after the upload. */
-  private checkConditions(writes: JsonObject[], basis: Basis): void {
-    for (const { key, if_unchanged } of writes)
-      if (if_unchanged && !this.received.baseOf(basis, String(key)))
-        throw new Rejected(`during an upload, "if_unchanged" needs an earlier read of '${key}'`);
   }
 
   private sendUnnumbered(request: Request, signal: AbortSignal): Promise<JsonObject> {
@@ -261,7 +254,7 @@ export class MemberCalls implements Calls {
         if (reply === outcome) this.holdings.note(name, args, reply);
         if (outcome instanceof Timeout) this.holdings.noteDoubt(name, args);
         if (!internal && (reply === outcome || reply.exists === false))
-          this.received.note(name, args, reply, seen);
+          this.received.note(name, args, reply, seen, basis);
       },
       repeatable: reads || REPEATABLE.has(name) || (name === "sync" && !spendsOffers),
       internal,

@@ -327,16 +327,14 @@ export class Membership {
 
   private async requestMembership(settings: JsonObject): Promise<JsonObject> {
     const { resume } = this.latest ?? {};
-    const requestOf = (body: JsonObject): Request => {
-      return {
-        method: "POST",
-        path: "members",
-        body,
-        fields: ["member"],
-        idempotencyKey: uniqueId(),
-      };
-    };
-    const resumption = resume && { resume, tasks: this.owner.tasks() };
+    const request: Request = { method: "POST", path: "members", fields: ["member"] };
+    const requestOf = (body: JsonObject) => ({ ...request, body, idempotencyKey: uniqueId() });
+    const tasks = this.owner.tasks();
+    // The previous membership may have granted a task since the last attempt.
+    const named = (this.joinRequests?.[0].body as JsonObject | undefined)?.tasks as JsonObject;
+    if (named && Object.keys(tasks).some((one) => named[one] !== tasks[one]))
+      this.joinRequests = undefined;
+    const resumption = resume && { resume, tasks };
     this.joinRequests ??= [
       requestOf({ ...settings, resumable: true, ...resumption }),
       requestOf(settings),

@@ -1,23 +1,28 @@
 // The versions that the application received last. The server follows them too, but must be told
 // after a rejoin, after a read from a local copy, and when later reads have overtaken a write.
 
+import { Conflict, Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
+import { matchesKey } from "./glob.js";
 import { inGroups, type JsonObject, toJson } from "./json.js";
+import { LaggingReads } from "./lagging_reads.js";
 import type { Preface } from "./outbox.js";
 import { RecentMap } from "./recent_map.js";
 import { parseCursor, ShownVersions } from "./shown_versions.js";
 
 const KEYS_MAX = 100_000;
+const LISTINGS_MAX = 64;
 const REGISTERS = new Set(["text", "json", "bytes"]);
 // Their effect depends on the version that the application has received.
-const BASED = new Set(["put", "delete", "insert", "erase", "remove", "rmfield", "offer"]);
+const POSITIONAL = ["insert", "erase"];
+const BASED = new Set([...POSITIONAL, "put", "delete", "remove", "rmfield", "offer"]);
 
 interface Version {
   /** An item of a "seen" line. */
   readonly item: JsonObject;
-  /** The item of the application's last write of the whole key. */
-  readonly written: JsonObject | undefined;
+  /** The application's last write of the whole key, and its Basis.number. */
+  readonly written: { item: JsonObject; number: number } | undefined;
   /** The read before a direct write. It still says which changes of a subtree were seen. */
   read?: JsonObject | undefined;
   /** The membership that has changed a part of the key since. */
@@ -29,12 +34,17 @@ interface Version {
 /** What the application had received of a call's keys when it made the call. */
 export interface Basis {
   readonly versions: Map<string, Version | undefined>;
+  readonly listings: readonly JsonObject[];
+  /** The keys that it writes with if_unchanged. */
+  readonly conditional: readonly string[];
+  /** In the order of the calls. */
+  readonly number: number;
   readonly membership: number;
   sentIn?: number;
 }
 
 /** The writes of a group, those of a task's result, or the call itself. */
-export function writesOf(op: string, args: JsonObject): JsonObject[] {
+function writesOf(op: string, args: JsonObject): JsonObject[] {
   const list = args.entries ?? args.writes;
   return Array.isArray(list)
     ? list.map((one) => ({ op: "put", ...Object(one) }))
@@ -43,9 +53,13 @@ export function writesOf(op: string, args: JsonObject): JsonObject[] {
 
 export class ReceivedVersions {
   /** The reads from local copies with and without the option `received`. */
-  readonly fromCopies = new ShownVersions();
-  readonly uncounted = new ShownVersions();
-  private readonly versions = new RecentMap<Version>(KEYS_MAX); // by key, listed range or own commit
+  private fromCopies: ShownVersions | undefined;
+  private readonly uncounted = new ShownVersions();
+  /** By key, listed range or own commit. */
+  private readonly versions = new RecentMap<Version>(KEYS_MAX);
+  /** The items of complete listings, newest first. */
+  private listings: readonly JsonObject[] = [];
+  private calls = 0;
   private membership = 0;
 
   constructor(
@@ -53,15 +67,27 @@ export class ReceivedVersions {
     private readonly onRead: (key: string) => void,
   ) {}
 
+  /** Where a local copy notes its reads. */
+  shownBy({ received }: { received?: boolean }): ShownVersions {
+    return received ? (this.fromCopies ??= new ShownVersions(new LaggingReads())) : this.uncounted;
+  }
+
   /** Takes any call that has succeeded, or that has found its key absent. */
-  note(op: OperationName, args: JsonObject, reply: JsonObject, seen: JsonObject[] = []): void {
+  note(
+    op: OperationName,
+    args: JsonObject,
+    reply: JsonObject,
+    seen: JsonObject[] = [],
+    basis?: Basis,
+  ): void {
+    const number = basis?.number ?? this.calls;
     const { receives, reads } = OPERATIONS[op];
     for (const item of seen) {
       const before = item.own ? this.versions.get(String(item.key)) : undefined;
-      this.add(item, item.own === true).read = before?.read ?? before?.item;
+      this.add(item, item.own ? number : undefined).read = before?.read ?? before?.item;
     }
     if (receives && !reads && seen.length === 0)
-      for (const write of writesOf(op, args)) this.noteWrite(write, reply);
+      for (const write of writesOf(op, args)) this.noteWrite(write, reply, number);
     if (!receives || !reads || args.at !== undefined || reply.cursor === undefined) return;
     const { revision } = parseCursor(String(reply.cursor));
     for (const record of (reply.records as JsonObject[] | undefined) ?? [reply]) {
@@ -78,28 +104,73 @@ export class ReceivedVersions {
     this.add(item).unsent = unsent;
   }
 
-  /** Call it when the application makes the call. Undefined if that writes no key. */
-  basisOf(op: OperationName, args: JsonObject): Basis | undefined {
-    if (!BASED.has(op) && (OPERATIONS[op].reads || !OPERATIONS[op].receives)) return undefined;
+  /** Calls `run` at once. It gets no basis if the call writes no key. */
+  withBasis(
+    op: OperationName,
+    args: JsonObject,
+    run: (basis?: Basis) => Promise<JsonObject>,
+  ): Promise<JsonObject> {
+    const { reads, receives } = OPERATIONS[op];
+    if (!BASED.has(op) && (reads || !receives)) return run();
     const writes = writesOf(op, args).filter(({ key }) => typeof key === "string");
-    if (!this.uncounted.isEmpty) writes.forEach((write) => this.warnIfIgnored(write));
-    return this.basisOfKeys(writes.map(({ key }) => String(key)));
+    const lagging = this.fromCopies?.lagging;
+    for (const write of writes) {
+      if (!this.uncounted.isEmpty) this.warnIfIgnored(write);
+      if (
+        (write.if_unchanged || POSITIONAL.includes(String(write.op))) &&
+        lagging?.lags(String(write.key))
+      )
+        throw new Conflict(
+          `the local copy has shown an outdated '${write.key}'; await its catchUp(), and read it again`,
+        );
+    }
+    const keysOf = (some: JsonObject[]) => some.map(({ key }) => String(key));
+    const result = run(
+      this.basisOf(keysOf(writes), keysOf(writes.filter((one) => one.if_unchanged))),
+    );
+    for (const key of lagging && receives ? keysOf(writes) : []) {
+      const end = lagging!.beginWrite(key);
+      const onReply = ({ changed, revision }: JsonObject) =>
+        end(
+          changed ? { epoch: String(this.currentEpoch()), revision: Number(revision) } : undefined,
+        );
+      result.then(onReply, () => end());
+    }
+    return result;
   }
 
-  basisOfKeys(keys: readonly string[]): Basis {
+  basisOf(keys: readonly string[], conditional: readonly string[] = []): Basis {
     for (const key of keys) {
-      const shown = this.newerIn(this.fromCopies, key);
+      const shown = this.fromCopies && this.newerIn(this.fromCopies, key);
       if (shown) this.noteChange(shown, true);
     }
     const versions = new Map(keys.map((key) => [key, this.versions.get(key)]));
-    return { versions, membership: this.membership };
+    // A forgotten key must not count as absent.
+    const listings = this.versions.size < KEYS_MAX ? this.listings : [];
+    return { versions, listings, conditional, number: ++this.calls, membership: this.membership };
+  }
+
+  /** The server could not tell the calls that were made during the upload from those before it. */
+  checkAfterUpload(basis: Basis): void {
+    for (const key of basis.conditional) {
+      const [base, now] = [this.baseOf(basis, key)?.item, this.versions.get(key)?.item];
+      if (!base)
+        throw new Rejected(`during an upload, "if_unchanged" needs an earlier read of '${key}'`);
+      if (now && now.version !== base.version && !(now.deleted && base.deleted))
+        throw new Conflict(`'${key}' has changed during the upload; read it again`);
+    }
   }
 
   /** The version that a write refers to. It includes the writes that were made before it. */
-  baseOf(basis: Basis, key: string): Version | undefined {
-    const [then, now] = [basis.versions.get(key), this.versions.get(key)];
-    if (!now?.written || now.written === then?.written) return then;
-    return now.item === now.written ? now : { item: now.written, written: now.written };
+  private baseOf(basis: Basis, key: string): Version | undefined {
+    const known = this.versionOf(basis, key);
+    const listed =
+      !known && basis.listings.find(({ listing }) => matchesKey(Object(listing).glob || "*", key));
+    if (!listed) return known;
+    return {
+      item: { key, epoch: listed.epoch!, version: listed.version!, deleted: true },
+      written: undefined,
+    };
   }
 
   /** The line that must precede a call. `held`: the call has waited for an upload. */
@@ -107,8 +178,12 @@ export class ReceivedVersions {
     if (basis.sentIn === this.membership) return undefined;
     const overtaken = held || basis.membership !== this.membership;
     const due = [...basis.versions.keys()].flatMap((key) => {
-      const [base, now] = [this.baseOf(basis, key), this.versions.get(key)];
-      const differs = overtaken && base?.item.version !== now?.item.version;
+      const now = this.versions.get(key);
+      let base = overtaken ? this.baseOf(basis, key) : this.versionOf(basis, key);
+      // The key was first received after the call, so the condition must fail.
+      if (overtaken && now && basis.conditional.includes(key))
+        base ??= { item: { key, version: 0 }, written: undefined };
+      const differs = overtaken && now && base?.item.version !== now.item.version;
       return base && (base.unsent || differs) ? [{ base, now }] : [];
     });
     if (due.length === 0) return undefined;
@@ -131,21 +206,46 @@ export class ReceivedVersions {
     return [...inGroups(items)].map((seen) => ({ seen }));
   }
 
+  /** The server has not got these items. Each is sent again before the next write of its key. */
+  noteUnsent(items: JsonObject[]): void {
+    for (const version of items.map(({ key }) => this.versions.get(String(key))))
+      if (version) version.unsent = true;
+  }
+
+  private versionOf(basis: Basis, key: string): Version | undefined {
+    const [then, now] = [basis.versions.get(key), this.versions.get(key)];
+    const written = now?.written;
+    if (!written || written === then?.written || written.number > basis.number) return then;
+    return now.item === written.item ? now : { item: written.item, written };
+  }
+
   private itemOf({ item, editedIn = Infinity }: Version): JsonObject {
     return editedIn < this.membership ? { ...item, edited: true } : item;
   }
 
-  private add(given: JsonObject, isWritten = false): Version {
+  private add(given: JsonObject, writtenBy?: number): Version {
     const item = { epoch: this.currentEpoch(), ...given } as JsonObject;
     const name = item.key ? String(item.key) : `\0${toJson(item.listing ?? item.version)}`;
-    const version = { item, written: isWritten ? item : this.versions.get(name)?.written };
+    const written =
+      writtenBy === undefined ? this.versions.get(name)?.written : { item, number: writtenBy };
+    const version = { item, written };
     this.versions.set(name, version);
-    if (item.read_at !== undefined) this.onRead(name);
+    const { after, escaped } = Object(item.listing);
+    if (after === "" && !escaped && !item.last)
+      this.listings = [item, ...this.listings.slice(0, LISTINGS_MAX)];
+    if (item.read_at === undefined) return version;
+    this.onRead(name);
+    const at = { epoch: String(item.epoch), revision: Number(item.version) };
+    this.fromCopies?.lagging!.noteRead(name, item.deleted === true, at);
     return version;
   }
 
   /** Only of a register does the reply say whether the application knows the new version. */
-  private noteWrite({ op, key, field, beside }: JsonObject, reply: JsonObject): void {
+  private noteWrite(
+    { op, key, field, beside }: JsonObject,
+    reply: JsonObject,
+    number: number,
+  ): void {
     if (key === undefined || reply.revision === undefined || reply.changed === false) return;
     const known = this.versions.get(String(key));
     const isWhole = (op === "put" || op === "delete") && field === undefined && !beside;
@@ -155,9 +255,9 @@ export class ReceivedVersions {
     if (reply.merged || !(isWhole || REGISTERS.has(String(known?.item.type)))) {
       if (known && known.item.version !== version) known.editedIn ??= this.membership;
     } else if (isWhole && op === "delete") {
-      this.add({ key, version, deleted: true, own: true }, true);
+      this.add({ key, version, deleted: true, own: true }, number);
     } else {
-      this.add({ key, version, type: "json", ...(isWhole && { own: true }) }, true);
+      this.add({ key, version, type: "json", ...(isWhole && { own: true }) }, number);
     }
   }
 
@@ -173,7 +273,7 @@ export class ReceivedVersions {
   private warnIfIgnored({ op, key, if_version, if_absent, base }: JsonObject): void {
     if (!BASED.has(String(op)) || (if_version ?? base) !== undefined || if_absent) return;
     const shown = this.newerIn(this.uncounted, String(key));
-    const known = this.fromCopies.find(String(key)) ?? this.versions.get(String(key))?.item;
+    const known = this.fromCopies?.find(String(key)) ?? this.versions.get(String(key))?.item;
     if (!shown || shown.version === known?.version || (shown.deleted && (!known || known.deleted)))
       return;
     this.uncounted.stop();

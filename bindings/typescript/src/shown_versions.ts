@@ -2,12 +2,13 @@
 
 import { matchesKey } from "./glob.js";
 import type { JsonObject } from "./json.js";
+import type { LaggingReads } from "./lagging_reads.js";
 import { RecentMap } from "./recent_map.js";
 
 const KEYS_MAX = 1_000_000;
 const PATTERNS_MAX = 128;
 
-interface Position {
+export interface Position {
   epoch: string;
   revision: number;
 }
@@ -24,7 +25,7 @@ export function parseCursor(cursor: string): Position {
   return { epoch, revision: parseInt(revision) };
 }
 
-function isBefore(first: Position, second: Position | undefined): boolean {
+export function isBefore(first: Position, second: Position | undefined): boolean {
   return first.epoch === second?.epoch && first.revision < second.revision;
 }
 
@@ -34,18 +35,23 @@ export class ShownVersions {
   private readonly listings = new RecentMap<Position>(PATTERNS_MAX);
   private stopped = false;
 
+  constructor(readonly lagging?: LaggingReads) {}
+
   get isEmpty(): boolean {
     return this.keys.size + this.listings.size === 0;
   }
 
   /** A copy that lags behind another takes nothing back. */
   add(key: string, record: JsonObject | undefined, at: Position): void {
+    this.lagging?.noteShown(key, !record, at);
     const known = this.keys.get(key)?.at;
     if (this.stopped || known === at || isBefore(at, known)) return;
     this.keys.set(key, { at, version: record?.version, type: record?.type } as Shown);
   }
 
+  /** Follow it with add() for each key that exists. */
   addListing(pattern: string, at: Position): void {
+    this.lagging?.noteListing(pattern, at);
     if (!this.stopped && !isBefore(at, this.listings.get(pattern))) this.listings.set(pattern, at);
   }
 

@@ -66,7 +66,7 @@ async function* partsOf(source: ByteSource, signal: AbortSignal): AsyncGenerator
     for (;;) {
       const { done, value } = await abortable(reader.read(), signal);
       if (done) return yield part.subarray(0, filled);
-      if (!ArrayBuffer.isView(value))
+      if (!ArrayBuffer.isView(value) || value.BYTES_PER_ELEMENT !== 1)
         throw new Rejected("the stream must consist of bytes; open it without an encoding");
       for (let rest = value; rest.length > 0;) {
         const taken = rest.subarray(0, part.length - filled);

@@ -115,7 +115,7 @@ def run_in_python(testbed, name, topic, rows):
 
 
 def run_in_typescript(testbed, name, topic, rows, rejoins):
-    call = "(await rejoin(agent), {})" if rejoins else "{}"
+    call = "rejoin(agent).then(async () => {})" if rejoins else "{}"
     swarm = testbed.new_swarm()
     options = json.dumps({"url": testbed.url, "swarm": swarm, "token": testbed.tokens[name],
                           "observer": name == "observer", "timeout": PATIENCE * 1000})
