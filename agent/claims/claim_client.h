@@ -52,7 +52,7 @@ class ClaimClient final : public Component {
   [[nodiscard]] Instant next_wake() const override;
   void tick() override;
   void finish() override;
-  void on_attached(const Attached& /*attached*/) override { own_.ask_again(step_.now()); }
+  void on_attached(const Attached& attached) override;
   void on_ended(const Error& error) override;
   void on_rate_limited(RequestId request, Instant retry_at) override {
     own_.come_back(request, retry_at);

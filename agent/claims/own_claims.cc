@@ -159,6 +159,11 @@ void OwnClaims::ask_again(Instant now) {
   for (auto& [pattern, place] : places_) place.renew_at = now;
 }
 
+void OwnClaims::renew_early(Instant now) {
+  for (auto& [pattern, own] : held_)
+    if (own.renew_at != Instant::never()) own.renew_at = now;
+}
+
 void OwnClaims::lose(const std::string& pattern, const Own& own, std::string why,
                      std::vector<Delivery>& told) {
   keep_place(pattern, own, why);

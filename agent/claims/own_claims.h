@@ -69,6 +69,8 @@ class OwnClaims {
   void unchain(RequestId request, Instant now);
   // The link is up again: all that was asked is sent again.
   void ask_again(Instant now);
+  // Makes every planned renewal due.
+  void renew_early(Instant now);
   [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
                                                 Instant now);
   // Use instead of on_result() to release a grant unseen, under `number`, and repeat its take.
