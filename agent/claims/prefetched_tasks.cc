@@ -38,7 +38,15 @@ void PrefetchedTasks::add_grants(const ClaimRequest& request, const ClaimResult&
                                  Instant requested_at) {
   for (const PrefetchedTask& grant : result.prefetched) {
     const auto task = std::ranges::find(tasks_, grant.token, token_of_task);
-    if (task == tasks_.end()) continue;
+    if (task == tasks_.end()) {
+      // It may have ended, or this agent may not read its claim and so would miss that.
+      if (std::ranges::none_of(
+              tasks_, [&](const Task& one) { return one.grant.pattern == grant.pattern; })) {
+        add(grant.pattern, grant.token, result.ttl_millis, result.revision, requested_at);
+        invalidate(grant.pattern);
+      }
+      continue;
+    }
     task->grant.document = grant.document;
     task->request = request;
     task->requested_at = requested_at;

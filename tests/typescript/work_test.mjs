@@ -215,3 +215,19 @@ await scenario("a task is renewed while its membership is out of reach", async (
   };
   assert.equal(await ada.nextTask(work, { ttl: "10s" }), false);
 });
+
+const WITHOUT_CLAIMS = `[[rule]]
+agents = ["*"]
+keys = ["~task/*"]
+allow = ["read", "write", "claim"]
+`;
+
+await scenario(
+  "a worker that may not read claims leaves no prefetched task behind",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    await Promise.all(Array.from({ length: 30 }, () => ada.taskAdd("job")));
+    assert.deepEqual(await ada.work(() => {}, { ttl: "1h" }), { done: 30 });
+  },
+  (swarm) => ["--access-rules", swarm.file("rules.toml", WITHOUT_CLAIMS)],
+);
