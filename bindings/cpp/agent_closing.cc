@@ -63,6 +63,14 @@ void AgentDesk::release(const ClaimCommand& command, Deadline deadline) {
                       [&] { return !releases_.contains(request) || !can_await_answers(); });
 }
 
+void AgentDesk::release_lost(const ClaimCommand& command) {
+  std::unique_lock lock(mutex_);
+  if (closed_) return;
+  const RequestId request = runtime_->next_request();
+  lock.unlock();
+  (void)post(request, command);
+}
+
 void AgentDesk::drain(Deadline deadline) {
   std::unique_lock lock(mutex_);
   draining_ = true;

@@ -107,6 +107,8 @@ class AgentDesk {
   // ---- ending; see agent_closing.cc. These do not wait in a callback or without a link.
   // Releases a claim, and warns if that fails. The release continues after the deadline.
   void release(const ClaimCommand& command, Deadline deadline = {});
+  // The same for a claim that was lost, which needs neither a wait nor a warning.
+  void release_lost(const ClaimCommand& command);
   // Waits for the answers to all writes and to those releases. From now on, only on_warning is
   // called, because the application may have reset its pointer to the agent.
   void drain(Deadline deadline);

@@ -41,8 +41,12 @@ ScopedClaim::~ScopedClaim() {
   const std::shared_ptr<AgentDesk> desk = parts_ ? parts_->desk.lock() : nullptr;
   if (!desk || !desk->claims().remove_guard(claim().pattern, parts_->ended)) return;
   ClaimCommand command = release_command(claim().pattern, FenceToken(token()));
-  command.keeps_checkpoint = !held() || std::uncaught_exceptions() > parts_->exceptions;
-  desk->release(command, held() ? deadline_after(parts_->drain_timeout) : AgentDesk::Deadline());
+  if (!held()) {
+    desk->release_lost(command);
+    return;
+  }
+  command.keeps_checkpoint = std::uncaught_exceptions() > parts_->exceptions;
+  desk->release(command, deadline_after(parts_->drain_timeout));
 }
 
 const HeldClaim& ScopedClaim::claim() const {
