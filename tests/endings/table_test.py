@@ -144,11 +144,11 @@ def write_row(at_end: Check, at_rejoin: Check) -> Row:
 
 
 def session_row(held: Probe, restart: Check, outage: Check | None = None,
-                destructor: Check | None = None) -> Row:
+                warning: Check | None = None) -> Row:
     """The C++ destructor and an uncaught exception in Node leave the session to time out."""
-    cpp = both(destructor, ends(held)) if destructor else ends(held)
-    return Row(close=released(held), scope=by_language(released(held), cpp=cpp),
-               exception=by_language(released(held), cpp=cpp, typescript=ends(held)),
+    left = both(warning, ends(held)) if warning else ends(held)
+    return Row(close=released(held), scope=by_language(released(held), cpp=left),
+               exception=by_language(released(held), cpp=left, typescript=left),
                restart=restart, outage=outage or restart)
 
 
@@ -177,7 +177,7 @@ TABLE = {
         exception=by_language(released(tasks), typescript=ends(tasks)),
         restart=ends(tasks), outage=ends(tasks)),
     "claim": session_row(
-        claim, destructor=reported("closed without leave.*'lock'"),
+        claim, warning=reported("(closed without leave|unreleased claim).*'lock'"),
         restart=by_language(restored(usable_claim), typescript=claim_lost), outage=claim_lost),
     "entity": session_row(
         Holder.entities, restart=restored(busy_van),

@@ -189,7 +189,13 @@ await scenario("a task travels only to the worker that runs it", async (swarm) =
 
 await scenario("putStream takes Node's read streams", async (swarm) => {
   const [client, path] = [swarm.client({ url: swarm.directUrl }), swarm.file("data", DATA)];
-  await client.putStream("file", createReadStream(path));
+  async function* generate() {
+    yield DATA;
+  }
+  for (const source of [createReadStream(path), generate()]) {
+    await client.putStream("file", source);
+    await assert.rejects(client.putStream("file", source), /already been read/);
+  }
   assertSame(await client.get("file"), DATA);
   await assert.rejects(client.putStream("file", createReadStream(`${path}.missing`)), /ENOENT/);
   await assert.rejects(client.putStream("file", createReadStream(path, "utf8")), /encoding/);

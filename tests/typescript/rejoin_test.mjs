@@ -127,6 +127,29 @@ await scenario(
   },
 );
 
+await scenario("an entity whose removal lost its answer does not return", async (swarm) => {
+  const ada = await swarm.agent("ada");
+  await ada.presenceSet("yard", { entity: "van", position: [1, 1] });
+  swarm.loseAnswerTo("presence_remove", () => swarm.restart());
+  await assert.rejects(ada.presenceRemove("yard", "van"), waggle.Timeout);
+  assert.deepEqual((await ada.presenceNear("yard")).entities, []);
+});
+
+await scenario(
+  "onError gets the losses that no feed takes, and the claims that stay",
+  async (swarm) => {
+    const ada = await swarm.agent("ada");
+    await ada.claim("lost");
+    await rejoin(swarm, ada);
+    assert.match(swarm.errors.pop().message, /claim_lost: 'lost'/);
+    await ada.claim("left");
+    swarm.disconnect();
+    await ada.close();
+    await until(() => swarm.errors.length > 0);
+    assert.match(swarm.errors.pop().message, /1 unreleased claim: 'left'/);
+  },
+);
+
 await scenario("restored watches say which keys are gone", async (swarm) => {
   const ada = await swarm.agent("ada");
   const [changes, frames] = [ada.events("change"), ada.events("realtime")];

@@ -77,6 +77,8 @@ const OWN_REPORTS: Partial<Record<OperationName, Outcome>> = {
   claim_handover: "given back",
 };
 
+const LOSSES = new Set(["entity_lost", "ephemeral_lost", "writes_lost"]);
+
 export type WatchEvent = AgentEvent & {
   event: "enter" | "move" | "leave" | "watch_ready" | "watch_ended";
 };
@@ -89,10 +91,7 @@ export class Agent extends Client {
   private readonly claims = new HeldClaims();
   private readonly holdings: Holdings = new Holdings(
     () => this.membership.latest!.resume !== undefined,
-    (event, loss) => {
-      this.hub.emit(event);
-      if (loss) this.warn(loss);
-    },
+    (event, loss) => this.emit(event, loss),
   );
   private readonly gaps = new WatchGaps(this.holdings);
   /** Why the agent cannot reach its server, or the server its coordinator. */
@@ -134,7 +133,9 @@ export class Agent extends Client {
     const { closed, report } = agent.connection;
     onAbort(
       closed,
-      runAtExit(() => agent.reportUnsettledOffers(report)),
+      runAtExit(() => {
+        for (const kind of ["offer", "claim"] as const) agent.reportLeft(kind, report);
+      }),
     );
     return agent;
   }
@@ -193,7 +194,10 @@ export class Agent extends Client {
         signal: scope.signal,
       });
       scope.detach();
-      await release(); // the coordinator decides whether the claim has lasted
+      // The coordinator decides whether the claim has lasted, if it can be reached.
+      await release().catch((error) => {
+        throw isTemporary(error) && lease.signal.aborted ? lease.signal.reason : error;
+      });
       return result;
     } catch (error) {
       const released = release().catch(ignore);
@@ -307,9 +311,9 @@ export class Agent extends Client {
       this.status().catch(ignore);
     const tasks = [...this.openTasks.values()];
     await super.close();
-    this.reportUnsettledOffers((error) => this.warn(error));
+    this.reportLeft("offer", (error) => this.warn(error));
     await this.returnTasks(tasks, this.membership.latest!.headers);
-    await this.membership.leave();
+    if (!(await this.membership.leave())) this.reportLeft("claim", (error) => this.warn(error));
   }
 
   /** Leaving does not return them, because their claims outlive the membership. */
@@ -412,7 +416,8 @@ export class Agent extends Client {
     this.openTasks.set(grant.pattern, lease);
     const ending = await new Attempt(this, grant, lease, { ...options, closed, report }).run(work);
     if (this.openTasks.get(grant.pattern) === lease) this.openTasks.delete(grant.pattern);
-    this.holdings.forget("claim", grant.pattern, grant.token);
+    // After close(), it may still have to be reported.
+    if (!closed.aborted) this.holdings.forget("claim", grant.pattern, grant.token);
     return ending;
   }
 
@@ -425,9 +430,9 @@ export class Agent extends Client {
     if (name === "warning" && INVALID_OFFER.test(String(text)))
       this.warn(new Rejected(String(text)));
     if (event.event === "change") this.unseenChanges.set(event, session);
-    this.holdings.onEvent(event);
     this.gaps.amend(event);
-    this.hub.emit(event);
+    this.emit(event);
+    this.holdings.onEvent(event);
     if (event.event === "membership_lost") this.holdings.onMembershipLost(event.text);
     if (event.event === "link")
       this.setOutage(
@@ -444,10 +449,25 @@ export class Agent extends Client {
     this.hub.emit(text ? { event: "offline", text } : { event: "online" });
   }
 
-  private reportUnsettledOffers(report: (error: Error) => void): void {
-    const offers = this.holdings.names("offer").sort();
-    if (offers.length === 0) return;
-    report(new WaggleError(`${this.id} closed with ${listOf(offers, "unsettled offer")}`));
+  private emit(event: AgentEvent, loss?: WaggleError): void {
+    const isTaken = this.hub.emit(event);
+    const isLoss =
+      event.event === "claim_lost"
+        ? this.holdings.isRenewedByServer(event.pattern)
+        : LOSSES.has(event.event);
+    if (loss) return this.warn(loss);
+    if (isTaken || !isLoss) return;
+    const { pattern, key, entity, text } = event as JsonObject;
+    const name = pattern ?? key ?? entity;
+    this.warn(
+      new WaggleError(`${event.event}: ${name ? `'${name}': ` : ""}${text}`, event as JsonObject),
+    );
+  }
+
+  private reportLeft(kind: "offer" | "claim", report: (error: Error) => void): void {
+    const names = this.holdings.names(kind).sort();
+    const left = listOf(names, kind === "offer" ? "unsettled offer" : "unreleased claim");
+    if (names.length > 0) report(new WaggleError(`${this.id} closed with ${left}`));
   }
 
   /** An exception from onError must not interrupt the caller. */

@@ -95,7 +95,7 @@ export class Client extends Operations {
           : run(encodeArguments(others, OPERATIONS[name].durations));
       });
     }) as Promise<Replies[Name]>;
-    if (OPERATIONS[name].reads || ACQUIRING.has(name)) return await result;
+    if (OPERATIONS[name].reads || ACQUIRING.has(name) || name === "sync") return await result;
     return await this.openWrites.track(String((others as JsonObject).key ?? name), result);
   }
 

@@ -22,13 +22,16 @@ const UNREAD_MAX = 100_000;
 const UNREAD_BYTES_MAX = 64 * 2 ** 20;
 
 export class EventHub {
-  private readonly listeners = new Set<(event: AgentEvent) => void>();
+  private readonly listeners = new Set<(event: AgentEvent) => boolean | void>();
 
-  emit(event: AgentEvent): void {
-    for (const listener of this.listeners) listener(event);
+  /** Returns true if a subscriber wants it. */
+  emit(event: AgentEvent): boolean {
+    let wanted = false;
+    for (const listener of this.listeners) if (listener(event)) wanted = true;
+    return wanted;
   }
 
-  listen(listener: (event: AgentEvent) => void, until: AbortSignal): void {
+  listen(listener: (event: AgentEvent) => boolean | void, until: AbortSignal): void {
     this.listeners.add(listener);
     onAbort(until, () => this.listeners.delete(listener));
   }
@@ -40,13 +43,14 @@ export class EventHub {
     let overflowed = false;
     let wake: (() => void) | undefined;
     this.listen((event) => {
-      if (!wanted(event)) return;
+      if (!wanted(event)) return false;
       overflowed ||= unread.length >= UNREAD_MAX || bytes >= UNREAD_BYTES_MAX;
       if (!overflowed) {
         unread.push(event);
         bytes += sizeOf(event);
       }
       wake?.();
+      return true;
     }, until);
     return (async function* () {
       while (true) {

@@ -30,6 +30,7 @@ interface Item {
   /** Of a claim. */
   token?: number;
   outlivesMembership?: boolean;
+  renewedByApplication?: boolean;
   /** Of an area watch. */
   space?: string;
 }
@@ -85,6 +86,12 @@ export class Holdings {
     return [...tableOf(this.items, kind).keys()];
   }
 
+  /** If the application renews a claim itself, that tells it of the loss. */
+  isRenewedByServer(pattern: string): boolean {
+    const claim = tableOf(this.items, "claim").get(pattern);
+    return claim !== undefined && !claim.renewedByApplication;
+  }
+
   /** The tokens of the tasks that outlive the membership, by pattern. */
   tasks(): JsonObject {
     const tasks = [...tableOf(this.items, "claim")].filter(([, one]) => one.outlivesMembership);
@@ -104,6 +111,7 @@ export class Holdings {
         expires: performance.now() + (millis((args.ttl ?? 0) as Duration) || Infinity),
         token: reply.token as number | undefined,
         outlivesMembership: Boolean(args.survive_rejoin),
+        renewedByApplication: args.renew === false,
         space: args.space as string | undefined,
       };
       for (const name of namesIn(row, { ...args, ...reply }))
@@ -112,10 +120,12 @@ export class Holdings {
     }
   }
 
-  /** Takes a call that may have taken effect. An offer that it may have replaced must not return. */
+  /** Takes a call that may have taken effect. What it may have replaced or removed must not return. */
   noteDoubt(op: OperationName, args: JsonObject): void {
-    if (OPERATIONS[op].holds.some(({ kind }) => kind === "offer"))
-      delete tableOf(this.items, "offer").get(String(args.key))?.line;
+    for (const row of OPERATIONS[op].holds)
+      for (const name of row.rejoin === "restored" ? namesIn(row, args) : [])
+        if (row.kind === "offer") delete tableOf(this.items, "offer").get(name)?.line;
+        else if (row.releases) this.discard(row.kind, name);
   }
 
   /** The membership may end before the server has learned of this read. */
@@ -206,15 +216,19 @@ export class Holdings {
     }
   }
 
+  private discard(kind: HeldKind, name: string): void {
+    this.forget(kind, name);
+    if (kind === "entity" || kind === "offer") this.states.get(kind)?.delete(name);
+  }
+
   private lose(kind: HeldKind, name: string, cause: string): void {
     const text = `the ${kind.replace("_", " ")} '${name}' ended with its membership: ${cause}`;
-    if (kind === "entity" || kind === "offer") this.states.get(kind)?.delete(name);
     this.end(kind, name, text, new WaggleError(text));
   }
 
   private end(kind: HeldKind, name: string, text: string, loss?: WaggleError): void {
     const fields = END_FIELDS[kind](name, tableOf(this.items, kind).get(name) ?? {}, text);
-    this.forget(kind, name);
     this.emit({ event: BY_KIND.get(kind)!.event, ...fields, text } as AgentEvent, loss);
+    this.discard(kind, name);
   }
 }

@@ -120,8 +120,8 @@ export class Membership {
     return this.outbox.withdraw(call);
   }
 
-  /** Sends a request outside the sequence, which may outlive the page. Failures are ignored. */
-  async sendLast(request: Request): Promise<void> {
+  /** Sends a request outside the sequence, which may outlive the page. False if it has no answer. */
+  async sendLast(request: Request): Promise<boolean> {
     const { server, headers } = this.latest!;
     const limit = new Scope().abortAfter(Math.min(LEAVE_TIMEOUT, this.connection.timeout));
     const make = () => ({ headers, ...request, keepalive: true });
@@ -130,15 +130,17 @@ export class Membership {
       failAfter: LEAVE_TIMEOUT,
       signal: limit.signal,
     };
+    let outcome: unknown;
     for (let attempt = 1; attempt <= LEAVE_ATTEMPTS; attempt++) {
-      const outcome: unknown = await sendHedged(server, make, hedging).catch((error) => error);
+      outcome = await sendHedged(server, make, hedging).catch((error) => error);
       if (!(outcome instanceof Timeout)) break;
     }
     limit.detach();
+    return !isTemporary(outcome) && !limit.signal.aborted;
   }
 
   /** If this fails, the server ends the membership after its time to live. */
-  leave(): Promise<void> {
+  leave(): Promise<boolean> {
     return this.sendLast({ method: "DELETE", path: "members" });
   }
 
@@ -213,7 +215,7 @@ export class Membership {
         const limit = new Scope(this.connection.closed).abortAfter(this.patience);
         if (this.stream!.isOpen) await abortable(this.stream!.drained, limit.signal).catch(ignore);
         limit.detach();
-        this.end(session, error.message);
+        this.end(session, error.message.replace(/; open a new one.*/, ""));
       }
       await this.join();
     }

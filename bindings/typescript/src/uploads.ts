@@ -46,12 +46,18 @@ function textContent(
   return source.size > CALL_BYTES_MAX ? { source, type } : undefined;
 }
 
+const usedIterators = new WeakSet<object>();
+
 function readerOf(
   source: ByteSource,
 ): Pick<ReadableStreamDefaultReader<Uint8Array>, "read" | "cancel"> {
   if (source instanceof Blob) return source.stream().getReader();
   if (source instanceof ReadableStream) return source.getReader();
   const pieces = source[Symbol.asyncIterator]();
+  // It would look empty, and the put would erase the value.
+  if (Object(source).readableEnded || usedIterators.has(pieces))
+    throw new Rejected("the stream has already been read; open a new one");
+  usedIterators.add(pieces);
   return {
     read: () => pieces.next() as Promise<ReadableStreamReadResult<Uint8Array>>,
     cancel: async () => void (await pieces.return?.()),
