@@ -453,7 +453,7 @@ export class Agent extends Client {
     const isTaken = this.hub.emit(event);
     const isLoss =
       event.event === "claim_lost"
-        ? this.holdings.isRenewedByServer(event.pattern)
+        ? this.holdings.isRenewedByServer(event.pattern) && !this.claims.isReleasing(event.pattern)
         : LOSSES.has(event.event);
     if (loss) return this.warn(loss);
     if (isTaken || !isLoss) return;

@@ -44,6 +44,10 @@ export class HeldClaims {
     return (claim.releasing = true);
   }
 
+  isReleasing(pattern: string): boolean {
+    return this.claims.get(pattern)?.releasing ?? false;
+  }
+
   private find({ pattern, token }: JsonObject): Held | undefined {
     const claim = this.claims.get(String(pattern));
     return !token || claim?.token === Number(token) ? claim : undefined;
