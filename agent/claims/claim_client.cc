@@ -375,13 +375,13 @@ bool ClaimClient::would_share_token(const ClaimResult& result) const {
   });
 }
 
-// In a partial replica, a handover can arrive before the keys that its giver has written.
 void ClaimClient::on_attached(const Attached& /*attached*/) {
   own_.ask_again(step_.now());
   // A partial replica gets no record of a claim that ended between its sessions.
   if (follower_.subscriptions() != nullptr) own_.renew_early(step_.now());
 }
 
+// In a partial replica, a handover can arrive before the keys that its giver has written.
 void ClaimClient::on_claim_record(const Change& change) {
   const std::optional<Claim> claim = claim_of(change.key, *change.record);
   const bool handed_here =
