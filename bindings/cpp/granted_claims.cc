@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kPrefetchedRemembered{20 * limits::kPrefetchMillis};
 
-void stop_guards(std::stop_source ended) {
+void stop_guards(std::stop_source& ended) {
   const InCallback within;
   ended.request_stop();
 }
@@ -56,7 +56,7 @@ void GrantedClaims::add(const std::string& pattern, FenceToken token,
   Grant& grant = grants_.try_emplace(pattern, Grant{token}).first->second;
   ++grant.takes;
   if (grant.token == token && !grant.ended.stop_requested()) return;
-  const Grant replaced = std::exchange(grant, Grant{token, 1});
+  Grant replaced = std::exchange(grant, Grant{token, 1});
   lock.unlock();
   stop_guards(replaced.ended);
 }
@@ -65,7 +65,7 @@ void GrantedClaims::end(const std::string& pattern, FenceToken token, bool lost)
   MutexLock lock(mutex_);
   const auto found = grants_.find(pattern);
   if (found == grants_.end() || (token && found->second.token != token)) return;
-  const Grant grant = found->second;
+  Grant grant = found->second;
   if (!lost || !grant.guarded) grants_.erase(found);
   lock.unlock();
   stop_guards(grant.ended);
@@ -73,11 +73,11 @@ void GrantedClaims::end(const std::string& pattern, FenceToken token, bool lost)
 
 std::set<std::string> GrantedClaims::end_all() {
   MutexLock lock(mutex_);
-  const auto grants = std::exchange(grants_, {});
+  auto grants = std::exchange(grants_, {});
   prefetched_.clear();
   lock.unlock();
   std::set<std::string> held;
-  for (const auto& [pattern, grant] : grants) {
+  for (auto& [pattern, grant] : grants) {
     if (!grant.ended.stop_requested()) held.insert(pattern);
     stop_guards(grant.ended);
   }

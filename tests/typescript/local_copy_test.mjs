@@ -58,14 +58,13 @@ await scenario("an edit of what lags behind an own write is refused", async (swa
 });
 
 await scenario("an offer and a report refer to what the copy has shown", async (swarm) => {
-  let report;
   const ada = await swarm.agent("ada", { onStateRequest: () => ({ "merge/b": report }) });
   const [keys, other] = [["merge/a", "merge/b"], swarm.client()];
   for (const key of keys) await other.put(key, { x: 0, y: 0 });
   const shown = (await ada.localCopy("merge/*", { received: true })).getAll();
   for (const key of keys) await other.patch(key, { y: 1 });
   await ada.offer("merge/a", { ...shown["merge/a"], x: 1 });
-  report = { ...shown["merge/b"], x: 1 };
+  const report = { ...shown["merge/b"], x: 1 };
   await ada.sync(keys, { timeout: PATIENCE });
   for (const key of keys) assert.deepEqual(await other.get(key), { x: 1, y: 1 });
 });
