@@ -27,12 +27,16 @@
 #include "ops/call_scheduler.h"
 #include "ops/open_requests.h"
 #include "ops/running_handlers.h"
+#include "protocol/calls/ephemeral.h"
 #include "protocol/calls/link.h"
 #include "protocol/event.h"
 #include "runtime/agent_runtime.h"
 
 namespace waggle {
 
+[[nodiscard]] WriteResult to_result(const Error& error);
+[[nodiscard]] WriteResult to_result(const WriteSettled& settled);
+[[nodiscard]] WriteResult to_result(const EphemeralSettled& settled);
 [[nodiscard]] CatchUpReport to_report(const CaughtUp& caught_up);
 [[nodiscard]] StateChange to_state_change(const StateChanged& changed);
 
