@@ -4,6 +4,7 @@ import { abortable, backOff, ignore, onAbort, pause, Scope } from "./cancellatio
 import { type Claim, Lease, type Task } from "./claims.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./connection.js";
+import { parseCursor } from "./cursors.js";
 import { Closed, isTemporary, listOf, NotFound, Rejected, WaggleError } from "./errors.js";
 import { type AgentEvent, EventHub } from "./events.js";
 import { Feed } from "./feed.js";
@@ -23,7 +24,6 @@ import type { Json, JsonObject } from "./json.js";
 import { MemberCalls } from "./member_calls.js";
 import { Membership, type Session } from "./membership.js";
 import { answerStateRequest, INVALID_OFFER, type Offers, type StateRequest } from "./offers.js";
-import { parseCursor } from "./shown_versions.js";
 import { Supervisor } from "./supervisor.js";
 import type { Request } from "./transport.js";
 import { uniqueId } from "./unique_id.js";

@@ -1,9 +1,9 @@
 // Notices when the application has last read a key from a local copy that lacked one of its own writes
 // or reads. A write refers to the newer version, so its condition or position would be wrong.
 
+import { isBefore, type Position } from "./cursors.js";
 import { matchesKey } from "./glob.js";
 import { RecentMap } from "./recent_map.js";
-import { isBefore, type Position } from "./shown_versions.js";
 
 const KEYS_MAX = 100_000;
 const PATTERNS_MAX = 128;

@@ -3,10 +3,11 @@
 import { abortable, ignore, Scope } from "./cancellation.js";
 import { Change, followBatches, FROM_START } from "./changes.js";
 import type { Connection } from "./connection.js";
+import { parseCursor } from "./cursors.js";
 import { isTemporary, Rejected, Unavailable } from "./errors.js";
 import { matchesKey } from "./glob.js";
 import { type JsonObject, parseObject, toJson } from "./json.js";
-import { parseCursor, type ShownVersions } from "./shown_versions.js";
+import type { ShownVersions } from "./shown_versions.js";
 import { isOffline } from "./transport.js";
 import { type Value, valueOf } from "./values.js";
 

@@ -1,6 +1,7 @@
 // The versions that the application received last. The server follows them too, but must be told
 // after a rejoin, after a read from a local copy, and when later reads have overtaken a write.
 
+import { parseCursor } from "./cursors.js";
 import { Conflict, Rejected } from "./errors.js";
 import { OPERATIONS } from "./generated/operations.js";
 import type { OperationName } from "./generated/types.js";
@@ -9,7 +10,7 @@ import { inGroups, type JsonObject, toJson } from "./json.js";
 import { LaggingReads } from "./lagging_reads.js";
 import type { Preface } from "./outbox.js";
 import { RecentMap } from "./recent_map.js";
-import { parseCursor, ShownVersions } from "./shown_versions.js";
+import { ShownVersions } from "./shown_versions.js";
 
 const KEYS_MAX = 100_000;
 const LISTINGS_MAX = 64;

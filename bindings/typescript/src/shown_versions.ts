@@ -1,5 +1,6 @@
 // The versions that local copies have shown to the application.
 
+import { isBefore, type Position } from "./cursors.js";
 import { matchesKey } from "./glob.js";
 import type { JsonObject } from "./json.js";
 import type { LaggingReads } from "./lagging_reads.js";
@@ -8,25 +9,11 @@ import { RecentMap } from "./recent_map.js";
 const KEYS_MAX = 1_000_000;
 const PATTERNS_MAX = 128;
 
-export interface Position {
-  epoch: string;
-  revision: number;
-}
-
 /** A key's version, or without one its absence. */
 interface Shown {
   at: Position;
   version?: number;
   type?: string;
-}
-
-export function parseCursor(cursor: string): Position {
-  const [epoch = "", revision = "0"] = cursor.split("@");
-  return { epoch, revision: parseInt(revision) };
-}
-
-export function isBefore(first: Position, second: Position | undefined): boolean {
-  return first.epoch === second?.epoch && first.revision < second.revision;
 }
 
 export class ShownVersions {
