@@ -71,6 +71,22 @@ BOOST_FIXTURE_TEST_CASE(a_destroyed_agent_keeps_its_claims_and_says_so, Swarm) {
   BOOST_TEST(take(hive->put_state("bees", "door", "open")).reason == "claimed");
 }
 
+BOOST_FIXTURE_TEST_CASE(an_expired_subscription_without_a_callback_is_a_warning, Swarm) {
+  config.subscriptions = {{.patterns = {"plan/*"}}};
+  const auto ada = join(config, log.events());
+  take(ada->subscribe({.patterns = {"map/*"}, .options = {.ttl = std::chrono::milliseconds(1)}}));
+  BOOST_TEST(log.gets("the subscription 'map/*' expired"));
+}
+
+BOOST_FIXTURE_TEST_CASE(a_refused_offer_without_a_callback_is_a_warning, Swarm) {
+  const auto ada = join(config, log.events());
+  take(ada->get("note"));
+  take(ada->offer("note", "outdated"));
+  committed(hive->clear_state("bees"));
+  take(hive->synchronize_state("bees", "note", kPatience));
+  BOOST_TEST(log.gets("the offer for 'note' was refused"), log.text());
+}
+
 BOOST_FIXTURE_TEST_CASE(a_destroyed_worker_gives_back_its_prefetched_tasks, Swarm) {
   auto ada = join(config, log.events());
   for (int i = 0; i < 20; ++i) take(TaskBoard(*ada).add({.title = "short"}));
