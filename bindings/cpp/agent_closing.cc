@@ -10,6 +10,7 @@
 
 namespace waggle {
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the variants that it visits are never valueless
 SwarmAgent::~SwarmAgent() {
   AgentDesk& desk = *parts_->desk;
   // A handler may use the agent and whatever it has captured until it returns.

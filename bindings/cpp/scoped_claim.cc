@@ -37,6 +37,7 @@ ScopedClaim& ScopedClaim::operator=(ScopedClaim&& other) noexcept {
   return *this;
 }
 
+// NOLINTNEXTLINE(bugprone-exception-escape): the variants that it visits are never valueless
 ScopedClaim::~ScopedClaim() {
   const std::shared_ptr<AgentDesk> desk = parts_ ? parts_->desk.lock() : nullptr;
   if (!desk || !desk->claims().remove_guard(claim().pattern, parts_->ended)) return;
