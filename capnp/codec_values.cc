@@ -37,6 +37,7 @@ void write(wire::UploadRequest::Builder to, const UploadRequest& from) {
   to.setKey(text_of(from.key));
   to.setBefore(data_of(to_register(from.before).bytes));
   to.setBytes(data_of(from.bytes));
+  to.setTotal(from.total);
 }
 
 UploadRequest read(wire::UploadRequest::Reader from) {
@@ -47,7 +48,8 @@ UploadRequest read(wire::UploadRequest::Reader from) {
           read_key(from.getKey()),
           from.getToken(),
           read_stub(view_of(from.getBefore())),
-          std::string(view_of(bytes))};
+          std::string(view_of(bytes)),
+          from.getTotal()};
 }
 
 void write(wire::UploadResult::Builder to, const UploadResult& from) {

@@ -581,6 +581,7 @@ struct UploadRequest {
   key @3 :Text;
   before @4 :Data;  # a stub
   bytes @5 :Data;
+  total @6 :UInt64;
 }
 
 struct UploadResult {

@@ -146,7 +146,8 @@ void Router::submit(Swarm& swarm, Session& session, const MessagePtr& message,
   for (std::size_t next = earlier; next < results.size(); ++next) {
     const Outcome& outcome = results[next].outcome;
     if (outcome.code == Code::kCommitted) continue;
-    swarm.activity.on_refused(session, outcome.key.value(), {outcome.code, outcome.text});
+    if (!asks_for_upload(outcome))
+      swarm.activity.on_refused(session, outcome.key.value(), {outcome.code, outcome.text});
     break;
   }
   if (swarm.ledger.head() != head) swarm.activity.on_accepted(session);

@@ -261,10 +261,10 @@ const Setting kSettings[] = {
      [](Config& config, const RawValue& raw) {
        return store(as_whole(raw, 0, kRateMax), config.limits.keys);
      }},
-    {"limits", "value_bytes", "WAGGLE_VALUE_BYTES", "\"1MiB\"",
-     "Maximum size of a value (too_large). At the default, a register may have up to 1 GiB.",
+    {"limits", "value_bytes", "WAGGLE_VALUE_BYTES", "\"1GiB\"",
+     "Maximum size of a value (too_large). Only a register can have more than 1 MiB.",
      [](Config& config, const RawValue& raw) {
-       return store(as_size(raw, 1, limits::kValueBytes, "a size from 1 to 1MiB"),
+       return store(as_size(raw, 1, kLargeValueBytes, "a size from 1 to 1GiB"),
                     config.limits.value_bytes);
      }},
     {"limits", "history", "WAGGLE_HISTORY", "64",

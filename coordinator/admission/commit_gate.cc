@@ -59,6 +59,15 @@ Violation check_time_to_live(const Candidate& change, const Keyspace* space) {
                      change.key->value(), kTtlMetadata, kMaxTtlMillis);
 }
 
+std::optional<Stub> stub_of_candidate(const Candidate& change) {
+  return change.op != nullptr ? stub_of(*change.op) : stub_of(change.value);
+}
+
+// Each segment has a header and a tag, and the last one is padded.
+std::uint64_t with_sealing_overhead(std::uint64_t bytes) {
+  return bytes + bytes / 256 + kValueChunkBytes / 8;
+}
+
 // An entry is judged by its operation, which costs less than its result. A round has none.
 bool needs_current_agents(Origin origin, const Candidate& change) {
   if (change.op != nullptr) return excludes_older_agents(*change.op);
@@ -258,8 +267,7 @@ std::optional<WriteRefusal> CommitGate::first_refusal(const Attempt& attempt,
 Violation CommitGate::check_detached(Origin origin, const Candidate& change) const {
   if (!change.stores) return std::nullopt;
   const std::string& key = change.key->value();
-  const std::optional<Stub> stub =
-      change.op != nullptr ? stub_of(*change.op) : stub_of(change.value);
+  const std::optional<Stub> stub = stub_of_candidate(change);
   const bool large = stub && stub->large();
   const bool asked = change.metadata != nullptr && !change.metadata->empty() &&
                      change.metadata->contains(kDetachMetadata);
@@ -287,13 +295,18 @@ Violation CommitGate::check_detached(Origin origin, const Candidate& change) con
   if (!large) return std::nullopt;
   if (policy.validates()) return refused("its policy validates values");
   if (policy.signed_writes) return refused("its policy requires signed writes");
-  if (step_.options().limits.value_bytes < limits::kValueBytes)
-    return refused(fmt::format("limits.value_bytes is {}", step_.options().limits.value_bytes));
   return check_no_older_agent(step_, ledger_.id(), *change.key, kFeatureDetachedValues);
 }
 
 Violation CommitGate::check_size(const Candidate& change) const {
-  const std::size_t limit = step_.options().limits.value_bytes;
+  if (const std::optional<Stub> stub = stub_of_candidate(change); stub && stub->large()) {
+    const std::uint64_t most = step_.options().limits.value_bytes;
+    const bool has_overhead = stub->content == ContentType::kSealed && most > limits::kValueBytes;
+    if (stub->size <= (has_overhead ? with_sealing_overhead(most) : most)) return std::nullopt;
+    return fmt::format("'{}' would have at least {} bytes; the limit is {} (limits.value_bytes)",
+                       change.key->value(), stub->size, most);
+  }
+  const std::size_t limit = step_.options().limits.small_value_bytes();
   // Removals from a CRDT value leave markers, so additions must leave some room for them.
   const std::size_t reserved = change.adds_to_crdt ? limit / 16 : 0;
   if (change.bytes <= limit - reserved) return std::nullopt;

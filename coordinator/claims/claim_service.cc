@@ -78,11 +78,12 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   if (request.ttl_millis != 0 || request.verb == ClaimVerb::kTake)
     if (const Status time = check_claim_time(request.ttl_millis); !time)
       return claim_refusal(Code::kRejected, Reason::kInvalid, time.error().text);
-  if (request.checkpoint && request.checkpoint->bytes.size() > step_.options().limits.value_bytes)
+  if (request.checkpoint &&
+      request.checkpoint->bytes.size() > step_.options().limits.small_value_bytes())
     return claim_refusal(
         Code::kRejected, Reason::kTooLarge,
         fmt::format("the checkpoint has {} bytes, at most {} are allowed",
-                    request.checkpoint->bytes.size(), step_.options().limits.value_bytes));
+                    request.checkpoint->bytes.size(), step_.options().limits.small_value_bytes()));
   if (request.checkpoint && ledger_.full())
     return claim_refusal(Code::kOverloaded, Reason::kStateFull, ledger_.state_full_text());
   // A claim that could not end on a low disk would block the deletion of its keys.

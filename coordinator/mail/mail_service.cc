@@ -75,7 +75,8 @@ Outcome MailService::send(const Session& session, const Entry& entry, const Auth
   Result<Envelope> envelope = read_envelope(entry);
   if (!envelope)
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid, envelope.error().text);
-  if (const std::size_t limit = step_.options().limits.value_bytes; body_of(entry).size() > limit)
+  if (const std::size_t limit = step_.options().limits.small_value_bytes();
+      body_of(entry).size() > limit)
     return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooLarge,
                            fmt::format("the message has {} bytes; the limit is {} "
                                        "(limits.value_bytes)",

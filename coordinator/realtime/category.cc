@@ -32,7 +32,7 @@ Status check_storable(const coord::StepContext& step, const std::string& key, st
                                              policy.sealed          ? "sealed"
                                              : policy.signed_writes ? "signed"
                                                                     : "written by a vote"));
-  if (const std::size_t limit = step.options().limits.value_bytes; bytes > limit)
+  if (const std::size_t limit = step.options().limits.small_value_bytes(); bytes > limit)
     return failed(
         Code::kRejected,
         fmt::format("the value has {} bytes; this coordinator's limit is {}", bytes, limit));

@@ -136,7 +136,7 @@ Screening RoundService::screen(const Swarm& swarm, const Session& session, const
     // For a report, only the quota and an oversized value depend on the state.
     const AgentLimits& limits = step_.options().limits;
     screening.lasting = answer.offer.hlc == Hlc{} && limits.keys == 0 &&
-                        answer.offer.value.bytes.size() <= limits.value_bytes;
+                        answer.offer.value.bytes.size() <= limits.small_value_bytes();
     return screening;
   }
   step_.count("offers_refused");

@@ -18,6 +18,9 @@ constexpr std::size_t kUploadsMax = 1'024;  // beyond: the longest idle one is d
 constexpr std::int64_t kQueuedRetryMillis = 100;
 // The newest chunks are in the write-ahead log too.
 constexpr std::uint64_t kStoredTwiceBytes = std::uint64_t{64} << 20;
+constexpr std::string_view kUploading = "a large value is being uploaded";
+// Ends the key of the row that has an upload's ContentCheck. Older releases ignore that row.
+constexpr char kCheckRowSuffix = 'c';
 
 AgentId uploader_of(const Session& session) {
   return session.who != nullptr ? session.who->agent : AgentId();
@@ -25,13 +28,22 @@ AgentId uploader_of(const Session& session) {
 
 }  // namespace
 
+bool asks_for_upload(const Outcome& outcome) {
+  return outcome.code == Code::kUnavailable && outcome.text == kUploading;
+}
+
 // ---- uploads -----------------------------------------------------------------------------------
 
 void ValueService::on_upload(const Session& session, const UploadRequest& request) {
+  const UploadName name{request.key, uploader_of(session), request.token};
   const Status allowed = check_upload(session, request);
-  const Result<Stub> received =
-      allowed ? append({request.key, uploader_of(session), request.token}, request)
-              : std::unexpected(allowed.error());
+  // One that has outgrown the limit would only take up room.
+  if (const auto found = uploads_.find(name);
+      !allowed && allowed.error().code == Code::kRejected && found != uploads_.end() &&
+      found->second.received.same_value(request.before) &&
+      request.before.size % kValueChunkBytes == 0 && step_.may_delete())
+    abandon(found);
+  const Result<Stub> received = allowed ? append(name, request) : std::unexpected(allowed.error());
   if (!received)
     return step_.send_error(session, request.request, received.error().code, received.error().text);
   step_.send(session.peer, make_message(UploadResult{session.id, request.request, *received}));
@@ -41,27 +53,50 @@ void ValueService::on_upload(const Session& session, const UploadRequest& reques
 Status ValueService::check_upload(const Session& session, const UploadRequest& request) const {
   if (Violation text = access_.check(session, Act::kWrite, request.key.value()))
     return failed(Code::kDenied, *std::move(text));
-  const Register large = to_register({request.before.content, kLargeValueBytes});
+  const std::uint64_t size = std::max(request.total, request.before.size + request.bytes.size());
+  if (request.bytes.empty() || request.before.size % kValueChunkBytes != 0 ||
+      size > kStoredValueBytes)
+    return failed(Code::kRejected, "an upload takes whole chunks, and at most 1 GiB");
+  const Register large =
+      to_register({request.before.content, std::max<std::uint64_t>(size, limits::kValueBytes + 1)});
   if (auto refusal = gate_.check({}, Candidate::of(request.key, large));
       refusal && refusal->reason != Reason::kClaimed)
     return failed(refusal->code, std::move(refusal->text));
-  if (request.bytes.empty() || request.before.size % kValueChunkBytes != 0 ||
-      request.before.size + request.bytes.size() > kStoredValueBytes)
-    return failed(Code::kRejected, "an upload takes whole chunks, and at most 1 GiB");
   return {};
+}
+
+Status ValueService::check_room(const Key& key, std::uint64_t arrived, std::uint64_t total) {
+  const std::uint64_t rest = total - std::min(total, arrived);
+  if (Violation text = make_room(rest)) return failed(Code::kOverloaded, *std::move(text));
+  // The disk is measured only now and then, so a value of unknown size must stop in good time.
+  const std::uint64_t margin = std::min(total == 0     ? arrived
+                                        : arrived == 0 ? total
+                                                       : 0,
+                                        kStoredTwiceBytes);
+  if (rest + margin <= step_.disk_room()) return {};
+  return failed(Code::kUnavailable,
+                fmt::format("the coordinator's disk has no room for the {}{} bytes of '{}'",
+                            total == 0 ? "more than " : "", std::max(total, arrived), key.value()));
 }
 
 Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& request) {
   const auto found = uploads_.find(name);
-  Upload upload = found != uploads_.end() ? found->second : Upload{{request.before.content}};
-  if (!upload.received.same_value(request.before)) return upload.received;
+  const ContentType content = request.before.content;
+  Upload upload =
+      found != uploads_.end() ? found->second : Upload{{content}, 0, ContentCheck(content)};
+  const bool continues = upload.received.same_value(request.before);
+  if (!continues && (found != uploads_.end() || request.total == 0)) return upload.received;
   if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
   if (ledger_.full()) return failed(Code::kOverloaded, ledger_.state_full_text());
   upload.reserved_until = step_.wall_millis() + kUploadReservedMillis;
   if (found != uploads_.end()) found->second = upload;
-  if (Violation text = make_room(request.bytes.size())) {
-    if (found != uploads_.end()) abandon(found);  // it would keep the swarm full
-    return failed(Code::kOverloaded, *std::move(text));
+  Status fits = check_room(request.key, upload.received.size, request.total);
+  if (fits && !continues) return upload.received;  // its sender has only asked
+  if (Violation text = fits ? make_room(request.bytes.size()) : std::nullopt)
+    fits = failed(Code::kOverloaded, *std::move(text));
+  if (const Status valid = fits ? upload.check.add(request.bytes) : fits; !valid) {
+    if (found != uploads_.end()) abandon(found);  // it would only take up room
+    return std::unexpected(valid.error());
   }
   if (found == uploads_.end()) {
     const auto last_use = [](const auto& one) { return one.second.reserved_until; };
@@ -72,7 +107,7 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
   upload.received.extend(request.bytes);
   ledger_.store_chunk(request.key, upload.received.id, index, request.bytes);
   uploaded_ += request.bytes.size();
-  store(name, &upload);
+  store(name, upload);
   return uploads_.insert_or_assign(name, upload).first->second.received;
 }
 
@@ -84,33 +119,39 @@ std::uint64_t ValueService::quota() const {
 }
 
 Violation ValueService::make_room(std::uint64_t more) {
-  for (auto upload = uploads_.begin(); upload != uploads_.end() && bytes() + more > quota();)
+  for (auto upload = uploads_.begin();
+       upload != uploads_.end() && more <= quota() && bytes() + more > quota();)
     upload =
         upload->second.reserved_until <= step_.wall_millis() ? abandon(upload) : std::next(upload);
   if (bytes() + more <= quota()) return std::nullopt;
   return fmt::format(
-      "the swarm's detached values and unfinished uploads have {} bytes, and at most {} are "
+      "the swarm's detached values and unfinished uploads would have {} bytes, and at most {} are "
       "allowed; delete keys or raise limits.{}",
-      bytes(), quota(),
+      bytes() + more, quota(),
       quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
 
-void ValueService::store(const UploadName& name, const Upload* upload) {
+void ValueService::store(const UploadName& name, const Upload& upload, bool exists) {
   const auto& [key, uploader, token] = name;
   ByteWriter row_key;
   row_key.string(key.value());
   row_key.string(uploader.value());
   row_key.fixed64(token);
   ByteWriter value;
-  if (upload != nullptr) {
-    value.signed_number(upload->reserved_until);
-    value.raw(to_register(upload->received).bytes);
+  if (exists) {
+    value.signed_number(upload.reserved_until);
+    value.raw(to_register(upload.received).bytes);
   }
+  if (upload.check.is_needed())
+    step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads,
+                                     std::string(row_key.view()) + kCheckRowSuffix,
+                                     exists ? upload.check.save() : std::string()});
   step_.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kUploads, row_key.take(), value.take()});
 }
 
 void ValueService::restore() {
-  for (const AuxRow& row : ledger_.take_restored(AuxTable::kUploads)) {
+  const auto rows = ledger_.take_restored(AuxTable::kUploads);
+  for (const AuxRow& row : rows) {
     ByteReader key("upload", row.key);
     UploadName name{Key(key.string(limits::kKeyBytes)), AgentId(key.string(limits::kIdBytes)),
                     key.fixed64()};
@@ -119,13 +160,18 @@ void ValueService::restore() {
     const std::optional<Stub> received = decode_stub(value.take(value.remaining()));
     if (!key.finish() || !received) continue;
     uploaded_ += received->size;
-    uploads_.emplace(std::move(name), Upload{*received, reserved_until});
+    // An upload that an older release has begun cannot be checked.
+    const auto saved = std::ranges::find(rows, row.key + kCheckRowSuffix, &AuxRow::key);
+    const auto check = ContentCheck::load(received->content, received->size,
+                                          saved != rows.end() ? saved->value : "");
+    uploads_.emplace(std::move(name),
+                     Upload{*received, reserved_until, check.value_or(ContentCheck())});
   }
 }
 
 ValueService::Uploads::iterator ValueService::forget(Uploads::iterator upload) {
   uploaded_ -= upload->second.received.size;
-  store(upload->first, nullptr);
+  store(upload->first, upload->second, /*exists=*/false);
   return uploads_.erase(upload);
 }
 
@@ -187,21 +233,14 @@ Outcome ValueService::await_upload(const Session& session, const Key& key, const
     if (upload.reserved_until > step_.wall_millis())
       arrived = std::max(arrived, std::min(upload.received.size, stub.size));
   Outcome later = ledger_.unchanged();
-  if (Violation text = make_room(stub.size - arrived)) {
-    later.code = Code::kOverloaded;
-    later.reason = Reason::kStateFull;
-    later.text = *std::move(text);
-  } else if (arrived == 0 &&
-             step_.disk_room() < stub.size + std::min(stub.size, kStoredTwiceBytes)) {
-    // Otherwise each attempt would fill the disk again.
-    later.code = Code::kUnavailable;
-    later.reason = Reason::kDiskFull;
-    later.text = fmt::format("the coordinator's disk has no room for the {} bytes of '{}'",
-                             stub.size, key.value());
+  if (Status fits = check_room(key, arrived, stub.size); !fits) {
+    later.code = fits.error().code;
+    later.reason = later.code == Code::kOverloaded ? Reason::kStateFull : Reason::kDiskFull;
+    later.text = std::move(fits.error().text);
   } else {
     later.code = Code::kUnavailable;
     later.retry_millis = kQueuedRetryMillis;  // starts the upload
-    later.text = "a large value is being uploaded";
+    later.text = kUploading;
   }
   return later;
 }
@@ -228,7 +267,10 @@ std::optional<Outcome> ValueService::bind(const Session& session, Mutation& muta
     for (auto& [name, upload] : uploads_of(session, entry.key)) {
       if (!stub || upload.received.id != stub->id) continue;
       upload.reserved_until = step_.wall_millis();
-      store(name, &upload);
+      store(name, upload);
+      if (Status whole = upload.check.finish(); !whole)
+        return ledger_.refusal(entry.key, Code::kRejected, Reason::kInvalid,
+                               std::move(whole.error().text));
     }
   }
   return std::nullopt;

@@ -19,9 +19,13 @@
 #include "coordinator/services/conflict_inbox.h"
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "protocol/content_check.h"
 #include "protocol/messages/values.h"
 
 namespace waggle::coord {
+
+// True if the write is only postponed until its agent has uploaded a value.
+[[nodiscard]] bool asks_for_upload(const Outcome& outcome);
 
 class ValueService final : public SwarmService {
  public:
@@ -63,6 +67,7 @@ class ValueService final : public SwarmService {
     Stub received;
     // In wall time. Each chunk extends it, and a put of the stub ends it, even if it is refused.
     std::int64_t reserved_until = 0;
+    ContentCheck check = ContentCheck();
   };
   using Uploads = std::map<UploadName, Upload>;
   using UploadRange = std::ranges::subrange<Uploads::iterator>;
@@ -70,6 +75,8 @@ class ValueService final : public SwarmService {
   // Without a disk, the values are in memory after all, and the state's limit applies too.
   [[nodiscard]] std::uint64_t quota() const;
   [[nodiscard]] Status check_upload(const Session& session, const UploadRequest& request) const;
+  // Fails unless the rest of a value fits in the quota and on the disk. `total` is 0 if unknown.
+  [[nodiscard]] Status check_room(const Key& key, std::uint64_t arrived, std::uint64_t total);
   [[nodiscard]] Result<Stub> append(const UploadName& name, const UploadRequest& request);
   [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key);
   // The answer to a put whose value is still queued at its agent.
@@ -79,7 +86,7 @@ class ValueService final : public SwarmService {
                                                      const Stub& stub);
   // True if the key's record or parked conflict refers to the value.
   [[nodiscard]] bool is_used(const Key& key, std::uint64_t id) const;
-  void store(const UploadName& name, const Upload* upload);
+  void store(const UploadName& name, const Upload& upload, bool exists = true);
   Uploads::iterator forget(Uploads::iterator upload);
   Uploads::iterator abandon(Uploads::iterator upload);
 

@@ -26,7 +26,8 @@ struct UploadRequest {
   Key key;
   std::uint64_t token = 0;  // chosen by the sender, which resumes under the same one
   Stub before = {};
-  std::string bytes = {};  // one chunk, which is whole unless it ends the value
+  std::string bytes = {};   // one chunk, which is whole unless it ends the value
+  std::uint64_t total = 0;  // the value has at least this size; 0: unknown
 };
 struct UploadResult {
   static constexpr MessageKind kKind{43, "upload_result"};

@@ -81,6 +81,13 @@ class Steady(SlowLink):
         self.assertLess(self.link.passed, 1.15 * SIZE)
         self.assert_never_lost(robot)
 
+    def test_why_finds_no_fault_in_the_upload_of_a_queued_value(self):
+        self.link.rate = 500_000
+        (self.directory / "video").write_bytes(os.urandom(1_100_000))
+        robot = self.robot("--data", self.directory / "robot")
+        self.assertTrue(robot.ask(op="put", key="video", file="video")["ok"])
+        self.assertNotIn("refused", self.waggle("why", "--min-age", "1ms").stdout)
+
     def test_a_full_replica_does_not_download_its_own_writes(self):
         self.link.delay = 0.15
         robot = self.robot()

@@ -73,11 +73,14 @@ void ValueTruth::take(const Batch& batch, const std::map<Key, RecordPtr>& record
 
 void ValueTruth::take_upload(const AuxRow& row) {
   uploads_.erase(row.key);
-  if (row.value.empty()) return;
+  ByteReader name("upload", row.key);
+  const Key key(name.string(limits::kKeyBytes));
+  (void)name.string(limits::kIdBytes);
+  // A longer key is that of the upload's content check.
+  if (row.value.empty() || name.remaining() > sizeof(std::uint64_t)) return;
   ByteReader value("upload", row.value);
   (void)value.signed_number();
-  uploads_[row.key] = {Key(ByteReader("upload", row.key).string(limits::kKeyBytes)),
-                       decode_stub(value.take(value.remaining())).value().id};
+  uploads_[row.key] = {key, decode_stub(value.take(value.remaining())).value().id};
 }
 
 void ValueTruth::check_stub(const Key& key, const Stub& stub, const Found& found) {
