@@ -223,7 +223,9 @@ void CallScheduler::retry_directly(RequestId id, Turn turn) {
 void CallScheduler::note_received(ReceivedCommand command) {
   // Each item waits alone, so that other keys are not delayed.
   const auto fetches = [this](RequestId id) { return calls_.at(id).touched.needs_outcomes; };
-  if (!held_.empty() || std::ranges::any_of(outside_, fetches))
+  const auto has_note = [](const ReceivedCommand::Item& item) { return item.note != nullptr; };
+  if (!held_.empty() || std::ranges::any_of(outside_, fetches) ||
+      (!outside_.empty() && std::ranges::any_of(command.items, has_note)))
     std::erase_if(command.items, [this](const ReceivedCommand::Item& item) {
       Command one = ReceivedCommand{{item}};
       const RequestId id = hooks_.next_request();

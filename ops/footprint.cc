@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "agent/writing/write_start.h"
 #include "base/glob.h"
 #include "base/json/json_document.h"
 #include "features/claims/claim_record.h"
@@ -135,15 +136,17 @@ void describe_command(Footprint& touched, const SubscriptionCommand& subscriptio
 
 // It changes what the later writes of its keys are checked against.
 void describe_command(Footprint& touched, const ReceivedCommand& received) {
+  touched.kind = Footprint::Kind::kLocal;
   for (const ReceivedCommand::Item& item : received.items) {
-    if (const auto* listed = std::get_if<Listed>(item.note.get())) {
+    if (const auto* start = std::get_if<std::shared_ptr<WriteStart>>(item.note.get())) {
+      for (const Entry& entry : (*start)->entries) describe_write(touched, entry.key);
+    } else if (const auto* listed = std::get_if<Listed>(item.note.get())) {
       touched.add_glob(listed->scan.glob.empty() ? "*" : listed->scan.bounding_glob());
     } else if (!item.key.empty()) {
       touched.add_key(item.key);
     }
   }
   touched.changes = true;
-  touched.kind = Footprint::Kind::kLocal;
   touched.hold = Footprint::Hold::kUntilStarted;
 }
 

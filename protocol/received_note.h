@@ -2,6 +2,7 @@
 
 // What a ReceivedCommand can say apart from "the application has received this key".
 
+#include <memory>
 #include <optional>
 #include <variant>
 
@@ -32,6 +33,10 @@ struct UnreceivedListing {
   std::optional<Key> last{};
 };
 
-using ReceivedNote = std::variant<Listed, UnreceivedKey, UnreceivedListing>;
+// The application has called a write that will follow; see agent/writing/write_start.h.
+struct WriteStart;
+
+using ReceivedNote =
+    std::variant<Listed, UnreceivedKey, UnreceivedListing, std::shared_ptr<WriteStart>>;
 
 }  // namespace waggle

@@ -351,6 +351,8 @@ void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
     take_back(*unread, at);
   } else if (const auto* unlisted = std::get_if<UnreceivedListing>(&note)) {
     take_back(*unlisted);
+  } else {
+    on_write_start(*std::get<std::shared_ptr<WriteStart>>(note));
   }
 }
 

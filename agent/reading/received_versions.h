@@ -69,6 +69,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   std::function<void(const Key&)> on_read = [](const Key&) {};
   // The same for a listing, which also shows which keys are absent.
   std::function<void(const Listed&)> on_listed = [](const Listed&) {};
+  std::function<void(WriteStart&)> on_write_start = [](WriteStart&) {};
 
   void note_read(const ReadCommand& command, const ReadDone& done);
   // Undoes note_read(), for a read that failed afterwards. `scan` is set for a listing.

@@ -41,6 +41,19 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 
 }  // namespace
 
+void WriteClient::fix(WriteStart& start) {
+  WriteStart::Fixed fixed;
+  for (const Entry& entry : start.entries) {
+    if (follower_.replica().holds_state()) fixed.bases.push_back(received_.received_basis(entry));
+    observe_timestamp(entry.key);
+  }
+  if (!claims_.precedes(start.entries, step_.next_call()))
+    fixed.fence = fence_for(start.entries, {}).value_or(FenceToken());
+  fixed.timestamp = step_.timestamp();
+  fixed.next_write = {outbox_.incarnation(), outbox_.last().next()};
+  start.fixed = std::move(fixed);
+}
+
 void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
   if (Status added = add(command, options); !added)
     step_.fail(command.request, std::move(added.error()));
@@ -61,18 +74,20 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                     fmt::format(R"('{}' has changed since it was read, and that event may have )"
                                 R"(crossed this write; read it again, or use "if_version")",
                                 entry.key.value()));
+  const WriteStart::Fixed* const fixed =
+      command.start && command.start->fixed ? &*command.start->fixed : nullptr;
+  const FenceToken given = command.fence || fixed == nullptr ? command.fence : fixed->fence;
   const std::uint64_t call = step_.next_call();
   // Its fencing token depends on the answer to that request.
   const bool awaits_claim = claims_.precedes(command.entries, call);
-  const Result<FenceToken> fence =
-      awaits_claim ? command.fence : fence_for(command.entries, command.fence);
+  const Result<FenceToken> fence = awaits_claim ? given : fence_for(command.entries, given);
   if (!fence) return std::unexpected(fence.error());
   Mutation mutation;
   mutation.fence = *fence;
   mutation.entries = command.entries;
   const bool has_state = follower_.replica().holds_state();
   Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
-                 : has_state   ? set_context(mutation, options)
+                 : has_state   ? set_context(mutation, options, fixed)
                                : Status();
   if (!valid) return std::unexpected(std::move(valid.error()));
   if (!options.derived) valid = submitter_.rebuilder().doubts().check(mutation);
@@ -80,7 +95,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   for (Entry& entry : mutation.entries)
     if (overwrites(entry.op) && !options.derived)
       entry.base.after_offer = offers_.supersede(entry.key);
-  mutation.hlc = step_.timestamp();
+  mutation.hlc = fixed != nullptr ? fixed->timestamp : step_.timestamp();
   mutation.kind = options.kind;
   Intent intent = options.intent;
   if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
@@ -96,7 +111,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   pending.call = call;
   pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
-  pending.stale_token = command.fence && claims_.has_stale_token(pending.mutation);
+  pending.stale_token = given && claims_.has_stale_token(pending.mutation);
   if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
   note_write(pending, options.fetched);
@@ -196,9 +211,40 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
   return {};
 }
 
+// Under last-writer-wins, a write is later than the commits that have arrived before its call.
+void WriteClient::observe_timestamp(const Key& key) {
+  if (const RecordPtr held = follower_.replica().find(key))
+    (void)step_.hlc().observe(std::max(held->hlc, held->stamp()), step_.wall_millis());
+}
+
+Basis WriteClient::fixed_basis(const WriteStart::Fixed& fixed, const std::vector<Entry>& entries,
+                               const Entry& entry) const {
+  const Replica& replica = follower_.replica();
+  if (fixed.bases.empty())  // as in set_first_context()
+    return std::holds_alternative<ExpectUnchanged>(entry.expect) && replica.find(entry.key)
+               ? Basis{.seen = {replica.cursor().epoch, {}}, .behind = true}
+               : received_.received_basis(entry);
+  Basis basis = fixed.bases.at(static_cast<std::size_t>(&entry - entries.data()));
+  basis.behind = true;
+  if (basis.seen.epoch != replica.cursor().epoch &&
+      basis.seen.revision > link_.end_of(basis.seen.epoch))
+    basis.undone = true;
+  // Another thread may have written the key since, on top of a version that this write has missed.
+  const auto is_later = [&](const auto& write) {
+    return write.incarnation == fixed.next_write.incarnation && write.seq >= fixed.next_write.seq;
+  };
+  const RecordPtr held = replica.find(entry.key);
+  if (!basis.unknown_from &&
+      ((held && is_later(held->writer)) ||
+       std::ranges::any_of(outbox_.hoped_for(entry.key), is_later, &Pending::mutation)))
+    basis.unknown_from = fixed.next_write;
+  return basis;
+}
+
 // The context names the oldest basis of the entries, and each entry with a newer one names its own.
 // A basis that is too old causes at worst a needless conflict, except for the positions of an edit.
-Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options) {
+Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
+                                const WriteStart::Fixed* fixed) {
   const Replica& replica = follower_.replica();
   Context& context = mutation.context;
   context.epoch = replica.cursor().epoch;
@@ -209,8 +255,9 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
   bool edits_in_this_history = false;
   for (Entry& entry : mutation.entries) {
     Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
-                  : options.derived ? received_.view_basis(entry.key)
-                                    : received_.received_basis(entry);
+                  : fixed != nullptr ? fixed_basis(*fixed, mutation.entries, entry)
+                  : options.derived  ? received_.view_basis(entry.key)
+                                     : received_.received_basis(entry);
     if (options.seen_at_most && *options.seen_at_most < basis.seen.revision) {
       basis.seen.revision = *options.seen_at_most;
       basis.behind = true;
@@ -222,9 +269,7 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options)
     if (basis.unknown_from) unknown.push_back(*basis.unknown_from);
     if (!basis.behind) continue;
     behind = true;
-    // Under last-writer-wins, this write is still later than the commits that have arrived.
-    if (const RecordPtr held = replica.find(entry.key))
-      (void)step_.hlc().observe(std::max(held->hlc, held->stamp()), step_.wall_millis());
+    observe_timestamp(entry.key);
   }
   if (edits_in_this_history && (older_history || !unknown.empty()))
     return failed(Code::kUnavailable,

@@ -13,6 +13,7 @@
 #include "agent/rounds/standing_offers.h"
 #include "agent/writing/outbox.h"
 #include "agent/writing/submitter.h"
+#include "agent/writing/write_start.h"
 
 namespace waggle::agent_core {
 
@@ -40,6 +41,7 @@ class WriteClient final : public Component {
         submitter_(submitter),
         offers_(offers) {
     submitter.connect(received);
+    received.on_write_start = [this](WriteStart& start) { fix(start); };
   }
 
   // Reports a failure as CommandFailed.
@@ -61,11 +63,16 @@ class WriteClient final : public Component {
   void on_state_loaded() override;
 
  private:
+  void fix(WriteStart& start);
   [[nodiscard]] Status check(const std::vector<Entry>& entries) const;
   [[nodiscard]] bool creates_blindly(const Entry& entry) const;
   [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
                                              FenceToken given) const;
-  [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options);
+  [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options,
+                                   const WriteStart::Fixed* fixed);
+  [[nodiscard]] Basis fixed_basis(const WriteStart::Fixed& fixed, const std::vector<Entry>& entries,
+                                  const Entry& entry) const;
+  void observe_timestamp(const Key& key);
   [[nodiscard]] Status set_base(Entry& entry, const Basis& basis,
                                 const WriteOptions& options) const;
   void note_write(const Pending& write, const RecordPtr& fetched);

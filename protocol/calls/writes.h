@@ -3,6 +3,7 @@
 // Durable writes and what becomes of them.
 
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -14,6 +15,8 @@
 
 namespace waggle {
 
+struct WriteStart;
+
 struct WriteCommand {
   static constexpr CommandKind kKind{0};
   RequestId request;
@@ -24,6 +27,7 @@ struct WriteCommand {
   std::optional<Cursor> as_of{};
   FenceToken
       fence{};  // of the claim to write under; 0: of the own one that covers the keys, if any
+  std::shared_ptr<WriteStart> start{};  // see agent/writing/write_start.h
 };
 // A write that is made of what the view holds, so that nothing comes in between.
 struct UpdateCommand {
