@@ -63,7 +63,7 @@ class Store final : public RocksdbStore {
   }
   [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override;
   [[nodiscard]] Status queue_chunk(const ChunkRow& row) override;
-  [[nodiscard]] Status erase_queued(std::uint64_t first, std::uint64_t end) override;
+  [[nodiscard]] Status erase_queued(std::uint64_t first, std::uint64_t end, bool compact) override;
   [[nodiscard]] Status maintain(std::int64_t wall_millis) override;
   void set_disk_low(bool low) override {
     if (log_) log_->set_disk_low(low);
@@ -298,7 +298,7 @@ Status Store::queue_chunk(const ChunkRow& row) {
                 options_.path + ": cannot queue the value: " + status.ToString());
 }
 
-Status Store::erase_queued(std::uint64_t first, std::uint64_t end) {
+Status Store::erase_queued(std::uint64_t first, std::uint64_t end, bool compact) {
   const std::string from = store_keys::chunk({{}, {}, first});
   const std::string to = store_keys::chunk({{}, {}, end});
   const auto is_empty = [this](std::string_view begin, std::string_view limit) {
@@ -310,8 +310,7 @@ Status Store::erase_queued(std::uint64_t first, std::uint64_t end) {
   (void)batch.DeleteRange(database_->family(kDetachedFamily), from, to);
   const rocksdb::Status status = database_->write_once({}, batch);
   if (!status.ok()) return failed(Code::kUnavailable, options_.path + ": " + status.ToString());
-  // A compaction would rewrite the other queued values each time.
-  return is_empty({}, {}) ? database_->compact(kDetachedFamily) : Status();
+  return compact || is_empty({}, {}) ? database_->compact(kDetachedFamily) : Status();
 }
 
 CommitResult Store::commit(const Batch& batch) {

@@ -78,11 +78,13 @@ class RocksdbStore : public CommitStore {
   // REQUIRES: the store outlives the call. Errors: kCorrupt, those of the sink.
   [[nodiscard]] virtual Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
                                                          const SnapshotSink& sink) = 0;
-  // For an agent's queued values. Like read_chunk(), any thread may call these. A chunk is durable
+  // For an agent's large values. Like read_chunk(), any thread may call these. A chunk is durable
   // with the next synced commit.
   [[nodiscard]] virtual Status queue_chunk(const ChunkRow& row) = 0;
-  // Erases the queued values whose ids are in [first, end), and frees the space with the last.
-  [[nodiscard]] virtual Status erase_queued(std::uint64_t first, std::uint64_t end) = 0;
+  // Erases the queued values whose ids are in [first, end). Their space is freed with the last
+  // value, or with `compact`, which rewrites the others.
+  [[nodiscard]] virtual Status erase_queued(std::uint64_t first, std::uint64_t end,
+                                            bool compact) = 0;
   // Any thread may ask.
   [[nodiscard]] virtual TaskFailures::Causes failing_tasks() const = 0;
   // Counters and gauges, for people and metrics.

@@ -56,6 +56,7 @@ struct Request {
   // Set by an agent for a direct edit of a tree: the revision at which it received the node.
   std::optional<Revision> received_at{};
   std::vector<Revision> own_commits{};  // for a deletion: the agent's direct commits since, sorted
+  std::optional<Revision> page{};       // for "changes"; see RequestClient::delta()
   // For text output, which needs the stored bytes of values. A direct "get", "list", "changes" or
   // "diff" passes its records here as they arrive, and leaves the lists of its reply empty. "diff"
   // passes a key's two sides at a time. Returning false ends a "list".

@@ -12,11 +12,13 @@
 #include <fmt/format.h>
 
 #include "agent/agent.h"
+#include "agent/writing/write_start.h"
 #include "base/check.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
 #include "protocol/calls/rounds.h"
+#include "protocol/calls/subscriptions.h"
 #include "protocol/calls/writes.h"
 #include "protocol/detached.h"
 #include "protocol/shape.h"
@@ -125,6 +127,7 @@ struct AgentRuntime::Parts {
     if (write == nullptr) return command;
     for (Entry& entry : write->entries) {
       if (!may_be_large(entry.op, sealing.keys()) || in_server || loop->on_loop_thread()) continue;
+      if (!write->start) (void)post(announcement(write->start = start_write(write->entries)));
       auto& put = std::get<PutOp>(entry.op);
       Result<Register> stored = values->store(
           entry.key, source_of({put.content, std::move(put.bytes)}), kLargePutSilenceMillis);
@@ -146,8 +149,8 @@ struct AgentRuntime::Parts {
       return responder->ask(*request);
     if (const auto* wanted = get_if<UploadWanted>(&delivery))
       return values->on_upload_wanted(*wanted);
-    if (is_one_of<WriteQueued, WriteSettled, StateChanged>(delivery))
-      values->collect(core->outbox());
+    if (is_one_of<WriteQueued, WriteSettled, StateChanged, CaughtUp, SubscriptionsListed>(delivery))
+      values->collect(*core);
     if (const auto* link = get_if<LinkChanged>(&delivery))
       values->set_offline(link->link == Link::kLost || link->link == Link::kEnded);
     // Posted first, so that it precedes the writes that the application makes in response.
@@ -392,10 +395,19 @@ Result<Register> AgentRuntime::store_value(const Key& key, ValueSource source,
   return parts_->values->store(key, std::move(source), timeout_millis);
 }
 
-Result<ContentType> AgentRuntime::read_value(const Key& key, const Stub& stub,
+Result<ContentType> AgentRuntime::read_value(const Key& key, Revision version, const Stub& stub,
                                              const ValueSink& sink, std::int64_t timeout_millis,
                                              ByteRange range) {
-  return parts_->values->read(key, stub, sink, timeout_millis, range);
+  Result<ContentType> content = parts_->values->read(key, stub, sink, timeout_millis, range);
+  if (content) {
+    // The key may have been deleted during the download.
+    inspect([this](const Agent& agent) { parts_->values->collect(agent); });
+  } else {
+    ReceivedCommand::Item unread = item_of_note(UnreceivedKey{key});
+    unread.at.revision = version;
+    (void)parts_->post(ReceivedCommand{{std::move(unread)}});
+  }
+  return content;
 }
 
 void AgentRuntime::stop_responding(HandlerPool::Clock::time_point deadline) {

@@ -101,7 +101,8 @@ class AgentRuntime {
   // also works offline. They block, and must not be called on the loop's thread. Thread-safe.
   [[nodiscard]] Result<Register> store_value(const Key& key, ValueSource source,
                                              std::int64_t timeout_millis);
-  [[nodiscard]] Result<ContentType> read_value(const Key& key, const Stub& stub,
+  // If it fails, the read that has returned this version of the key does not count as received.
+  [[nodiscard]] Result<ContentType> read_value(const Key& key, Revision version, const Stub& stub,
                                                const ValueSink& sink, std::int64_t timeout_millis,
                                                ByteRange range = {});
   // Starts no further call of the state-request handler, and waits for the running ones until

@@ -145,10 +145,14 @@ class RequestClient {
     bool reset = false;
     std::string text;
     std::vector<Change> changes;
-    std::uint64_t bytes = 0;  // wire_size of the changes
+    std::uint64_t bytes = 0;       // wire_size of the changes
+    std::optional<Revision> rest;  // set if more pages follow: ask from `to`, with this as `page`
   };
+  // With `page`, which is 0 for the first, it stops after a few MiB. A key that changes meanwhile
+  // comes again in a later page, and any page may begin a new snapshot.
   [[nodiscard]] Result<Delta> delta(const Cursor& since, const std::string& prefix,
-                                    bool or_snapshot, std::int64_t timeout_millis);
+                                    bool or_snapshot, std::int64_t timeout_millis,
+                                    std::optional<Revision> page = {});
   // EPOCH@REV, a short prefix of the epoch, @REV or REV of the present epoch.
   // A cursor that `resumes` a copy gets an unknown epoch if it predates the access rules.
   [[nodiscard]] Result<Cursor> parse_cursor(const std::string& text, bool resumes = false) const;

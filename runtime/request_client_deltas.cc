@@ -16,6 +16,8 @@
 namespace waggle {
 namespace {
 
+constexpr std::size_t kDeltaPageBytes = std::size_t{2} << 20;
+
 bool is_hex(std::string_view text) {
   return std::ranges::all_of(
       text, [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
@@ -24,7 +26,8 @@ bool is_hex(std::string_view text) {
 }  // namespace
 
 Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std::string& prefix,
-                                                  bool or_snapshot, std::int64_t timeout_millis) {
+                                                  bool or_snapshot, std::int64_t timeout_millis,
+                                                  std::optional<Revision> page) {
   if (prefix.size() > limits::kKeyBytes || !is_utf8(prefix))
     return failed(Code::kRejected,
                   fmt::format("the prefix: expected at most {} bytes of UTF-8", limits::kKeyBytes));
@@ -38,7 +41,9 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
   bool snapshot = !since.revision;
   Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
-  Revision base = snapshot ? p.talk.welcome().head : Revision{};
+  Revision base = snapshot ? p.talk.welcome().head : page.value_or(Revision());
+  const bool continues = !snapshot && base;
+  std::size_t pulled = 0;
   std::map<Key, RecordPtr> latest;
   while (true) {
     DeltaRequest request;
@@ -52,7 +57,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     if (p.talk.measures_silence()) deadline = p.until(timeout_millis);
     if (!latest.empty()) p.talk.note_page();
     const DeltaChunk& chunk = *answer;
-    const bool moved_on = at.revision && chunk.epoch != at.epoch && !latest.empty();
+    const bool moved_on = at.revision && chunk.epoch != at.epoch && (continues || !latest.empty());
     // New rules end the session, so the request has brought a new welcome.
     const bool new_rules = std::exchange(view, p.talk.welcome().view) != p.talk.welcome().view;
     if (chunk.reset || moved_on || new_rules) {
@@ -77,7 +82,8 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
         return failed(Code::kInternal,
                       fmt::format("the coordinator sent a delta for '{}' without its base version",
                                   change.key.value()));
-      if (snapshot && !change.record->live()) {
+      pulled += wire_size(change);
+      if (!change.record->live() && (snapshot || change.record->version <= base)) {
         latest.erase(change.key);
       } else {
         latest.insert_or_assign(change.key, change.record);
@@ -85,6 +91,10 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     }
     at = {chunk.epoch, chunk.to};
     if (chunk.complete) break;
+    if (page && pulled >= kDeltaPageBytes) {
+      delta.rest = std::max(base, Revision(1));
+      break;
+    }
   }
   delta.to = at;
   delta.snapshot = snapshot;

@@ -3,6 +3,7 @@
 // The state and helpers that the request_client*.cc files share.
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -56,6 +57,8 @@ struct RequestClient::Parts {
     return newest;
   }
   HlcClock hlc;
+  // By the value's hash, since the last write. A put has the timestamp of its call at any size.
+  std::map<Hash128, Hlc> uploads_began;
   std::int64_t clock_shift = 0;
   SessionId ephemeral_within;  // the session that counts the ephemeral writes
   std::uint64_t ephemeral_number = 0;

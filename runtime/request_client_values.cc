@@ -54,13 +54,16 @@ Result<Stub> RequestClient::upload(const Key& key, ValueSource& chunks,
                                    std::int64_t timeout_millis) {
   if ((welcome().features & kFeatureDetachedValues) == 0)
     return failed(Code::kRejected, kLargeNeedsNewerCoordinator);
+  const Hlc began = parts_->stamp();
   for (std::uint64_t attempt = 0; attempt < kUploadTries; ++attempt) {
     if (attempt > 0 && !chunks.rewind) break;
     if (Status rewound = attempt > 0 ? chunks.rewind() : Status(); !rewound)
       return std::unexpected(std::move(rewound.error()));
     const Result<std::optional<Stub>> sent = parts_->upload(key, chunks, attempt, timeout_millis);
     if (!sent) return std::unexpected(sent.error());
-    if (*sent) return **sent;
+    if (!*sent) continue;
+    parts_->uploads_began.insert_or_assign((*sent)->hash, began);
+    return **sent;
   }
   return failed(Code::kUnavailable,
                 fmt::format("the coordinator has dropped the upload for '{}'; put the value again",
@@ -88,8 +91,8 @@ Result<std::optional<Stub>> RequestClient::Parts::upload(const Key& key, ValueSo
         token = read.hash.low + attempt;
       // The coordinator may be ahead. It then compares the hash with the next chunk that it lacks.
       if (read.size <= received.size) continue;
-      UploadRequest request{talk.session(), random.id<RequestId>(), key, token,
-                            before,         *std::move(chunk)};
+      UploadRequest request{talk.session(),    random.id<RequestId>(), key, token, before,
+                            *std::move(chunk), chunks.size.value_or(0)};
       in_flight.emplace_back(talk.send_ahead(std::move(request)), read);
       continue;
     }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/detached.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/writes.h"
 #include "protocol/shape.h"
@@ -35,6 +36,10 @@ Result<Outcome> RequestClient::write(std::vector<Entry> entries, std::int64_t ti
   if (p.last && !earlier) mutation.context.own_through = {{p.incarnation, p.last}};
   mutation.hlc = p.stamp();
   mutation.entries = *std::move(sealed);
+  for (const auto& [hash, began] : std::exchange(p.uploads_began, {}))
+    for (const Entry& entry : mutation.entries)
+      if (const std::optional<Stub> stub = stub_of(entry.op); stub && stub->hash == hash)
+        mutation.hlc = std::min(mutation.hlc, began);
   mutation.fence = p.fence;
   mutation.kind = kind;
 

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "crdt/value.h"
+#include "protocol/content_check.h"
 
 namespace waggle {
 namespace {
@@ -33,12 +34,13 @@ std::unexpected<Error> too_large() {
   return failed(Code::kRejected, "the value is larger than the limit of 1 GiB");
 }
 
-// Reads a source in pieces of any chosen size.
+// Reads a source in pieces of any chosen size, and checks it against its content type.
 class PieceReader {
  public:
   PieceReader(ValueSource source, std::uint64_t limit)
-      : source_(std::move(source)), limit_(limit) {}
+      : source_(std::move(source)), limit_(limit), check_(source_.content) {}
 
+  [[nodiscard]] std::optional<std::uint64_t> size() const { return source_.size; }
   // Returns the number of bytes that can be taken: `bytes`, or fewer at the end.
   Result<std::size_t> fill(std::size_t bytes) {
     while (!ended_ && buffer_.size() - taken_ < bytes) {
@@ -47,6 +49,8 @@ class PieceReader {
       ended_ = piece->empty();
       read_ += piece->size();
       if (read_ > limit_) return too_large();
+      if (Status valid = ended_ ? check_.finish() : check_.add(*piece); !valid)
+        return std::unexpected(std::move(valid.error()));
       buffer_.erase(0, std::exchange(taken_, 0));
       buffer_ = buffer_.empty() ? *std::move(piece) : std::move(buffer_) + *piece;
     }
@@ -65,6 +69,7 @@ class PieceReader {
       buffer_.clear();
       read_ = taken_ = 0;
       ended_ = false;
+      check_ = ContentCheck(source_.content);
       reset();
       return source_.rewind();
     };
@@ -73,6 +78,7 @@ class PieceReader {
  private:
   ValueSource source_;
   const std::uint64_t limit_;
+  ContentCheck check_;
   std::string buffer_;
   std::size_t taken_ = 0;
   std::uint64_t read_ = 0;
@@ -80,7 +86,8 @@ class PieceReader {
 };
 
 Result<Register> store_chunks(PieceReader& reader, ContentType content, const StoreChunks& store) {
-  ValueSource chunks{content, [&] { return reader.take(kValueChunkBytes); }, reader.rewinder()};
+  ValueSource chunks{content, [&] { return reader.take(kValueChunkBytes); }, reader.rewinder(),
+                     reader.size()};
   const Result<Stub> stub = store(chunks);
   if (!stub) return std::unexpected(stub.error());
   return to_register(*stub);
@@ -104,38 +111,68 @@ Result<Register> store_sealed(const SwarmId& swarm, const SealingKey& sealing, c
     return out.take();
   };
   PieceReader sealed({ContentType::kSealed, next_segment,
-                      plain.rewinder([&] { tag.assign(kSealedTagBytes, '\0'); })},
+                      plain.rewinder([&] { tag.assign(kSealedTagBytes, '\0'); }), plain.size()},
                      kStoredValueBytes);
   return store_chunks(sealed, ContentType::kSealed, store);
 }
 
-Result<ContentType> read_sealed(const SwarmId& swarm, const GroupKeys& keys, const Key& key,
-                                PieceReader& stored, std::uint64_t end, const ValueSink& sink) {
-  const auto refused = [&](const SealedNote& note) {
-    return failed(note.why == Unopened::kNoKey ? Code::kDenied : Code::kCorrupt,
-                  fmt::format("'{}' can't be read: {}", key.value(), to_text(note)));
-  };
-  std::uint64_t position = 0;
-  for (std::string tag(kSealedTagBytes, '\0');;) {
-    Result<std::string> bytes = stored.take(kSegmentLengthBytes);
+class SegmentReader {
+ public:
+  SegmentReader(SwarmId swarm, const GroupKeys& keys, Key key, ValueSource chunks)
+      : swarm_(std::move(swarm)),
+        keys_(keys),
+        key_(std::move(key)),
+        stored_(std::move(chunks), kStoredValueBytes) {}
+
+  [[nodiscard]] bool ended() const { return ended_; }
+  // The plaintext of the next segment. Empty at the end.
+  Result<Register> next() {
+    if (ended_) return Register{};
+    Result<std::string> bytes = stored_.take(kSegmentLengthBytes);
     if (bytes)
-      bytes = stored.take(std::min(ByteReader("segment", *bytes).fixed64(), 2 * kValueChunkBytes));
+      bytes = stored_.take(std::min(ByteReader("segment", *bytes).fixed64(), 2 * kValueChunkBytes));
     if (!bytes) return std::unexpected(std::move(bytes.error()));
     if (!check_sealed(*bytes)) return refused({0, Unopened::kForged});
     const Register segment{ContentType::kSealed, *std::move(bytes)};
-    const Register opened = keys.open(swarm, key, segment, segment_key(key));
+    Register opened = keys_.open(swarm_, key_, segment, segment_key(key_));
     if (opened.content == ContentType::kSealed) return refused(note_of(opened));
-    if (opened.bytes.size() <= tag.size() || !opened.bytes.starts_with(tag))
+    if (opened.bytes.size() <= tag_.size() + 1 || !opened.bytes.starts_with(tag_))
       return refused({note_of(segment).fingerprint, Unopened::kForged});
-    if (Status taken = sink(std::string_view(opened.bytes).substr(tag.size() + 1)); !taken)
-      return std::unexpected(std::move(taken.error()));
-    position += opened.bytes.size() - tag.size() - 1;
-    if (opened.bytes[tag.size()] != 0 || position >= end) return opened.content;
-    tag = tag_of(segment.bytes);
+    ended_ = opened.bytes[tag_.size()] != 0;
+    opened.bytes.erase(0, tag_.size() + 1);
+    tag_ = tag_of(segment.bytes);
+    return opened;
   }
-}
+
+ private:
+  [[nodiscard]] std::unexpected<Error> refused(const SealedNote& note) const {
+    return failed(note.why == Unopened::kNoKey ? Code::kDenied : Code::kCorrupt,
+                  fmt::format("'{}' can't be read: {}", key_.value(), to_text(note)));
+  }
+
+  const SwarmId swarm_;
+  const GroupKeys& keys_;
+  const Key key_;
+  PieceReader stored_;
+  std::string tag_ = std::string(kSealedTagBytes, '\0');
+  bool ended_ = false;
+};
 
 }  // namespace
+
+Result<ValueSource> open_sealed(const SwarmId& swarm, const GroupKeys& keys, const Key& key,
+                                ValueSource chunks) {
+  const auto segments = std::make_shared<SegmentReader>(swarm, keys, key, std::move(chunks));
+  Result<Register> first = segments->next();
+  if (!first) return std::unexpected(std::move(first.error()));
+  return ValueSource{first->content,
+                     [segments, ahead = std::move(first->bytes)]() mutable -> Result<std::string> {
+                       if (!ahead.empty()) return std::exchange(ahead, {});
+                       Result<Register> segment = segments->next();
+                       if (!segment) return std::unexpected(std::move(segment.error()));
+                       return std::move(segment->bytes);
+                     }};
+}
 
 bool may_be_large(const Op& op, const GroupKeys* keys) {
   const auto* put = std::get_if<PutOp>(&op);
@@ -168,7 +205,8 @@ ValueSource chunks_of(const Stub& stub, FetchChunk fetch) {
           [=] {
             *index = 0;
             return Status();
-          }};
+          },
+          stub.size};
 }
 
 Result<Register> store_value(const SwarmId& swarm, const GroupKeys* keys, const Key& key,
@@ -219,8 +257,13 @@ Result<ContentType> read_value(const SwarmId& swarm, const GroupKeys* keys, cons
     return from < to ? sink(bytes.substr(from - start, to - from)) : Status();
   };
   if (opens && stub.large()) {
-    PieceReader stored({stub.content, next_chunk}, kStoredValueBytes);
-    return read_sealed(swarm, *keys, key, stored, end, in_range);
+    SegmentReader segments(swarm, *keys, key, {stub.content, next_chunk});
+    while (true) {
+      const Result<Register> plain = segments.next();
+      if (Status taken = plain ? in_range(plain->bytes) : to_status(plain); !taken)
+        return std::unexpected(std::move(taken.error()));
+      if (segments.ended() || position >= end) return plain->content;
+    }
   }
   ContentType content = stub.content;
   while (index < stub.chunks() && position < end) {

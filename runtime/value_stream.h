@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -36,6 +37,23 @@ struct ByteRange {
   [[nodiscard]] std::uint64_t end() const { return offset + std::min(length, UINT64_MAX - offset); }
 };
 
+// A read starts again if its value was replaced and erased before it had delivered anything.
+class ReadAttempts {
+ public:
+  [[nodiscard]] ValueSink watch(ValueSink sink) {
+    return [this, sink = std::move(sink)](std::string_view bytes) {
+      repeats_left_ = 0;
+      return sink(bytes);
+    };
+  }
+  [[nodiscard]] bool may_repeat(const Error& error) {
+    return error.code == Code::kStale && repeats_left_-- > 0;
+  }
+
+ private:
+  int repeats_left_ = 4;
+};
+
 // True if the operation puts a register that may not fit in a message, once it is sealed.
 [[nodiscard]] bool may_be_large(const Op& op, const GroupKeys* keys);
 [[nodiscard]] ValueSource source_of(Register value);
@@ -43,7 +61,7 @@ struct ByteRange {
 // Takes a source whose pieces are exactly the chunks of the stored value, and returns its stub.
 using StoreChunks = std::function<Result<Stub>(ValueSource& chunks)>;
 // Reads the source. Returns the value itself if it fits in a register, and otherwise the stub from
-// `store`. Such a value is sealed first if one of `keys` is for its key.
+// `store`. Such a value is sealed first if one of `keys` is for its key. Text and JSON are checked.
 [[nodiscard]] Result<Register> store_value(const SwarmId& swarm, const GroupKeys* keys,
                                            const Key& key, ValueSource source,
                                            const StoreChunks& store);
@@ -52,6 +70,9 @@ using StoreChunks = std::function<Result<Stub>(ValueSource& chunks)>;
 using FetchChunk = std::function<Result<std::string>(std::uint32_t index)>;
 // The stored chunks of a large value, as a source.
 [[nodiscard]] ValueSource chunks_of(const Stub& stub, FetchChunk fetch);
+// The plaintext of a large sealed value, as a source that cannot be rewound. It borrows `keys`.
+[[nodiscard]] Result<ValueSource> open_sealed(const SwarmId& swarm, const GroupKeys& keys,
+                                              const Key& key, ValueSource chunks);
 // Passes the range of a detached value to the sink, opened if it is sealed, and returns its content
 // type. If the range is all of it, its hash is verified before the last piece.
 [[nodiscard]] Result<ContentType> read_value(const SwarmId& swarm, const GroupKeys* keys,

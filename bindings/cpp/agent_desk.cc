@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/writing/write_start.h"
 #include "base/limits.h"
 #include "bindings/cpp/convert.h"
 #include "protocol/calls/claims.h"
@@ -221,6 +222,11 @@ bool AgentDesk::note_received(ReceivedCommand command) {
   const std::lock_guard lock(mutex_);
   if (!closed_ && !hands_over_changes_) scheduler_.note_received(std::move(command));
   return !closed_;
+}
+
+void AgentDesk::announce(std::shared_ptr<WriteStart> start) {
+  const std::lock_guard lock(mutex_);
+  if (!closed_) scheduler_.note_received(announcement(std::move(start)));
 }
 
 void AgentDesk::report_unstarted() {

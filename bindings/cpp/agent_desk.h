@@ -58,6 +58,8 @@ class AgentDesk {
   void deliver(const Delivery& delivery);
   // Call this before a watch's callback. Returns false if no callback may run any more.
   [[nodiscard]] bool note_received(ReceivedCommand command);
+  // See agent/writing/write_start.h.
+  void announce(std::shared_ptr<WriteStart> start);
 
   // ---- any thread
   using Deadline = std::chrono::steady_clock::time_point;

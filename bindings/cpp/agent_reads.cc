@@ -30,14 +30,19 @@ Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least
 Expected<StateItem> SwarmAgent::get_stream(std::string_view key, std::ostream& out,
                                            std::uint64_t at_least,
                                            std::chrono::milliseconds timeout) {
-  Expected<StateItem> item = get(key, at_least, timeout);
-  if (!item) return item;
-  Result<StateItem> copied = copy_value(
-      *std::move(item), out, parts_->has_group_keys, [&](const Stub& stub, const ValueSink& sink) {
-        return parts_->runtime->read_value(Key(key), stub, sink, bounded(timeout).count());
-      });
-  if (!copied) return failure_of(copied);
-  return *std::move(copied);
+  for (ReadAttempts attempts;;) {
+    Expected<StateItem> item = get(key, at_least, timeout);
+    if (!item) return item;
+    const Revision version(item->version);
+    Result<StateItem> copied =
+        copy_value(*std::move(item), out, parts_->has_group_keys,
+                   [&](const Stub& stub, const ValueSink& sink) {
+                     return parts_->runtime->read_value(
+                         Key(key), version, stub, attempts.watch(sink), bounded(timeout).count());
+                   });
+    if (copied) return *std::move(copied);
+    if (!attempts.may_repeat(copied.error()) || !catch_up(timeout)) return failure_of(copied);
+  }
 }
 
 Expected<ItemList> SwarmAgent::list(std::string_view pattern, std::uint64_t at_least,

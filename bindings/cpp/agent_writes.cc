@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/writing/write_start.h"
 #include "base/element.h"
 #include "base/limits.h"
 #include "bindings/cpp/application_code.h"
@@ -29,10 +30,20 @@ Result<std::vector<Entry>> entries_made(
 
 }  // namespace
 
+Result<WriteCommand> SwarmAgent::Parts::prepare_write(const WriteGroup& group) const {
+  std::shared_ptr<WriteStart> start;
+  Result<std::vector<Entry>> entries = entries_of(group, [&](const Key& key, ValueSource source) {
+    if (!start) desk->announce(start = start_write(group.parts().entries));
+    return runtime->store_value(key, std::move(source), kUploadSilence.count());
+  });
+  if (!entries) return std::unexpected(std::move(entries.error()));
+  return WriteCommand{.request = {}, .entries = *std::move(entries), .start = std::move(start)};
+}
+
 Expected<WriteTicket> SwarmAgent::write(const WriteGroup& group) {
-  Result<std::vector<Entry>> entries = entries_of(group, parts_->value_store());
-  if (!entries) return failure_of(entries);
-  return parts_->post_write(WriteCommand{{}, std::move(*entries)});
+  Result<WriteCommand> command = parts_->prepare_write(group);
+  if (!command) return failure_of(command);
+  return parts_->post_write(*std::move(command));
 }
 
 Expected<WriteTicket> SwarmAgent::patch(std::string_view key, std::string_view patch,
@@ -139,13 +150,12 @@ Expected<WriteResult> SwarmAgent::wait(WriteTicket ticket, std::chrono::millisec
 Expected<WriteResult> SwarmAgent::commit(const WriteGroup& group,
                                          std::chrono::milliseconds timeout) {
   if (Expected<void> may = may_block("commit()"); !may) return std::unexpected(may.error());
-  Result<std::vector<Entry>> entries = entries_of(group, parts_->value_store());
-  if (!entries) return failure_of(entries);
+  Result<WriteCommand> command = parts_->prepare_write(group);
+  if (!command) return failure_of(command);
   const RequestId request = parts_->runtime->next_request();
   // However many others are answered before this thread runs again.
   const AgentDesk::Kept kept(*parts_->desk, request);
-  const Expected<WriteTicket> ticket =
-      parts_->post_write(WriteCommand{{}, std::move(*entries)}, request);
+  const Expected<WriteTicket> ticket = parts_->post_write(*std::move(command), request);
   if (!ticket) return std::unexpected(ticket.error());
   parts_->send_waiting_writes();
   return wait(*ticket, timeout);

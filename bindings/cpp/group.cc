@@ -1,5 +1,7 @@
 #include <algorithm>
+#include <fstream>
 #include <istream>
+#include <sstream>
 #include <utility>
 
 #include <waggle/group.h>
@@ -76,13 +78,22 @@ Result<Register> store_stream(const Key& key, ContentType content, std::istream&
   if (!in) return failed(Code::kRejected, "the stream is not open, or was already read");
   ValueSource source{content, [&in] { return read_chunk(in); }};
   // Some buffers throw to say that they cannot seek.
-  const auto position = [&in] { return in.rdbuf()->pubseekoff(0, std::ios::cur, std::ios::in); };
-  if (const std::streampos start = call_application(position).value_or(-1);
-      start != std::streampos(-1))
+  const auto seek = [&in](std::streamoff offset, std::ios::seekdir from) -> std::streamoff {
+    return call_application([&] { return in.rdbuf()->pubseekoff(offset, from, std::ios::in); })
+        .value_or(-1);
+  };
+  if (const std::streamoff start = seek(0, std::ios::cur); start >= 0) {
     source.rewind = [&in, start] {
       in.clear();
       return call_application([&] { in.seekg(start); });  // other failures show in the next read
     };
+    // Another kind of buffer may be unable to come back from its end.
+    if (dynamic_cast<std::filebuf*>(in.rdbuf()) != nullptr ||
+        dynamic_cast<std::stringbuf*>(in.rdbuf()) != nullptr) {
+      if (const std::streamoff end = seek(0, std::ios::end); end > start) source.size = end - start;
+      seek(start, std::ios::beg);
+    }
+  }
   Result<Register> stored = store(key, std::move(source));
   if (!stored || stored->content != ContentType::kJson) return stored;
   Result<std::string> canonical = canonical_json(key.value(), stored->bytes);
@@ -128,7 +139,9 @@ WriteGroup& WriteGroup::put(std::string_view key, std::string_view text) {
   return append(*this, key, PutOp{ContentType::kText, std::string(text)});
 }
 WriteGroup& WriteGroup::put_json(std::string_view key, std::string_view json) {
-  Result<std::string> text = canonical_json(key, json);
+  // A large value is checked while it is stored.
+  Result<std::string> text =
+      json.size() > limits::kValueBytes ? std::string(json) : canonical_json(key, json);
   if (!text) parts_->misused(text.error().text);
   return append(*this, key, PutOp{ContentType::kJson, text ? *std::move(text) : std::string()});
 }

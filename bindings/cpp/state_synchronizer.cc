@@ -83,8 +83,8 @@ Status take_limits(const AgentLimit& limit, CoordinatorRuntimeOptions& options) 
     return failed(Code::kRejected, fmt::format("limit.{}: expected {}", name, expected));
   };
   if (limit.burst.count() <= 0) return outside("burst", "a duration above 0");
-  if (limit.value_bytes == 0 || limit.value_bytes > limits::kValueBytes)
-    return outside("value_bytes", "1 to 1 MiB");
+  if (limit.value_bytes == 0 || limit.value_bytes > kLargeValueBytes)
+    return outside("value_bytes", "1 to 1 GiB");
   if (limit.history > limits::kHistoryVersions) return outside("history", "at most 64");
   if (limit.queue_bytes <= limits::kFrameBytes) return outside("queue_bytes", "more than 4 MiB");
   AgentLimits& core = options.core.limits;
@@ -395,14 +395,18 @@ Expected<StateItem> StateSynchronizer::get_state(const std::string& swarm, const
 
 Expected<StateItem> StateSynchronizer::get_stream(const std::string& swarm, const std::string& key,
                                                   std::ostream& out) {
-  Expected<StateItem> item = get_state(swarm, key);
-  if (!item) return item;
-  return parts_->with_client<StateItem>(swarm, "get_stream()", [&](RequestClient& client) {
-    return copy_value(*std::move(item), out, /*has_group_keys=*/false,
-                      [&](const Stub& stub, const ValueSink& sink) {
-                        return client.read_value(Key(key), stub, sink, kAnswerMillis);
-                      });
-  });
+  for (ReadAttempts attempts;;) {
+    Expected<StateItem> item = get_state(swarm, key);
+    if (!item) return item;
+    item = parts_->with_client<StateItem>(swarm, "get_stream()", [&](RequestClient& client) {
+      return copy_value(*std::move(item), out, /*has_group_keys=*/false,
+                        [&](const Stub& stub, const ValueSink& sink) {
+                          return client.read_value(Key(key), stub, attempts.watch(sink),
+                                                   kAnswerMillis);
+                        });
+    });
+    if (item || !attempts.may_repeat({static_cast<Code>(item.error().code), {}})) return item;
+  }
 }
 
 Expected<ItemList> StateSynchronizer::list_state(const std::string& swarm,

@@ -22,6 +22,7 @@ namespace waggle {
 class ProposalAnswers;
 struct ClaimCommand;
 struct SyncCommand;
+struct WriteCommand;
 
 [[nodiscard]] inline AgentDesk::Deadline deadline_after(std::chrono::milliseconds time) {
   return std::chrono::steady_clock::now() + bounded(time);
@@ -45,11 +46,8 @@ struct SwarmAgent::Parts {
   void send_waiting_writes() const {
     if (batches) (void)runtime->post(CatchUpCommand{});
   }
-  [[nodiscard]] StoreValue value_store() const {
-    return [this](const Key& key, ValueSource source) {
-      return runtime->store_value(key, std::move(source), kUploadSilence.count());
-    };
-  }
+  // Blocks to store the group's streams and large values.
+  [[nodiscard]] Result<WriteCommand> prepare_write(const WriteGroup& group) const;
   // Posts a command and waits for its answer.
   [[nodiscard]] Expected<Delivery> ask(Command command, std::chrono::milliseconds time,
                                        std::string_view what, const std::stop_token& stop = {}) {

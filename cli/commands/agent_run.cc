@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "agent/agent.h"
+#include "agent/writing/write_start.h"
 #include "base/limits.h"
 #include "cli/args/partial_replica.h"
 #include "cli/commands/commands.h"
@@ -274,6 +275,8 @@ class AgentProgram {
     Result<Request> request = make_request(call.json(), AgentId(args_.id));
     if (!request) return to_status(request);
     const auto store = [&](const Key& key, ValueSource source) {
+      auto& write = get_as<WriteCommand>(*request->command);
+      executor_->note_received(announcement(write.start = start_write(write.entries)));
       source.next = [this, next = source.next]() -> Result<std::string> {
         if (const Status going = continue_transfer(); !going) return std::unexpected(going.error());
         return next();
@@ -286,23 +289,33 @@ class AgentProgram {
                                        [this](const Reply& reply) { print_reply(reply); }));
   }
 
-  Status get_file(const Arguments& call, const std::string& file, const Json& id) {
-    if (call.has("keys") || call.has("field"))
-      return wrong(R"("file" excludes "keys" and "field")");
-    Result<Request> request = make_request(call.json(), AgentId(args_.id));
-    if (!request) return to_status(request);
+  Result<Reply> await_reply(const Json& call, const Json& id) {
+    Result<Request> request = make_request(call, AgentId(args_.id));
+    if (!request) return std::unexpected(request.error());
     const auto answer = std::make_shared<std::optional<Reply>>();
     Status going = to_status(
         executor_->submit(*std::move(request), id, [answer](const Reply& got) { *answer = got; }));
     while (going && !*answer) going = continue_transfer(Turn::kAwaitReply);
-    if (!going) return going;
-    Reply& reply = **answer;
-    if (Arguments(reply.body).flag("exists")) {
-      if (Status saved = save_record(Key(call.text("key")), reply.body, file); !saved) return saved;
-      reply.body.set("file", file);
+    if (!going) return std::unexpected(going.error());
+    return std::move(**answer);
+  }
+
+  Status get_file(const Arguments& call, const std::string& file, const Json& id) {
+    if (call.has("keys") || call.has("field"))
+      return wrong(R"("file" excludes "keys" and "field")");
+    if (file == "-")
+      return wrong(R"("file" cannot be "-", because standard output has the events)");
+    for (ReadAttempts attempts;;) {
+      Result<Reply> reply = await_reply(call.json(), id);
+      if (!reply) return to_status(reply);
+      const bool exists = Arguments(reply->body).flag("exists");
+      Status saved = exists ? save_record(Key(call.text("key")), reply->body, file) : Status();
+      if (exists) reply->body.set("file", file);
+      if (saved) print_reply(*reply);
+      if (saved || !attempts.may_repeat(saved.error()) ||
+          !await_reply(Json::object({{"op", "delta"}}), {}))
+        return saved;
     }
-    print_reply(reply);
-    return {};
   }
 
   Status save_record(const Key& key, const Json& record, const std::string& file) {
@@ -321,7 +334,8 @@ class AgentProgram {
         return taken ? continue_transfer() : taken;
       };
       return to_status(
-          executor_->runtime().read_value(key, *stub, take, config_.timeout_millis, range));
+          executor_->runtime().read_value(key, Revision(Arguments(record).natural("version")),
+                                          *stub, take, config_.timeout_millis, range));
     });
   }
 

@@ -151,18 +151,36 @@ class Reseal {
   // Empty: it can be sealed anew.
   [[nodiscard]] static std::string why_left(const Record& record, const Register& plain) {
     if (plain.content == ContentType::kSealed) return to_text(note_of(plain));
-    if (stub_of(&plain))
-      return "it has more than 1 MiB; pipe `waggle state get` into `waggle state put`, with the "
-             "same group keys";
     if (record.ephemeral) return "it is ephemeral; its agent must write it again or let it expire";
     if (record.signature != nullptr)
       return fmt::format("{} signed it and must write it again", record.writer.agent.value());
     return {};
   }
 
+  // Streams the value back to the coordinator, and returns its new stub.
+  Result<Register> reseal_large(const Key& key, const Stub& stub) {
+    const std::int64_t timeout = config_.timeout_millis;
+    Result<ValueSource> plain =
+        open_sealed(swarm_, *keys_, key, chunks_of(stub, client_.fetcher(key, stub, timeout)));
+    if (!plain) return std::unexpected(std::move(plain.error()));
+    return store_value(swarm_, keys_.get(), key, *std::move(plain), [&](ValueSource& chunks) {
+      chunks.size = stub.size;
+      return client_.upload(key, chunks, timeout);
+    });
+  }
+
   Result<Outcome> write(const Change& read, const Register& plain, const SealingKey& with) {
-    Result<Register> sealed = with.seal(swarm_, read.key, plain);
-    if (!sealed) return std::unexpected(std::move(sealed.error()));
+    const std::optional<Stub> stub = stub_of(&plain);
+    Result<Register> sealed =
+        stub ? reseal_large(read.key, *stub) : with.seal(swarm_, read.key, plain);
+    if (!sealed && sealed.error().code == Code::kTimeout) return std::unexpected(sealed.error());
+    if (!sealed) {
+      Outcome skipped;
+      skipped.code = sealed.error().code;
+      skipped.text = sealed.error().text;
+      if (skipped.code == Code::kStale) skipped.conflict = ConflictKind::kVersionMismatch;
+      return skipped;
+    }
     return client_.write(
         {Entry{read.key, ExpectVersion{read.record->version},
                PutOp{sealed->content, std::move(sealed->bytes)}, read.record->metadata}},

@@ -15,18 +15,24 @@ namespace {
 
 constexpr std::size_t kListPreviewBytes = 60;
 
+bool saves_to_file(const Invocation& call) {
+  return call.line.arguments.has("file") && call.line.arguments.text("file") != "-";
+}
+
 int print_value(const Invocation& call, const Value& value) {
-  if (!call.line.arguments.has("file"))
+  if (!saves_to_file(call))
     return print(plain_text(value, output_is_terminal())) ? kExitDone : kExitFailure;
   const Status saved = save_value(call.line.arguments.text("file"), plain_text(value, false));
   return saved ? kExitDone : fail(saved.error(), false);
 }
 
-int print_large_value(const Invocation& call, const Key& key, const Stub& stub) {
+// Returns nothing if the key must be read again.
+std::optional<int> print_large_value(const Invocation& call, const Key& key, const Stub& stub,
+                                     ReadAttempts& attempts) {
   if (const Status readable = check_readable(key, stub, !call.options.group_keys.empty());
       !readable)
     return fail(readable.error(), false);
-  const bool to_file = call.line.arguments.has("file");
+  const bool to_file = saves_to_file(call);
   const bool shows_progress = to_file || !output_is_terminal();
   const auto read = [&](const ValueSink& sink, ByteRange range) {
     ValueProgress progress("receiving", stub.size);
@@ -44,8 +50,9 @@ int print_large_value(const Invocation& call, const Key& key, const Stub& stub) 
     return printed ? Status() : failed(Code::kInternal, {});
   };
   const Status done = to_file ? download_value(call.line.arguments.text("file"), stub, read)
-                              : read(print_piece, {});
+                              : read(attempts.watch(print_piece), {});
   if (!printed) return kExitFailure;
+  if (!done && attempts.may_repeat(done.error())) return std::nullopt;
   return done ? kExitDone : fail(done.error(), false);
 }
 
@@ -80,11 +87,7 @@ int print_fields(const Invocation& call, const Change& read, std::string_view re
   return print_value(call, found.front().field->value->value);
 }
 
-}  // namespace
-
-int run_get(const Invocation& call) {
-  if (call.line.json && call.line.arguments.has("file"))
-    return fail_usage("--output saves the value itself, so it excludes --json", true);
+std::optional<int> get_once(const Invocation& call, ReadAttempts& attempts) {
   Change read;
   const Result<Reply> reply = call.read([&](std::span<const Change> records) {
     read = records.front();
@@ -101,7 +104,7 @@ int run_get(const Invocation& call) {
              key)},
         call.line.json);
   if (call.line.json) return print_reply(reply, true);
-  if (stub) return print_large_value(call, read.key, *stub);
+  if (stub) return print_large_value(call, read.key, *stub, attempts);
   const std::string& cursor = *reply->body.find("cursor")->text();
   const std::string revision = cursor.substr(cursor.find('@') + 1);
   if (call.arguments.has("field")) return print_fields(call, read, revision);
@@ -116,6 +119,15 @@ int run_get(const Invocation& call) {
                 false);
   }
   return print_value(call, *read.record->value);
+}
+
+}  // namespace
+
+int run_get(const Invocation& call) {
+  if (call.line.json && call.line.arguments.has("file"))
+    return fail_usage("--output saves the value itself, so it excludes --json", true);
+  for (ReadAttempts attempts;;)
+    if (const std::optional<int> exit = get_once(call, attempts)) return *exit;
 }
 
 int print_keys(const Invocation& call) {

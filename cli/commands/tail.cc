@@ -67,10 +67,10 @@ class Tail {
     if (since) told_ = *since;
     say(fmt::format("following swarm '{}' at {} from {}", config_.swarm, config_.coordinator,
                     to_text(told_)));
-    if (since)
-      if (const Status fetched = fetch(**client); !fetched)
-        return fail(fetched.error(), line_.json);
+    if (since) client_.swap(*client);
     client->reset();
+    if (const Status fetched = since ? fetch() : Status(); !fetched)
+      return fail(fetched.error(), line_.json);
     return end(follow());
   }
 
@@ -114,10 +114,12 @@ class Tail {
     }
   }
 
-  // Everything between the cursor told and now, by a delta or else the whole state.
-  Status fetch(RequestClient& client) {
-    auto found = client.delta(told_, std::string(glob_prefix(line_.follow.prefix)), true,
-                              config_.timeout_millis);
+  // The next page of the changes since the cursor told, or else of the whole state.
+  Status fetch() {
+    auto client = client_ ? std::move(client_) : dial(config_);
+    if (!client) return to_status(client);
+    auto found = (*client)->delta(told_, std::string(glob_prefix(line_.follow.prefix)), true,
+                                  config_.timeout_millis, page_);
     if (!found) return std::unexpected(found.error());
     if (found->snapshot && told_.revision) {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
@@ -126,20 +128,26 @@ class Tail {
       line.set("event", "reset").set("from", to_text(told_)).set("to", resumable(found->to));
       buffer_.add(line.set("text", found->text));
     }
+    in_snapshot_ = in_snapshot_ || found->snapshot;
     // A cursor within what follows a reset would be reset again: --count would never get past it.
-    const bool whole = found->snapshot && static_cast<bool>(told_.revision);
+    resetting_ = resetting_ || (found->snapshot && told_.revision);
     tell(std::move(found->changes), found->snapshot ? Cursor{found->to.epoch, {}} : told_,
-         found->to, found->snapshot ? "snapshot" : "delta", whole);
+         found->to, in_snapshot_ ? "snapshot" : "delta");
+    page_ = found->rest.value_or(Revision());
+    missed_ = found->rest.has_value();
+    if (missed_)
+      client_ = *std::move(client);
+    else
+      resetting_ = in_snapshot_ = false;
     return {};
   }
 
-  // `whole`: not cut by --count.
   void tell(std::vector<Change> changes, const Cursor& from, const Cursor& to,
-            std::string_view source, bool whole = false) {
+            std::string_view source) {
     Revision commit;
     for (FeedItem& item : feed_order(std::move(changes), from, to, line_.follow.prefix)) {
       // No cursor points inside a commit, so --count stops only between commits.
-      if (enough() && !whole && item.change.record->version != commit) return;
+      if (enough() && item.change.record->version != commit) return;
       commit = item.change.record->version;
       Json line;
       line.set("event", "change");
@@ -149,7 +157,7 @@ class Tail {
       told_ = item.behind;
       ++lines_;
     }
-    if (!enough() || whole) told_ = to;
+    if (!enough()) told_ = to;
   }
 
   [[nodiscard]] std::string resumable(const Cursor& cursor) const {
@@ -157,7 +165,7 @@ class Tail {
   }
 
   [[nodiscard]] bool enough() const {
-    return line_.follow.count != 0 && lines_ >= line_.follow.count;
+    return !resetting_ && line_.follow.count != 0 && lines_ >= line_.follow.count;
   }
 
   void on_changed(const StateChanged& changed) {
@@ -189,7 +197,8 @@ class Tail {
     if (const auto* news = get_if<EphemeralChanged>(&delivery);
         news != nullptr && line_.follow.ephemeral)
       on_ephemeral(*news);
-    if (const auto* changed = get_if<StateChanged>(&delivery)) on_changed(*changed);
+    if (const auto* changed = get_if<StateChanged>(&delivery); changed && !missed_)
+      on_changed(*changed);
     if (const auto* link = get_if<LinkChanged>(&delivery)) {
       if (link->link == Link::kLost || link->link == Link::kBehind)
         say(fmt::format("{}: {}; trying again", to_text(link->link), link->text));
@@ -199,11 +208,9 @@ class Tail {
     }
   }
 
-  // Changes were dropped because standard output is slow: they are fetched again.
-  Status refetch() {
-    const auto client = dial(config_);
-    if (!client) return std::unexpected(client.error());
-    return fetch(**client);
+  [[nodiscard]] int fetch_pause() const {
+    if (!missed_) return -1;
+    return client_ && buffer_.empty() ? 0 : 500;
   }
 
   int follow() {
@@ -215,7 +222,7 @@ class Tail {
       pollfd fds[] = {{signals_.fd(), POLLIN, 0},
                       {room ? queue_.fd() : -1, POLLIN, 0},
                       {STDOUT_FILENO, static_cast<short>(buffer_.empty() ? 0 : POLLOUT), 0}};
-      if (poll(fds, 3, missed_ ? 500 : -1) < 0) continue;
+      if (poll(fds, 3, fetch_pause()) < 0) continue;
       if (const int signal = signals_.take(); signal != 0) return 128 + signal;
       // POLLERR without data to write: the reader closed its end.
       if ((fds[2].revents & (POLLERR | POLLHUP)) != 0 && buffer_.empty()) return kReaderGone;
@@ -223,10 +230,9 @@ class Tail {
       if (!room) continue;
       queue_.clear();
       DeliveryQueue::Taken taken = queue_.take();
-      if (!missed_)
-        for (const Delivery& delivery : taken.deliveries) on_delivery(delivery);
+      for (const Delivery& delivery : taken.deliveries) on_delivery(delivery);
       missed_ = missed_ || taken.dropped;
-      if (missed_ && buffer_.empty()) missed_ = !refetch();
+      if (missed_ && buffer_.empty() && !enough()) (void)fetch();
     }
   }
 
@@ -272,7 +278,11 @@ class Tail {
   Cursor told_;     // everything up to here is in the buffer or written
   std::uint64_t lines_ = 0;
   bool lost_ = false;
-  bool missed_ = false;
+  bool missed_ = false;  // there are changes to fetch: more pages, or those that the queue dropped
+  std::unique_ptr<RequestClient> client_;  // between two pages
+  Revision page_;
+  bool in_snapshot_ = false;
+  bool resetting_ = false;
   std::optional<Error> ended_;
 };
 

@@ -1,9 +1,12 @@
 #include "cli/process/value_files.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <memory>
+#include <tuple>
 #include <utility>
 
 #include <fcntl.h>
@@ -17,6 +20,7 @@
 #include "cli/process/output.h"
 #include "ops/op_fields.h"
 #include "protocol/calls/writes.h"
+#include "protocol/content_check.h"
 
 namespace waggle::cli {
 namespace {
@@ -109,6 +113,52 @@ std::unexpected<Error> cannot_write(const std::string& file) {
   return failed(Code::kInternal, fmt::format("cannot write '{}': {}", file, std::strerror(errno)));
 }
 
+// Reads the source while it is valid UTF-8. Returns true if all of it is.
+Result<bool> scan_text(const ValueSource& source, const ValueSink& keep) {
+  ContentCheck check(ContentType::kText);
+  for (std::uint64_t size = 0; std::max(size, source.size.value_or(0)) <= kLargeValueBytes;) {
+    const Result<std::string> piece = source.next();
+    if (Status kept = piece ? keep(*piece) : to_status(piece); !kept)
+      return std::unexpected(kept.error());
+    if (piece->empty()) return check.finish().has_value();
+    if (!check.add(*piece)) return false;
+    size += piece->size();
+  }
+  return wrong("the value is larger than the limit of 1 GiB");
+}
+
+// Makes the source text if it is valid UTF-8. What it reads of a pipe waits in a temporary file.
+Status detect_text(ValueSource& source, const std::string& file) {
+  if (source.rewind) {
+    const Result<bool> is_text = scan_text(source, [](std::string_view) { return Status(); });
+    if (is_text == true) source.content = ContentType::kText;
+    return is_text ? source.rewind() : to_status(is_text);
+  }
+  const auto no_spool = [&] {
+    return wrong(
+        fmt::format("cannot buffer {} in a temporary file to find its type: {}; give --type",
+                    input_name(file), std::strerror(errno)));
+  };
+  std::error_code ignored;
+  std::string name = std::filesystem::temp_directory_path(ignored) / "waggle-XXXXXX";
+  const int fd = mkostemp(name.data(), O_CLOEXEC);
+  if (fd < 0) return no_spool();
+  unlink(name.c_str());
+  const auto spool = std::make_shared<FileHandle>(fdopen(fd, "rb"), std::fclose);
+  const Result<bool> is_text = scan_text(source, [&](std::string_view piece) {
+    return write_all(fd, piece, true) ? Status() : no_spool();
+  });
+  if (!is_text) return to_status(is_text);
+  if (*is_text) source.content = ContentType::kText;
+  if (*is_text) source.size = lseek(fd, 0, SEEK_CUR);
+  if (lseek(fd, 0, SEEK_SET) != 0) return no_spool();
+  source.next = [spool, fd, file, ended = *is_text, rest = source.next] {
+    Result<std::string> piece = read_chunk(fd, file);
+    return piece && piece->empty() && !ended ? rest() : piece;
+  };
+  return {};
+}
+
 // Lets `fill` write the file `partial`, which then replaces `file`.
 Status replace_file(const std::string& file, const std::string& partial,
                     const std::function<Status(int fd)>& fill) {
@@ -126,11 +176,16 @@ Status replace_file(const std::string& file, const std::string& partial,
   Status filled = fill(fd);
   const off_t size = lseek(fd, 0, SEEK_CUR);
   if (filled && ftruncate(fd, size) != 0) filled = cannot_write(file);
+  if (filled && exists) {
+    // Only root can keep another owner, and some file systems have no modes.
+    if (fchown(fd, info.st_uid, info.st_gid) != 0) std::ignore = fchown(fd, geteuid(), info.st_gid);
+    (void)fchmod(fd, info.st_mode & 0777);
+  }
   if (close(fd) != 0 && filled) filled = cannot_write(file);
   if (filled && rename(partial.c_str(), file.c_str()) != 0) return cannot_write(file);
-  if (!filled && size == 0) unlink(partial.c_str());
-  if (!filled && size > 0)
-    filled.error().text += fmt::format("; the first part is in '{}'", partial);
+  const bool resumable = !filled && size > 0 && filled.error().code != Code::kStale;
+  if (!filled && !resumable) unlink(partial.c_str());
+  if (resumable) filled.error().text += fmt::format("; the first part is in '{}'", partial);
   return filled;
 }
 
@@ -198,7 +253,11 @@ Result<std::optional<ValueSource>> load_file_value(Arguments& arguments, const s
         fmt::format("{} holds more than {} bytes, which is the limit for a field, a "
                     "multi-register or an ephemeral key",
                     input_name(file), limits::kValueBytes));
+  const bool may_be_text =
+      !arguments.has("type") && ContentCheck(ContentType::kText).add(input->head);
   ValueSource source = stream_of(*std::move(input), file);
+  if (Status scanned = may_be_text ? detect_text(source, file) : Status(); !scanned)
+    return std::unexpected(std::move(scanned.error()));
   for (const ContentType content : {ContentType::kText, ContentType::kJson})
     if (arguments.text("type") == to_text(content)) source.content = content;
   arguments.erase("value");

@@ -110,7 +110,7 @@ struct AgentLimit {
   std::chrono::milliseconds burst = std::chrono::seconds(2);  // that brings what may come at once
   std::uint32_t rounds = 32;                                  // synchronisations that are not over
   std::uint64_t keys = 0;  // live ones of a swarm that it wrote last; then it makes no new one
-  std::size_t value_bytes = std::size_t{1} << 20;   // 1 to 1 MiB
+  std::size_t value_bytes = std::size_t{1} << 30;   // 1 to 1 GiB; above 1 MiB only for registers
   std::uint32_t history = 64;                       // earlier versions of a key, at most; 0: none
   std::size_t queue_bytes = std::size_t{16} << 20;  // that wait for it, when it reads too slowly
 };

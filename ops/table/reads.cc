@@ -148,7 +148,7 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   if (!since) return std::unexpected(since.error());
   const auto delta =
       executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
-                              executor.options().timeout_millis);
+                              executor.options().timeout_millis, request.page);
   if (!delta) return std::unexpected(delta.error());
   Json out;
   const Welcome& reader = executor.client().welcome();
@@ -159,13 +159,15 @@ Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
   if (to.epoch != delta->to.epoch) out.set("epoch", to_hex(delta->to.epoch.value()));
   out.set("snapshot", delta->snapshot).set("reset", delta->reset);
   if (!delta->text.empty()) out.set("text", delta->text);
+  if (delta->rest) out.set("rest", delta->rest->value());
   Json::Array changes;
   if (request.take_records) {
     request.take_records(delta->changes);
   } else {
     for (const Change& change : delta->changes) changes.push_back(change_json(change));
   }
-  if (!delta->reset) observe_changes(executor.observed(), *delta, arguments.text("prefix"));
+  if (!delta->reset && !request.page)
+    observe_changes(executor.observed(), *delta, arguments.text("prefix"));
   out.set("bytes", delta->bytes).set("changes", std::move(changes));
   return Reply{std::move(out), delta->reset ? Code::kStale : Code::kCommitted, delta->text};
 }
@@ -180,15 +182,17 @@ std::vector<Operation> read_rows() {
       {.name = "get",
        .command = "state get",
        .summary = "Read a value",
-       .parameters = {Parameter{"key", kKey, "KEY", "Key name"}.required_on_cli(),
-                      {"keys", kKeys, "", "Several keys, instead of one"},
-                      field_parameter(),
-                      {"at", kCursor, "--at REVISION", "Read the value as it was at this revision"},
-                      Parameter{"file", kString, "--output FILE",
-                                "Save the value in this file; an interrupted download continues"}
-                          .cli_only(),
-                      at_least,
-                      timeout},
+       .parameters =
+           {Parameter{"key", kKey, "KEY", "Key name"}.required_on_cli(),
+            {"keys", kKeys, "", "Several keys, instead of one"},
+            field_parameter(),
+            {"at", kCursor, "--at REVISION", "Read the value as it was at this revision"},
+            Parameter{
+                "file", kString, "--output FILE",
+                "Save the value in this file, or - to print it; an interrupted download continues"}
+                .cli_only(),
+            at_least,
+            timeout},
        .example = R"({"key":"plan"})",
        .cli_example = "plan",
        .build = build_get,

@@ -213,18 +213,20 @@ class Security(LargeCase):
         self.assert_value("secret/k", text, "--swarm", "copy")
         self.assertEqual(self.json("state", "get", "secret/k", "--swarm", "copy")["type"], "text")
 
-    def test_reseal_names_a_large_value_until_it_is_put_again(self):
+    def test_reseal_keeps_the_type_and_expiry_of_a_large_value(self):
         old, new = self.group_key("old"), self.group_key("new")
         self.serve()
-        self.put("secret/large", FIRST, *old)
+        document = json.dumps([FIRST.hex()]).encode()
+        self.put("secret/large", document, "--type", "json", "--ttl", "1h", *old)
         self.put("secret/small", SMALL, "--detach", *old)
-        self.refused(1, "skipped 'secret/large': it has more", "state", "reseal", *new, *old)
-        self.assert_value("secret/small", SMALL, *new)
-        get = self.spawn("state", "get", "secret/large", *new, *old)
-        put = self.spawn("state", "put", "secret/large", *new, *old, stdin=get.stdout)
-        self.assertEqual(put.wait(program.PATIENCE), 0)
+        self.refused(1, "skipped 'secret/large'", "state", "reseal", *new)
         self.assertEqual(list(self.json("state", "reseal", *new, *old)["used"].values()), [2])
-        self.assert_value("secret/large", FIRST, *new)
+        self.assert_value("secret/small", SMALL, *new)
+        self.assert_value("secret/large", document, *new)
+        self.assertIn("~ttl_ms", self.json("state", "get", "secret/large", *new)["metadata"])
+        self.out("state", "import", "--swarm", "copy", input=self.out("state", "export", *new))
+        self.assertEqual(self.json("state", "get", "secret/large", "--swarm", "copy")["type"],
+                         "json")
 
     def test_a_stub_grants_nothing(self):
         rules = self.file("access.toml", b"""

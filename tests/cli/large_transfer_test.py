@@ -1,5 +1,6 @@
 """`state put` and `state get` stream large values, and survive interruptions."""
 
+import json
 import os
 import pathlib
 import pty
@@ -30,9 +31,9 @@ class Transfers(LargeCase):
             self.assertTrue((self.directory / "copy").read_bytes() == DATA[:size])
         self.assertEqual(list(self.directory.glob("*.partial")), [])
 
-    def test_listings_show_size_and_hash_and_the_type_is_bytes_unless_given(self):
+    def test_listings_show_size_and_hash(self):
         self.serve()
-        self.put("raw", b"a" * 2 * MIB)
+        self.put("raw", b"a" * 2 * MIB, "--type", "bytes")
         self.put("text", b"a" * 2 * MIB, "--type", "text")
         raw = self.json("state", "get", "raw")
         self.assertEqual((raw["type"], raw["size"]), ("bytes", 2 * MIB))
@@ -40,6 +41,55 @@ class Transfers(LargeCase):
         self.assertEqual(self.json("state", "get", "text")["type"], "text")
         self.assertEqual(self.out("state", "ls"), "raw\ntext\n")
         self.assertRegex(self.out("state", "ls", "--long"), rf"raw .*MiB, hash {raw['hash']}")
+
+    def test_a_file_or_pipe_is_text_if_all_of_it_is_utf8(self):
+        self.serve()
+        text = "€".encode() * MIB
+        for kind, data in (("text", text), ("bytes", text[:-1]), ("bytes", text + DATA)):
+            self.put("file", data)
+            self.out("state", "put", "pipe", input=data)
+            for key in ("file", "pipe"):
+                self.assertEqual(self.json("state", "get", key)["type"], kind)
+                self.assert_value(key, data)
+
+    def test_output_keeps_the_mode_of_its_file_and_a_dash_prints(self):
+        self.serve()
+        for text in ("small", "large" * MIB):
+            self.put("k", text.encode())
+            self.assertTrue(self.out("state", "get", "k", "--output", "-") == text)
+            for mode in (0o666, 0o400, 0o775):
+                copy = self.file(f"copy-{mode}-{len(text)}", b"")
+                copy.chmod(mode)
+                self.out("state", "get", "k", "--output", copy)
+                self.assertEqual(copy.stat().st_mode & 0o777, mode)
+        self.assertFalse((self.directory / "-").exists())
+
+    def test_a_value_beyond_a_limit_is_refused_before_any_of_it_is_stored(self):
+        for setting, mib in (("value_bytes", 1), ("value_bytes", 2), ("detached_bytes_max", 2)):
+            server = self.serve(config=f'[limits]\n{setting} = "{mib}MiB"\n')
+            self.put("k", DATA[:mib * MIB])
+            self.out("state", "rm", "k")
+            before = self.counter("store_bytes_committed")
+            put = self.waggle("state", "put", "k", "--file", self.file("big", DATA[:mib * MIB + 1]),
+                              patient=True)
+            self.assertIn(f"limits.{setting}", put.stderr)
+            self.assertLess(self.counter("store_bytes_committed") - before, MIB // 4)
+            self.assertIn(f"limits.{setting}",
+                          self.waggle("state", "put", "k", input=DATA, patient=True).stderr)
+            self.expect(3, "state", "get", "k")
+            server.end()
+
+    def test_tail_catches_up_no_further_than_its_reader(self):
+        self.serve()
+        for number in range(12):
+            self.put(f"k/{number}", b"a" * MIB, "--detach")
+        tail = self.spawn("tail", "--from", 0, "--count", 13)
+        first = tail.stdout.read(1)
+        self.out("state", "put", "k/11", "replaced")
+        self.out("state", "rm", "k/0")
+        changes = list(map(json.loads, (first + tail.stdout.read()).splitlines()))[:-1]
+        self.assertEqual([(one["key"], len(one.get("value", ""))) for one in changes],
+                         [(f"k/{number}", MIB) for number in range(11)] + [("k/11", 8), ("k/0", 0)])
 
     def test_what_cannot_work_is_refused_before_any_upload(self):
         self.serve()
@@ -55,7 +105,7 @@ class Transfers(LargeCase):
 
     def test_a_read_that_cannot_give_the_value_prints_nothing(self):
         self.serve()
-        self.put("k", DATA, "--type", "json")
+        self.put("k", b'{"a":"%s"}' % (b"a" * MIB), "--type", "json")
         self.refused(1, "--field", "state", "get", "k", "--field", "a")
         self.refused(1, "--field", "state", "get", "k", "--field", "a", "--json")
         self.refused(2, "--json", "state", "get", "k", "--output", "copy", "--json")

@@ -1,8 +1,10 @@
 // Large and detached values, and tasks with large bodies and results, through the public API.
 
 #include <fstream>
+#include <functional>
 #include <mutex>
 #include <sstream>
+#include <utility>
 
 #include <boost/test/unit_test.hpp>
 #include <waggle/tasks.h>
@@ -46,6 +48,17 @@ std::unique_ptr<SwarmAgent> open_offline(const TempDirectory& directory) {
 struct BrokenBuffer : std::stringbuf {
   using std::stringbuf::stringbuf;
   int_type underflow() override { throw std::runtime_error("the disk is gone"); }
+};
+
+// Calls a function where its bytes end, which is during their upload.
+struct HookedBuffer : std::stringbuf {
+  explicit HookedBuffer(std::function<void()> at_end)
+      : std::stringbuf(large_bytes()), hook(std::move(at_end)) {}
+  int_type underflow() override {
+    if (hook) std::exchange(hook, nullptr)();
+    return std::stringbuf::underflow();
+  }
+  std::function<void()> hook;
 };
 
 }  // namespace
@@ -106,6 +119,35 @@ BOOST_AUTO_TEST_CASE(a_stream_that_fails_is_an_error_and_not_a_shorter_value) {
   BOOST_TEST((streamed(*ada, "k") == changed));
   BOOST_TEST(!ada->put_stream("k", in).has_value());
   BOOST_TEST(!ada->get_stream("k", unwritable).has_value());
+}
+
+BOOST_AUTO_TEST_CASE(a_put_is_based_on_what_its_agent_knew_at_the_call) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  for (const bool amends : {false, true}) {
+    committed(ada->commit(WriteGroup().put("k", "draft"), kPatience));
+    HookedBuffer buffer([&] {
+      take(ada->get("k", committed(hive->put_state("bees", "k", "theirs")).revision, kPatience));
+      if (amends) committed(ada->commit(WriteGroup().put("k", "amended"), kPatience));
+    });
+    std::istream in(&buffer);
+    const WriteResult put =
+        take(ada->commit(WriteGroup().put_stream("k", in).if_unchanged(), kPatience));
+    BOOST_TEST((put.code == StatusCode::kConflict));
+    BOOST_TEST(take(hive->get_state("bees", "k")).bytes == (amends ? "amended" : "theirs"));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(text_and_json_are_checked_at_any_size) {
+  const auto hive = serve();
+  const auto ada = join(member(*hive, "ada"));
+  for (const std::size_t size : {10U, 2'000'000U}) {
+    committed(ada->commit(WriteGroup().put_json("k", json_string('a', size)), kPatience));
+    BOOST_TEST(!ada->put_json("k", json_string('b', size) + ',').has_value());
+    std::istringstream cut(std::string(size, 'c') + '\xc3');
+    BOOST_TEST(!ada->put_stream("k", cut, ContentKind::kText).has_value());
+    BOOST_TEST((streamed(*ada, "k") == json_string('a', size)));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_callback_cannot_write_a_large_value) {

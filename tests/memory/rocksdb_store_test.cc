@@ -296,7 +296,7 @@ BOOST_AUTO_TEST_CASE(an_older_agent_store_keeps_its_replica_and_can_queue_values
   check_examined_format(scratch, 5);
   const auto store = open_store(options);
   BOOST_TEST(store->load_agent().value().replica.size() == 1U);
-  BOOST_REQUIRE(store->erase_queued(2, 3));
+  BOOST_REQUIRE(store->erase_queued(2, 3, false));
   for (const std::uint64_t id : {1, 2, 3})
     BOOST_TEST(store->read_chunk({{}, {}, id}).has_value() == (id != 2));
 }

@@ -1,6 +1,7 @@
 """Large and detached values, and tasks with large bodies and results."""
 
 import asyncio
+import contextlib
 import hashlib
 import io
 import os
@@ -8,8 +9,10 @@ import random
 import signal
 import subprocess
 import sys
+import tempfile
 import threading
 import time
+from unittest import mock
 
 import waggle
 from program import MEMORY_FACTOR, PATIENCE, Case, main, without_quarantine
@@ -286,8 +289,9 @@ class LargeValuesTest(SwarmCase):
     def test_a_large_value_that_is_not_of_its_type_is_a_clear_error(self):
         ada = self.join()
         for kind in ("text", "json"):
-            ada.put_file(kind, io.BytesIO(LARGE), type=kind)
-            self.assertRaisesRegex(waggle.Rejected, f"not valid {kind}", ada.get, kind)
+            with self.assertRaisesRegex(waggle.Rejected, "UTF-8"):
+                ada.put_file(kind, io.BytesIO(LARGE), type=kind)
+            self.assertIsNone(ada.get(kind))
 
     def test_many_abandoned_uploads_do_not_block_a_key(self):
         ada = self.join()
@@ -337,6 +341,147 @@ class LargeValuesTest(SwarmCase):
         with source.open("rb") as sent, target.open("rb") as received:
             self.assertEqual(hashlib.file_digest(sent, "sha1").digest(),
                              hashlib.file_digest(received, "sha1").digest())
+
+
+class HeldPutsTest(SwarmCase):
+    def hold_calls(self, agent, key="first", **options):
+        """Starts an upload that waits for the returned event."""
+        release = threading.Event()
+        self.addCleanup(release.set)
+        return release, agent.nowait.put_file(key, HookedFile(LARGE, release.wait), **options)
+
+    def test_a_change_after_the_call_fails_the_conditions_of_held_writes(self):
+        ada, bob = self.join(), self.join("bob")
+        ada.put("large", 1)
+        ada.incr("count")
+        ada.get("count")
+        release, first = self.hold_calls(ada, "large", if_unchanged=True)
+        writes = [first, ada.nowait.put("unread", LARGE, if_unchanged=True),
+                  ada.nowait.incr("count", if_unchanged=True)]
+        with ada.changes(timeout=PATIENCE) as changes:
+            bob.delta()
+            bob.put("large", 2)
+            bob.put("unread", 2)
+            last = bob.incr("count").revision
+            next(change for change in changes if change.version == last)
+        later = ada.nowait.put("large", 3, if_unchanged=True)
+        release.set()
+        self.assertEqual([type(one.exception(PATIENCE)) for one in writes], [waggle.Conflict] * 3)
+        self.assertTrue(later.result(PATIENCE).changed)
+
+    def test_the_puts_of_one_key_keep_their_order(self):
+        ada = self.join()
+        release, _ = self.hold_calls(ada, "k")
+        ada.nowait.put("k", LARGE[1:], if_unchanged=True)
+        release.set()
+        with ada.pipeline() as batch:
+            for value in (1, LARGE[2:], 2, LARGE[3:]):
+                batch.put("k", value, if_unchanged=True)
+        self.assertSame(self.join("bob").get("k"), LARGE[3:])
+
+    def test_a_file_counts_as_it_was_at_the_call(self):
+        ada, path, buffer = self.offline(), self.directory / "frame", io.BytesIO()
+        release, _ = self.hold_calls(ada)
+        frames = [b"small", LARGE, LARGE[::-1]]
+        with tempfile.NamedTemporaryFile(dir=self.directory) as reused:
+            for number, frame in enumerate(frames):
+                path.write_bytes(frame)
+                for file in (buffer, reused):
+                    file.seek(0)
+                    file.write(frame)
+                    file.seek(0)
+                with path.open("rb") as closed:
+                    for kind, file in enumerate((path, closed, buffer, reused)):
+                        ada.nowait.put_file(f"{kind}/{number}", file)
+        release.set()
+        for kind in range(4):
+            self.assertSame([ada.get(f"{kind}/{number}") for number in range(3)], frames)
+
+    @mock.patch("waggle._sources._COPIED_FILE_BYTES", 0)
+    def test_a_file_that_is_not_copied_may_be_replaced_but_not_rewritten(self):
+        ada, path = self.join(), self.directory / "file"
+        release, _ = self.hold_calls(ada)
+        path.write_bytes(b"old")
+        replaced = ada.nowait.put_file("replaced", path)
+        path.unlink()
+        path.write_bytes(b"new")
+        open_before = len(os.listdir("/proc/self/fd"))
+        rewritten = [ada.nowait.put_file("rewritten", path) for _ in range(200)]
+        self.assertLess(len(os.listdir("/proc/self/fd")) - open_before, 100)
+        path.write_bytes(b"odd")
+        release.set()
+        replaced.result(PATIENCE)
+        for put in rewritten:
+            self.assertRaisesRegex(waggle.Rejected, "changed while", put.result, PATIENCE)
+        self.assertEqual(ada.get_all("re*"), {"replaced": b"old"})
+
+
+class ReadingTest(SwarmCase):
+    def test_the_cache_keeps_the_values_that_were_used_last(self):
+        def cached(agent):
+            for key, value in values.items():
+                with contextlib.suppress(waggle.Unavailable):
+                    self.assertSame(agent.get(key), value)
+                    yield key
+
+        values = {key: key.encode() + LARGE * 3 for key in ("read", "old", "gone", "new", "own")}
+        values["small"] = "text"
+        agents = [self.join(data=self.data), self.join("cat")]
+        bob = self.join("bob")
+        for key, value in values.items():
+            bob.put(key, value, detach=True)
+        for agent in agents:
+            agent.delta()
+            for key in ("small", "read", "old", "read", "gone", "new"):
+                agent.get(key)
+        bob.delete("gone")
+        del values["gone"]
+        values["own"] += b"!"
+        for agent in agents:
+            agent.delta()
+            agent.put("own", values["own"])
+        self.server.end()
+        for agent in agents:
+            self.until(lambda agent=agent: not agent.connected, "the loss of the link")
+            self.assertEqual(list(cached(agent)), ["read", "new", "own", "small"])
+            agent.close()
+        self.assertEqual(list(cached(self.offline())), ["read", "new", "own", "small"])
+
+    def test_a_download_that_fails_does_not_count_as_received(self):
+        ada = self.join()
+        ada.put("k", "old")
+        self.join("bob").put("k", LARGE)
+        ada.delta()
+        self.assertRaises(OSError, ada.get_file, "k", HookedFile(b"", break_file))
+        self.assertRaises(waggle.Conflict, ada.put, "k", "older", if_unchanged=True)
+
+    def test_a_read_starts_again_if_its_version_is_gone(self):
+        bob = self.join("bob")
+        for key in ("get", "file"):
+            bob.put(key, LARGE)
+        ada, cat = (self.join(name, interval=waggle.Interval(sync_every="1h")) for name in "ac")
+        for key in ("get", "file"):
+            self.out("state", "rm", key, "--purge", "--wait")
+            self.out("state", "put", key, "newer")
+        self.assertEqual(ada.get("get"), "newer")
+        cat.get_file("file", copy := io.BytesIO())
+        self.assertEqual(copy.getvalue(), b"newer")
+
+    def test_a_catch_up_stays_one_page_ahead_of_its_reader(self):
+        ada, bob = self.join(), self.join("bob")
+        for number in range(16):
+            bob.put(f"k/{number}", "a" * 900_000, detach=True)
+        with ada.changes("k/?", since=0, timeout=PATIENCE) as changes:
+            last = [next(changes) for _ in range(10)][-1]
+        self.assertEqual((last.key, ada.delta_sync(last.cursor).changes), ("k/9", []))
+        with ada.changes("k/*", since=0, timeout=PATIENCE) as changes:
+            self.assertEqual(next(changes).key, "k/0")
+            bob.put("k/15", "replaced")
+            bob.delete("k/0")
+            self.assertEqual([len(next(changes).value or "") for _ in range(16)],
+                             [900_000] * 14 + [8, 0])
+            bob.put("k/live", 1)
+            self.assertEqual(next(changes).key, "k/live")
 
 
 class EmbeddedTest(Case):

@@ -13,6 +13,7 @@
 
 #include <poll.h>
 
+#include "agent/writing/write_start.h"
 #include "base/glob.h"
 #include "base/limits.h"
 #include "bindings/python/native/batch_results.h"
@@ -115,6 +116,25 @@ class NativeAgent : public ProcessBound {
     return true;
   }
 
+  // Fixes the base of a write that submit() will get, once its values are stored, at this place.
+  void announce(std::uint64_t ticket, std::size_t index, const std::string& text) {
+    const Result<Json> call = parse_json(text);
+    const auto request = cli::make_request(call.value_or(Json()), id_);
+    const auto* write =
+        request && request->command ? get_if<WriteCommand>(&*request->command) : nullptr;
+    const CallGate::Pass pass(gate_);
+    if (!is_open() || write == nullptr) return;
+    report_received();
+    calls_->note_received(announcement(starts_[ticket][index] = start_write(write->entries)));
+  }
+
+  // Runs a "changes" call for one page; see RequestClient::delta().
+  void fetch_page(std::uint64_t ticket, const std::string& text, std::uint64_t page) {
+    check_process();
+    start_batch(ticket, Json::Array(1, value_or_throw(parse_json(text))),
+                [page](cli::Request& request) { request.page = Revision(page); });
+  }
+
   // These two block, and close() waits for them.
   std::string store(const std::string& key, const py::object& file) {
     return put_arguments(transferred(with_runtime([&](AgentRuntime& runtime, WithoutGil& released) {
@@ -122,11 +142,12 @@ class NativeAgent : public ProcessBound {
     })));
   }
 
-  std::string_view read(const std::string& key, const std::string& text,
+  std::string_view read(const std::string& key, std::uint64_t version, const std::string& text,
                         const py::function& write) {
     const Stub stub = parse_stub(text, has_group_keys_);
     return to_text(transferred(with_runtime([&](AgentRuntime& runtime, WithoutGil& released) {
-      return runtime.read_value(Key(key), stub, python_sink(write, released), timeout_millis_);
+      return runtime.read_value(Key(key), Revision(version), stub, python_sink(write, released),
+                                timeout_millis_);
     })));
   }
 
@@ -336,6 +357,7 @@ class NativeAgent : public ProcessBound {
 
   void start_batch(std::uint64_t ticket, Json::Array calls, const Amendment& amend = {}) {
     const CallGate::Pass pass(gate_);
+    const auto starts = starts_.extract(ticket);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
     if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax) {
       for (const Json& call : calls) calls_->note_dropped(cli::make_request(call, id_));
@@ -360,6 +382,9 @@ class NativeAgent : public ProcessBound {
       batch.writes.push_back(outlives_its_caller(call));
       Result<cli::Request> request = cli::make_request(std::move(call), id_);
       if (request && amend) amend(*request);
+      if (starts && starts.mapped().contains(index) && request && request->command)
+        if (auto* write = get_if<WriteCommand>(&*request->command))
+          write->start = starts.mapped().at(index);
       batch.ids.push_back(calls_->add(std::move(request), on_result, {.filter = add_to_range}));
     }
     open_bytes_ += batch.bytes;
@@ -427,6 +452,7 @@ class NativeAgent : public ProcessBound {
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
   std::map<std::uint64_t, Batch> batches_;
+  std::map<std::uint64_t, std::map<std::size_t, std::shared_ptr<WriteStart>>> starts_;
   std::size_t open_bytes_ = 0;  // of the calls in batches_
   std::map<Key, ReceivedCommand::Item> received_;
   Output output_;
@@ -444,6 +470,8 @@ void bind_agent(py::module_& module) {
       .def(py::init<const std::string&>())
       .def("submit", &NativeAgent::submit, py::arg(), py::arg(), py::arg(), py::arg(),
            py::arg("stored") = false)
+      .def("announce", &NativeAgent::announce)
+      .def("fetch_page", &NativeAgent::fetch_page)
       .def("store", &NativeAgent::store)
       .def("read", &NativeAgent::read)
       .def("join", &NativeAgent::join)

@@ -35,7 +35,7 @@ class NativeClient : public ProcessBound {
     })));
   }
 
-  std::string_view read(const std::string& key, const std::string& text,
+  std::string_view read(const std::string& key, std::uint64_t /*version*/, const std::string& text,
                         const py::function& write) {
     const Stub stub = parse_stub(text, client_->sealing().keys() != nullptr);
     return to_text(transferred(interruptible([&](WithoutGil& released) {

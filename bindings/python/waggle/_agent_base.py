@@ -227,9 +227,9 @@ class AgentBase(FileOperations[R]):
         if op == "changes":
             if reply["snapshot"] or reply["from"].endswith("@0"):
                 revision = int(reply["to"].rpartition("@")[2])
-                self._session.native.listed(arguments.get("prefix") or "", revision)
+                self._session.listed(arguments.get("prefix") or "", revision)
             for one in reply["changes"]:
-                self._session.native.received(one["key"], one["version"], "deleted" in one)
+                self._session.received(one["key"], one["version"], "deleted" in one)
         return reply
 
     def _change_feed(self, pattern: str, since: str | int | None) -> ChangeFeed:

@@ -10,16 +10,16 @@ import re
 import select
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Any, Protocol, TypeAlias
 
 from . import _lifetime, _native
 from ._callers import with_caller
 from ._simulation import SimulationThread
-from ._transfers import has_source, stored, with_sources
+from ._transfers import has_source, stored, with_sources, without_sources
 from ._update import ExactRead, parse_exactly
-from ._uploads import Uploads
+from ._uploads import Keys, Uploads, keys_of
 from .errors import Unavailable, WaggleError, error_from
 from .realtime import Simulation
 from .values import Call, Reply, copied, to_json
@@ -104,6 +104,9 @@ class Session:
         try:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
+            elif calls and "~page" in calls[0]:
+                page = calls[0].pop("~page")
+                self.native.fetch_page(ticket, to_json(calls[0]), page)
             else:
                 self._start(ticket, list(map(with_caller, calls)), may_upload)
         except BaseException:
@@ -120,6 +123,17 @@ class Session:
         """Runs a clean-up call whose result does not matter."""
         with contextlib.suppress(Unavailable):
             self.submit([call], lambda results: None)
+
+    def received(self, key: str, version: int, deleted: bool) -> None:
+        """The application has been given this change. Its earlier calls do not refer to it."""
+        if self.uploads.held:
+            self.uploads.notify({key}, key, partial(self.native.received, key, version, deleted))
+        else:
+            self.native.received(key, version, deleted)
+
+    def listed(self, prefix: str, revision: int) -> None:
+        """The same for all keys with this prefix, so that the others count as absent."""
+        self.uploads.notify({None}, (prefix,), partial(self.native.listed, prefix, revision))
 
     def abandon(self, ticket: int) -> None:
         self._waiting.pop(ticket, None)
@@ -209,7 +223,19 @@ class Session:
             if not may_upload:
                 raise Unavailable("the calls would wait for an upload")
             calls = [copied(with_sources(call)) for call in calls]
-            self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()))
+            self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()),
+                              self._announcements(ticket, calls))
+
+    def _announcements(self, ticket: int, calls: list[Call]
+                       ) -> Iterator[tuple[Keys, Callable[[], None]]]:
+        """Fixes the base of each write, unless that depends on an earlier call of the batch."""
+        earlier: Keys = set()
+        for index, call in enumerate(calls):
+            keys = keys_of([call])
+            if call.get("op") in ("put", "delete", "group") and earlier.isdisjoint({None, *keys}):
+                text = to_json(without_sources(call))
+                yield keys, partial(self.native.announce, ticket, index, text)
+            earlier |= keys
 
     def _start_held(self, ticket: int, calls: list[Call], from_handler: bool) -> None:
         """If one value cannot be stored, none of the calls runs."""

@@ -4,16 +4,16 @@ import contextlib
 import io
 import json
 import os
-import stat
 import uuid
 from collections.abc import Callable, Iterator
 from typing import IO, Any, TypeAlias, TypeVar
 
 from ._extension import _native
+from ._sources import Source
 from ._update import exact_json
-from .errors import NotFound, Rejected, WaggleError
+from .errors import NotFound, Rejected, Stale, WaggleError
 from .operations import Operations
-from .values import Call, File, Reply, Source, to_json, value_of
+from .values import Call, File, Reply, to_json, value_of
 
 R = TypeVar("R", covariant=True)
 Native: TypeAlias = "_native.Agent | _native.Client"
@@ -25,38 +25,22 @@ class FileOperations(Operations[R]):
         """Writes the rest of a binary file object, or the file at a path, of up to 1 GiB.
 
         The options are those of put(). A seekable file resumes an earlier, interrupted upload.
+        A file or BytesIO counts as it is at the call. Any other stream is read until the put ends.
         """
         return self.put(key, Source(file), **options)
 
 
-def _stamp(file: IO[bytes]) -> tuple[int, int] | None:
-    """The size and modification time of a regular file that is open only for reading."""
-    if not isinstance(file, io.BufferedReader) or not isinstance(file.raw, io.FileIO):
-        return None
-    status = os.fstat(file.fileno())
-    return (status.st_size, status.st_mtime_ns) if stat.S_ISREG(status.st_mode) else None
+class ReadAttempts:
+    """Repeats a read whose value was replaced and erased before it had delivered anything."""
 
+    def __init__(self) -> None:
+        self.repeats_left = 4
 
-class Reader:
-    """What the native module reads a value from."""
+    def __enter__(self) -> None:
+        self.repeats_left -= 1
 
-    def __init__(self, file: IO[bytes], content: str, size: int | None, check: Check) -> None:
-        self.content = content
-        self.size = size
-        self.start = file.tell() if getattr(file, "seekable", bool)() else None
-        self._file = file
-        self._check = check
-        self._stamp = _stamp(file)
-
-    def read(self, size: int) -> bytes:
-        self._check()
-        chunk = bytes(memoryview(self._file.read(size)))  # refuses a file in text mode
-        if _stamp(self._file) != self._stamp:
-            raise OSError("the file changed while it was being read")
-        return chunk
-
-    def rewind(self) -> None:
-        self._file.seek(self.start or 0)
+    def __exit__(self, kind: object, error: object, traceback: object) -> bool:
+        return isinstance(error, Stale) and self.repeats_left >= 0
 
 
 def has_source(call: Call) -> bool:
@@ -77,6 +61,13 @@ def with_sources(call: Call) -> Call:
     return _with_value(call, type=large[0], value=Source(large[1])) if large else call
 
 
+def without_sources(call: Call) -> Call:
+    """The same call with empty values instead."""
+    if call.get("op") == "group" and "entries" in call:
+        return {**call, "entries": list(map(without_sources, call["entries"]))}
+    return _with_value(call, value="") if has_source(call) else call
+
+
 def stored(native: Native, call: Call, check: Check) -> Call:
     """Uploads or queues the sources of a call, and returns it with their stubs."""
     if not has_source(call):
@@ -85,14 +76,8 @@ def stored(native: Native, call: Call, check: Check) -> Call:
         return {**call, "entries": [stored(native, entry, check) for entry in call["entries"]]}
     if call.get("type", "bytes") not in ("text", "json", "bytes"):
         raise Rejected(f'"type": expected text, json or bytes, found {call["type"]!r}')
-    file, size = call["value"].file, None
     try:
-        with contextlib.ExitStack() as stack:
-            if isinstance(file, bytes):
-                file, size = io.BytesIO(file), len(file)
-            elif isinstance(file, str | os.PathLike):
-                file, size = stack.enter_context(open(file, "rb")), os.path.getsize(file)
-            reader = Reader(file, call.get("type", "bytes"), size, check)
+        with call["value"].reading(call.get("type", "bytes"), check) as reader:
             arguments = json.loads(native.store(call["key"], reader))
     except WaggleError:
         raise
@@ -123,12 +108,14 @@ def _writing(file: File) -> Iterator[IO[bytes]]:
                 os.remove(partial)
 
 
-def download(native: Native, record: Reply, file: File, check: Check) -> Reply:
+def download(native: Native, record: Reply, file: File, attempts: ReadAttempts,
+             check: Check) -> Reply:
     """Writes the value of a register's record to the file. Returns the record without it."""
     if not record["exists"]:
         raise NotFound(f"there is no key '{record['key']}'")
     with _writing(file) as opened:
         def write(chunk: bytes) -> None:
+            attempts.repeats_left = -1
             while chunk:  # an unbuffered file may take only a part
                 check()
                 written = opened.write(chunk)
@@ -136,7 +123,7 @@ def download(native: Native, record: Reply, file: File, check: Check) -> Reply:
 
         kind = record["type"]
         if "stub" in record:
-            kind = native.read(record["key"], record["stub"], write)
+            kind = native.read(record["key"], record["version"], record["stub"], write)
         else:
             value_of(record)  # raises for a sealed value
             write(_native.register_bytes(exact_json(record)))
@@ -146,7 +133,7 @@ def download(native: Native, record: Reply, file: File, check: Check) -> Reply:
 def loaded(native: Native, record: Reply, parse: Callable[[bytes], Any], check: Check) -> Reply:
     """Replaces the stub of a record with its value."""
     buffer = io.BytesIO()
-    whole = download(native, record, buffer, check)
+    whole = download(native, record, buffer, ReadAttempts(), check)
     del whole["stub"]
     decoders: dict[str, Callable[[bytes], Any]] = {"json": parse, "text": bytes.decode}
     try:

@@ -23,7 +23,7 @@ from ._pool import StopEvent
 from ._pool_threads import PoolThreads
 from ._session import Results, Submit
 from ._simulation import SimulationThread
-from ._transfers import FileOperations, download, loaded
+from ._transfers import FileOperations, ReadAttempts, download, loaded
 from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
@@ -54,16 +54,21 @@ class Agent(AgentBase[Reply]):
         """Reads a value from the replica, including this agent's own writes."""
         if not self._session.uploads.held and (cached := self._session.native.peek(key)):
             return value_of(json.loads(cached))
-        return value_of(self._whole(self.get_record(key), json.loads), default)
+        return value_of(self._whole(make_call("get", {"key": key}), json.loads), default)
 
     def get_file(self, key: str, file: File) -> Reply:
         """Streams a register to a binary file object or a path. Returns the rest of its record.
 
         Raises NotFound if the key is absent.
         """
-        record = checked(self._run([read_call(key, None)])[0])
-        with self._downloading(partial(download, self._session.native, record, file)) as result:
-            return result.result()
+        attempts = ReadAttempts()
+        while True:
+            with attempts:
+                record = checked(self._run([read_call(key, None)])[0])
+                transfer = partial(download, self._session.native, record, file, attempts)
+                with self._downloading(transfer) as result:
+                    return result.result()
+            self.delta()
 
     def get_all(self, pattern: str | None = None) -> dict[str, Any]:
         """Reads the values of all matching keys. One of more than 1 MiB is a Detached."""
@@ -77,8 +82,7 @@ class Agent(AgentBase[Reply]):
         """
         revision, failures = None, 0
         while True:
-            record = checked(self._run([read_call(key, revision)])[0])
-            record = self._whole(record, parse_exactly)
+            record = self._whole(read_call(key, revision), parse_exactly)
             replacement = Replacement(record)
             value = function(value_of(record, copy.deepcopy(default)))
             try:
@@ -214,11 +218,17 @@ class Agent(AgentBase[Reply]):
             self._session.send(claim._ending())
             raise
 
-    def _whole(self, record: Reply, parse: Callable[[bytes], Any]) -> Reply:
-        if "stub" not in record:
-            return record
-        with self._downloading(partial(loaded, self._session.native, record, parse)) as result:
-            return result.result()
+    def _whole(self, read: Call, parse: Callable[[bytes], Any]) -> Reply:
+        attempts = ReadAttempts()
+        while True:
+            with attempts:
+                record = checked(self._run([read])[0])
+                if "stub" not in record:
+                    return record
+                transfer = partial(loaded, self._session.native, record, parse)
+                with self._downloading(transfer) as result:
+                    return result.result()
+            self.delta()
 
     def _fetch_results(self, task: Task) -> None:
         for omitted in task.results_omitted.copy():

@@ -22,7 +22,7 @@ from ._interrupts import on_interrupt
 from ._nowait import NoWait, ReplyFuture
 from ._pool import STEP_SECONDS, Pool, StopEvent
 from ._session import Results, Submit
-from ._transfers import FileOperations, download, loaded
+from ._transfers import FileOperations, ReadAttempts, download, loaded
 from ._update import Replacement, parse_exactly, read_call
 from .batch import Batch
 from .changes import Change
@@ -90,16 +90,21 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         self._attach()
         if not self._session.uploads.held and (cached := self._session.native.peek(key)):
             return value_of(json.loads(cached))
-        return value_of(await self._whole(await self.get_record(key), json.loads), default)
+        return value_of(await self._whole(make_call("get", {"key": key}), json.loads), default)
 
     async def get_file(self, key: str, file: File) -> Reply:
         """Streams a register to a binary file object or a path. Returns the rest of its record.
 
         Raises NotFound if the key is absent.
         """
-        record = checked((await self._run([read_call(key, None)]))[0])
-        with self._downloading(partial(download, self._session.native, record, file)) as result:
-            return await asyncio.wrap_future(result)
+        attempts = ReadAttempts()
+        while True:
+            with attempts:
+                record = checked((await self._run([read_call(key, None)]))[0])
+                transfer = partial(download, self._session.native, record, file, attempts)
+                with self._downloading(transfer) as result:
+                    return await asyncio.wrap_future(result)
+            await self.delta()
 
     async def get_all(self, pattern: str | None = None) -> dict[str, Any]:
         """Reads the values of all matching keys. One of more than 1 MiB is a Detached."""
@@ -113,8 +118,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         """
         revision, failures = None, 0
         while True:
-            record = checked((await self._run([read_call(key, revision)]))[0])
-            record = await self._whole(record, parse_exactly)
+            record = await self._whole(read_call(key, revision), parse_exactly)
             replacement = Replacement(record)
             value = await _resolved(function(value_of(record, copy.deepcopy(default))))
             try:
@@ -265,11 +269,17 @@ class AsyncAgent(AgentBase[Async[Reply]]):
             self._session.send(claim._ending())
             raise
 
-    async def _whole(self, record: Reply, parse: Callable[[bytes], Any]) -> Reply:
-        if "stub" not in record:
-            return record
-        with self._downloading(partial(loaded, self._session.native, record, parse)) as result:
-            return await asyncio.wrap_future(result)
+    async def _whole(self, read: Call, parse: Callable[[bytes], Any]) -> Reply:
+        attempts = ReadAttempts()
+        while True:
+            with attempts:
+                record = checked((await self._run([read]))[0])
+                if "stub" not in record:
+                    return record
+                transfer = partial(loaded, self._session.native, record, parse)
+                with self._downloading(transfer) as result:
+                    return await asyncio.wrap_future(result)
+            await self.delta()
 
     async def _fetch_results(self, task: Task) -> None:
         for omitted in task.results_omitted.copy():

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from operator import itemgetter
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import _native
 from ._session import Results, Session
@@ -12,6 +12,7 @@ from .streams import UNREAD_BYTES_MAX, Feed
 from .values import Reply, value_of
 
 _UNREAD_DELETION_BYTES_MAX = 256 << 20
+_READ_AHEAD_BYTES = 2 << 20
 
 
 @dataclass(frozen=True)
@@ -28,6 +29,16 @@ class Change:
     @property
     def value(self) -> Any:
         return value_of(self.record)
+
+
+class _Page(NamedTuple):
+    """The next part of a catch-up."""
+
+    start: str | int  # resuming before the last change repeats the whole catch-up
+    since: str | int
+    rest: int = 0
+    # The last change so far. If no other follows, it gets the final cursor.
+    withheld: tuple[dict[str, Any], ...] = ()
 
 
 def _split(cursor: str) -> tuple[str, int]:
@@ -48,10 +59,11 @@ class ChangeFeed(Feed[Change]):
         self._fetched = ("", 0)
         self._held: list[Reply] = []  # live events that arrive during a fetch
         self._held_bytes = 0
-        self._retry_from: str | int | None = None
+        self._retry_from: _Page | None = None
+        self._next_page: _Page | None = None  # it waits for the reader
         super().__init__(session)
         if since is not None:
-            self._fetch(since)
+            self._fetch(_Page(since, since))
 
     def on_event(self, event: Reply) -> None:
         name = event["event"]
@@ -67,14 +79,16 @@ class ChangeFeed(Feed[Change]):
         elif name in ("change", "lagged") and self._fetching:
             self._hold(event)
         elif name == "lagged":
-            self._fetch(event["from"])
+            self._fetch(_Page(event["from"], event["from"]))
         elif name == "change":
             self._push_live(event)
 
     def pop(self) -> Change | None:
         change = super().pop()
         if change is not None and change.cursor is not None and not change.reset:
-            self.session.native.received(change.key, change.version, change.deleted)
+            self.session.received(change.key, change.version, change.deleted)
+        if self._next_page:
+            self._read_ahead()
         return change
 
     def size_of(self, item: Change) -> int:
@@ -121,29 +135,44 @@ class ChangeFeed(Feed[Change]):
         self._push_records([one for one in event["changes"]
                             if one["version"] > known or one.get("deleted")], start, end)
 
-    def _fetch(self, since: str | int) -> None:
+    def _read_ahead(self) -> None:
+        with self.lock:
+            if self.closed or self.bytes > _READ_AHEAD_BYTES:
+                return
+            page, self._next_page = self._next_page, None
+        if page:
+            self._fetch(page)
+
+    def _fetch(self, page: _Page) -> None:
         self._fetching, self._retry_from = True, None
-        call = {"op": "changes", "since": since, "prefix": self._prefix, "or_snapshot": True}
+        call = {"op": "changes", "since": page.since, "prefix": self._prefix, "or_snapshot": True,
+                "~page": page.rest}
         try:
-            self.session.submit([call], lambda results: self._on_fetched(since, results))
+            self.session.submit([call], lambda results: self._on_fetched(page, results))
         except Unavailable as error:
             self.close(error)
 
-    def _on_fetched(self, since: str | int, results: Results) -> None:
+    def _on_fetched(self, page: _Page, results: Results) -> None:
         delta = results[0]
         if self.closed:
             return
         if delta.get("code") in ("unavailable", "timeout", "unknown"):
-            self._retry_from = since
+            self._retry_from = page
             if self.session.connected:
-                self._fetch(since)
+                self._fetch(page)
         elif delta.get("ok") is False:
             self.close(error_from(delta))
         else:
-            if delta["snapshot"] and since != 0:
+            if delta["snapshot"] and page.since != 0:
                 self._push_reset("0")
-            followed = [one for one in delta["changes"] if self._is_followed(one["key"])]
-            self._push_records(followed, str(since), delta["to"])
+            start, records = str(page.start), [] if delta["snapshot"] else list(page.withheld)
+            records += [one for one in delta["changes"]
+                        if self._is_followed(one["key"]) and matches_key(self._pattern, one["key"])]
+            if "rest" in delta:
+                self._push_records(records[:-1], start, start)
+                self._next_page = _Page(start, delta["to"], delta["rest"], tuple(records[-1:]))
+                return self._read_ahead()
+            self._push_records(records, start, delta["to"])
             epoch, revision = _split(delta["to"])
             self._fetched, self._fetching = (delta.get("epoch", epoch), revision), False
             held, self._held = self._held, []

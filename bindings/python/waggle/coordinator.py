@@ -10,7 +10,7 @@ from typing import Any, Literal, Self, TypeVar
 from . import _lifetime, _native
 from ._schemas import schema_text
 from ._simulation import SimulationThread
-from ._transfers import FileOperations, download, loaded, stored
+from ._transfers import FileOperations, ReadAttempts, download, loaded, stored
 from ._update import parse_exactly
 from .errors import Rejected, Unavailable
 from .realtime import Simulation
@@ -35,16 +35,21 @@ class Client(FileOperations[Reply]):
 
     def get_file(self, key: str, file: File) -> Reply:
         """Like Agent.get_file()."""
-        with self._lend() as client:
-            record = checked(parse_exactly(client.run(to_json({"op": "get", "key": key}))))
-            return download(client, record, file, lambda: None)
+        attempts = ReadAttempts()
+        while True:
+            with attempts, self._lend() as client:
+                record = checked(parse_exactly(client.run(to_json({"op": "get", "key": key}))))
+                return download(client, record, file, attempts, lambda: None)
 
     def _whole_record(self, key: str) -> Reply:
-        record = self.get_record(key)
-        if "stub" not in record:
-            return record
-        with self._lend() as client:
-            return loaded(client, record, json.loads, lambda: None)
+        attempts = ReadAttempts()
+        while True:
+            with attempts:
+                record = self.get_record(key)
+                if "stub" not in record:
+                    return record
+                with self._lend() as client:
+                    return loaded(client, record, json.loads, lambda: None)
 
     def _call(self, op: str, arguments: dict[str, Any], *durations: str) -> Reply:
         return self._run(make_call(op, arguments, durations))

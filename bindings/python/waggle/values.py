@@ -13,6 +13,7 @@ from os import PathLike
 from typing import IO, Any, NoReturn, TypeAlias
 
 from . import _native
+from ._sources import Source
 from .encoding import encode, is_record, with_json_keys
 from .errors import Denied, Rejected, error_from
 
@@ -47,13 +48,6 @@ class Detached:
 @encode.register
 def _refuse_stub(value: Detached) -> NoReturn:
     raise ValueError("a waggle.Detached is not the value itself; read that with get()")
-
-
-class Source:
-    """The value of a put that is streamed."""
-
-    def __init__(self, file: File | bytes) -> None:
-        self.file = file
 
 
 class Reply(dict[str, Any]):
