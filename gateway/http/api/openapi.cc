@@ -35,6 +35,10 @@ constexpr std::string_view kSharedComponents = R"({
       "description": "Resumes after the event with this id"},
     "range": {"name": "Range", "in": "header", "schema": {"type": "string"},
       "description": "One range of bytes; status 416 if it is outside the value"},
+    "ifMatch": {"name": "If-Match", "in": "header", "schema": {"type": "string"},
+      "description": "Status 412 unless the value has one of these ETags"},
+    "ifNoneMatch": {"name": "If-None-Match", "in": "header", "schema": {"type": "string"},
+      "description": "Status 304 if the value has one of these ETags"},
     "ifRange": {"name": "If-Range", "in": "header", "schema": {"type": "string"},
       "description": "Ignore Range unless the value still has this ETag"},
     "contentRange": {"name": "Content-Range", "in": "header", "schema": {"type": "string"},
@@ -257,7 +261,8 @@ void add_value_paths(Json& paths) {
     return describe_method(row.name, row.summary, with_query(shared_parameters(shared), row), reply,
                            media);
   };
-  Json get = describe(value_get_operation(), {"swarm", "range", "ifRange"}, raw, kRawMedia);
+  Json get = describe(value_get_operation(),
+                      {"swarm", "range", "ifRange", "ifMatch", "ifNoneMatch"}, raw, kRawMedia);
   const Json& responses = *get.find("responses");
   replace_member(get, "responses", object_with("206", *responses.find("200")).add_all(responses));
   const Json put = describe(value_put_operation(), {"swarm", "idempotencyKey"},

@@ -47,24 +47,22 @@ Result<Register> find_value(RequestClient& client, const Arguments& arguments,
                                              key.value(), to_text(type_of(*record->value))));
 }
 
+// True if an If-Match or If-None-Match header names the tag. Only the latter takes a weak one.
+bool names_tag(std::string_view header, std::string_view tag, bool weak) {
+  for (std::size_t at = header.find(tag); at != std::string_view::npos;
+       at = header.find(tag, at + 1))
+    if (weak || !header.substr(0, at).ends_with("W/")) return true;
+  return header == "*";
+}
+
 const char* media_type(ContentType content) {
   if (content == ContentType::kText) return "text/plain; charset=utf-8";
   return content == ContentType::kJson ? "application/json" : "application/octet-stream";
 }
 
-}  // namespace
-
-const Operation& value_get_operation() {
-  using enum ParameterType;
-  static const Operation kGet{
-      .name = "value_get",
-      .summary = "Read a value as the raw body, or a Range of it",
-      .parameters = {Parameter{"key", kKey, "", "Key"}.required(),
-                     {"stub", kString, "", "Read this large value instead of the current one"}}};
-  return kGet;
-}
-
-Response get_value(const RequestHead& request, const Caller& caller, const Arguments& arguments) {
+// Fails if the first byte of a large value cannot be read.
+Result<Response> respond_with_value(const RequestHead& request, const Caller& caller,
+                                    const Arguments& arguments) {
   const std::int64_t timeout = caller.options.timeout_millis;
   auto port = caller.open_port();
   if (!port) return error_response(port.error());
@@ -87,8 +85,17 @@ Response get_value(const RequestHead& request, const Caller& caller, const Argum
   response.content_type = media_type(content_of(*value));
   response.headers["ETag"] = tag;
 
+  if (request.headers.contains("if-match") && !names_tag(request.header("if-match"), tag, false))
+    return error_response(412, fmt::format("the value has changed; its ETag is now {}", tag),
+                          Code::kConflict);
+  if (names_tag(request.header("if-none-match"), tag, true)) {
+    response.status = 304;
+    return response;
+  }
   const bool changed = request.headers.contains("if-range") && request.header("if-range") != tag;
-  const auto part = changed ? std::nullopt : parse_range(request.header("range"), size);
+  const auto part = changed || request.method != "GET"
+                        ? std::nullopt
+                        : parse_range(lower_case(request.header("range")), size);
   if (part && part->length == 0) {
     Response refusal = error_response(416, fmt::format("the value has only {} bytes", size));
     refusal.headers["Content-Range"] = fmt::format("bytes */{}", size);
@@ -109,7 +116,7 @@ Response get_value(const RequestHead& request, const Caller& caller, const Argum
   const Key key(arguments.text("key"));
   const ValueSink discard = [](std::string_view) { return Status(); };
   if (const auto read = client->read_value(key, *stub, discard, timeout, {range.offset, 1}); !read)
-    return error_response(read.error());
+    return std::unexpected(read.error());
   response.headers["Content-Length"] = std::to_string(range.length);
   response.stream = [=, is_revoked = caller.is_revoked](const BodyWriter& write) {
     const ValueSink send = [&](std::string_view bytes) -> Status {
@@ -119,6 +126,27 @@ Response get_value(const RequestHead& request, const Caller& caller, const Argum
     (void)client->read_value(key, *stub, send, timeout, range);
   };
   return response;
+}
+
+}  // namespace
+
+const Operation& value_get_operation() {
+  using enum ParameterType;
+  static const Operation kGet{
+      .name = "value_get",
+      .summary = "Read a value as the raw body, or a Range of it",
+      .parameters = {Parameter{"key", kKey, "", "Key"}.required(),
+                     {"stub", kString, "", "Read this large value instead of the current one"}}};
+  return kGet;
+}
+
+Response get_value(const RequestHead& request, const Caller& caller, const Arguments& arguments) {
+  for (ReadAttempts attempts;;) {
+    Result<Response> response = respond_with_value(request, caller, arguments);
+    if (response) return *std::move(response);
+    if (arguments.has("stub") || !attempts.may_repeat(response.error()))
+      return error_response(response.error());
+  }
 }
 
 }  // namespace waggle::gateway::http

@@ -91,13 +91,19 @@ class Writing(ValueCase):
         self.write(DATA[1:], "&if_absent", headers=once, status=422)
 
     def test_a_bad_request_is_refused_before_its_body(self):
-        self.serve_http("--memory")
+        self.serve_http("--memory", config='[limits]\ndetached_bytes_max = "8MiB"\n')
         for path, size, headers, status in [
                 (VALUE, (1 << 30) + 1, {}, 413), (VALUE + "&tll=1h", 9, {}, 400),
                 ("/v1/value", 9, {}, 400), (VALUE + "&value=1", 9, {}, 400),
                 (VALUE, 9, {"Content-Range": "bytes 1-9/10"}, 400),
                 (VALUE, 9, {"If-Match": '"a"'}, 400), (VALUE, 9, {"Waggle-Member": "m"}, 400),
                 (VALUE, 9, {"Origin": "https://other.example"}, 403),
+                (VALUE, 9, {"Content-Encoding": "gzip"}, 415),
+                (VALUE, 9 * MIB, {}, 429), (UPLOAD, 9 * MIB, {}, 429),
+                (UPLOAD, CHUNK, {"Content-Range": f"bytes 0-{CHUNK - 1}/{9 * MIB}"}, 429),
+                (UPLOAD, CHUNK, {"Content-Range": f"bytes 0-{CHUNK - 1}/{2 << 30}"}, 413),
+                *((UPLOAD, 9, {"Content-Range": f"bytes {wrong}"}, 400)
+                  for wrong in ("0-7/*", "0-8/8", "0-8/10", "8-0/9", "0-8", "*/9")),
                 (UPLOAD, 9, {"Content-Range": "9"}, 400), ("/v1/put", 1 << 30, {}, 405)]:
             with self.subTest(path=path, headers=headers):
                 socket = self.begin_put(path, size, Expect="100-continue", **headers).sock
@@ -171,6 +177,32 @@ class Uploading(ValueCase):
         self.assertEqual(self.call("/v1/get?key=k")["hash"], done["hash"])
         self.assertTrue(self.read().body == DATA)
 
+    def test_a_part_must_match_its_range_and_only_the_last_gives_a_stub(self):
+        self.serve_http("--memory")
+        start = {"Content-Range": f"bytes 0-{2 * MIB - 1}/{len(DATA)}"}
+        self.call(UPLOAD, (piece for piece in [DATA[:9]]), start, "PUT", status=400)
+        self.assertEqual(self.call(UPLOAD, DATA[:2 * MIB], start, "PUT"), {"size": 2 * MIB})
+        rest = {"Content-Range": f"bytes {2 * MIB}-{len(DATA) - 1}/{len(DATA)}"}
+        self.assertIn("stub", self.call(UPLOAD, DATA[2 * MIB:], rest, "PUT"))
+
+    def test_json_is_checked_across_parts_and_restarts(self):
+        self.serve_http()
+        document = ('[{"a":"' + "€" * MIB + '"}]').encode()
+        ends = {"whole": document[MIB:], "cut": document[MIB:-1], "bad": document[MIB:] + b"]"}
+        for name in ends:
+            self.call(f"{UPLOAD}{name}&type=json", document[:MIB], method="PUT")
+        self.server.end()
+        self.serve_http()
+
+        def finish(name, **options):
+            headers = {"Content-Range": f"bytes {MIB}-{MIB + len(ends[name]) - 1}/*"}
+            return self.call(UPLOAD + name, ends[name], headers, "PUT", **options)
+
+        self.assertIn(f"byte {len(document) + 1}", finish("bad", status=400)["text"])
+        self.call("/v1/put", {"key": "k", "stub": finish("whole")["stub"]})
+        self.call("/v1/put", {"key": "k", "stub": finish("cut")["stub"]}, status=400)
+        self.assertTrue(self.read().body == document)
+
     def test_only_the_last_part_may_end_within_a_chunk(self):
         self.serve_http("--memory")
         self.assertEqual(self.append(0, DATA[:9]), {"size": 9})
@@ -210,6 +242,17 @@ class Reading(ValueCase):
         self.assertTrue(self.read(rest, f"{VALUE}&stub={stub}", 206).body == DATA[9:])
         self.read(path=f"/v1/value?key=other&stub={stub}", status=410)
         self.read(path=f"{VALUE}&stub={base64.b64encode(b'abc').decode()}", status=400)
+
+    def test_preconditions_compare_entity_tags(self):
+        self.serve_http("--memory")
+        for data in (DATA[:99], DATA):
+            self.write(data)
+            tag = self.read(method="HEAD").headers["ETag"]
+            for tags, if_match, if_none_match in [(tag, 206, 304), (f'"a", {tag}', 206, 304),
+                                                  ("*", 206, 304), (f"W/{tag}", 412, 304),
+                                                  ('"other"', 412, 206)]:
+                self.read({"Range": "bytes=0-9", "If-Match": tags}, status=if_match)
+                self.read({"Range": "bytes=0-9", "If-None-Match": tags}, status=if_none_match)
 
     def test_a_browser_does_not_run_a_value(self):
         self.serve_http("--memory")
