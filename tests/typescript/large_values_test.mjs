@@ -127,8 +127,13 @@ await scenario("an update keeps a value detached, and bad text is refused", asyn
   await client.put("note", "a", { detach: true });
   await client.update("note", (old) => `${old}b`);
   assert("~detach" in (await client.getRecord("note")).metadata);
-  await client.put("file", DATA, { type: "text" });
-  await assert.rejects(client.get("file"), /as text.*getStream/);
+  await assert.rejects(client.put("file", DATA, { type: "text" }), /not UTF-8/);
+  for (const text of ["a", "a".repeat(2 * MIB)]) {
+    await assert.rejects(client.put("file", `${text}\ud800`), Rejected);
+    await assert.rejects(client.put("file", new Blob([`"${text}`]), { type: "json" }), /JSON/);
+    await client.put("file", new Blob([`\ufeff"${text}"`]), { type: "json" });
+    assert((await client.get("file")) === text);
+  }
 });
 
 await scenario("a download outlasts a restart, and stays with its version", async (swarm) => {
@@ -232,4 +237,29 @@ await scenario("if_unchanged notices a change that is read during the upload", a
   await ada.put("plan", "east", condition);
   await ada.getAll("new/*");
   await ada.put("new/plan", DATA, condition);
+});
+
+await scenario("putStream keeps the claim that it was called under", async (swarm) => {
+  const [other, ada] = await connectBoth(swarm);
+  await ada.claim("plan");
+  await ada.putStream("plan", new Blob([DATA]));
+  async function* slowly() {
+    yield DATA.subarray(1);
+    await ada.claimRelease("plan");
+    await other.put("plan", "south");
+    await ada.claim("plan");
+  }
+  await assert.rejects(ada.putStream("plan", slowly()), /token/);
+  assert.equal(await other.get("plan"), "south");
+});
+
+await scenario("a download that fails does not count as received", async (swarm) => {
+  const [other, ada] = await connectBoth(swarm);
+  await ada.put("plan", "north");
+  await other.put("plan", DATA);
+  const stop = new AbortController();
+  const stream = await ada.getStream("plan", { signal: stop.signal });
+  stop.abort();
+  await assert.rejects(buffer(stream));
+  await assert.rejects(ada.put("plan", "north-west", { if_unchanged: true }), Conflict);
 });

@@ -2,6 +2,7 @@
 
 import { Conflict, NotFound, Overloaded, Timeout, type WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
+import type { HeldClaims } from "./held_claims.js";
 import type { JsonObject } from "./json.js";
 import type { Basis, ReceivedVersions } from "./received_versions.js";
 import { type Duration, durationText, millis } from "./values.js";
@@ -27,8 +28,9 @@ export interface RunOptions {
 }
 
 export interface Calls {
-  /** Only an agent has it. */
+  /** Only an agent has these. */
   readonly received?: ReceivedVersions;
+  readonly claims?: HeldClaims;
   run(name: OperationName, args: JsonObject, options?: RunOptions): Promise<JsonObject>;
   /** Resolves when the calls so far have ended, except for waits and rounds. */
   settled(): Promise<unknown>;

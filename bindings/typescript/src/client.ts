@@ -3,7 +3,7 @@ import { abortable, backOff, ignore, Scope } from "./cancellation.js";
 import { type Change, followBatches, FROM_START } from "./changes.js";
 import { ClientCalls } from "./client_calls.js";
 import { type ClientOptions, Connection } from "./connection.js";
-import { Closed, Conflict, NotFound, Rejected, Timeout } from "./errors.js";
+import { Closed, Conflict, NotFound, Rejected, Stale, Timeout } from "./errors.js";
 import { Feed } from "./feed.js";
 import { type CallOptions, OPERATIONS, Operations } from "./generated/operations.js";
 import type { Arguments, OperationName, ProposalInfo, Replies } from "./generated/types.js";
@@ -17,6 +17,7 @@ import type { Basis } from "./received_versions.js";
 import { type ByteSource, Uploads } from "./uploads.js";
 import { encodeArguments, type Input, type Value } from "./values.js";
 
+const READ_ATTEMPTS = 5;
 const CLOSE_GRACE = 5_000;
 
 // For `await using`, also where the compiler's library lacks the symbol.
@@ -101,8 +102,8 @@ export class Client extends Operations {
 
   /** Reads a value, or undefined if the key is absent. T is not checked. */
   async get<T = Value>(key: string, options?: CallOptions): Promise<T | undefined> {
-    const record = await this.findRecord(key, options);
-    return (await loadValue(this.connection, record, options?.signal)) as T | undefined;
+    const [, value] = await this.readValue(key, options);
+    return value as T | undefined;
   }
 
   /** Streams the bytes of a text, JSON or binary value. Undefined if the key is absent. */
@@ -110,26 +111,34 @@ export class Client extends Operations {
     key: string,
     options?: CallOptions,
   ): Promise<ReadableStream<Uint8Array> | undefined> {
-    const record = await this.findRecord(key, options);
-    return record && streamOf(bytesOf(this.connection, record, options?.signal));
+    return this.read(key, options, async (record) => {
+      if (!record) return undefined;
+      const pieces = bytesOf(this.connection, record, options?.signal);
+      return streamOf(await pieces.next(), pieces, () => this.calls.received?.takeBack([record]));
+    });
   }
 
   /** Like getStream(), but it collects the bytes. */
   async getBlob(key: string, options?: CallOptions): Promise<Blob | undefined> {
-    const record = await this.findRecord(key, options);
-    return record && blobOf(bytesOf(this.connection, record, options?.signal));
+    return this.read(
+      key,
+      options,
+      async (record) => record && blobOf(bytesOf(this.connection, record, options?.signal)),
+    );
   }
 
   /**
    * Writes up to 1 GiB, as bytes unless `type` says otherwise. Unlike put(), it holds up no other
    * call: it takes its place in the order of calls when the upload has ended. It refers to the
-   * version that was received before the call. After a failure, the same Blob resumes its upload.
+   * version and the claim that the agent had at the call. After a failure, the same Blob resumes
+   * its upload.
    */
   async putStream(
     key: string,
     source: ByteSource,
     { signal, ...options }: PutStreamOptions = {},
   ): Promise<Replies["put"]> {
+    options.token ??= options.ephemeral ? undefined : this.calls.claims?.tokenFor(key);
     const result = this.withBasis("put", { ...options, key }, (basis) =>
       this.uploads.put({ ...options, key, value: source }, signal, async (encoded) =>
         this.runInOrder("put", await encoded, { signal, basis, held: true }),
@@ -147,8 +156,15 @@ export class Client extends Operations {
     const listing = await this.listRecords(pattern, options).catch(ignoreMissingSwarm);
     const records = listing?.records.filter(({ key }) => matchesKey(pattern, key)) ?? [];
     const values = [];
-    for (const record of records as JsonObject[])
-      values.push([record.key, await loadValue(this.connection, record, options?.signal)]);
+    try {
+      for (const record of records as JsonObject[]) {
+        const [, value] = await this.readValue(String(record.key), options, record);
+        if (value !== undefined) values.push([record.key, value]);
+      }
+    } catch (error) {
+      this.calls.received?.takeBack(records as JsonObject[]);
+      throw error;
+    }
     return Object.fromEntries(values);
   }
 
@@ -266,6 +282,34 @@ export class Client extends Operations {
     return record?.type === undefined ? undefined : (record as JsonObject);
   }
 
+  /** Starts again if the value is replaced and erased before `load` has it. */
+  private async read<T>(
+    key: string,
+    options: CallOptions | undefined,
+    load: (record?: JsonObject) => Promise<T>,
+    listed?: JsonObject,
+  ): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      const record = attempt === 1 && listed ? listed : await this.findRecord(key, options);
+      try {
+        return await load(record);
+      } catch (error) {
+        if (record) this.calls.received?.takeBack([record]);
+        if (!(error instanceof Stale) || attempt >= READ_ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  private readValue(
+    key: string,
+    options?: CallOptions,
+    listed?: JsonObject,
+  ): Promise<readonly [JsonObject | undefined, Value | undefined]> {
+    const load = async (record?: JsonObject) =>
+      [record, await loadValue(this.connection, record, options?.signal)] as const;
+    return this.read(key, options, load, listed);
+  }
+
   private async currentCursor(pattern: string): Promise<string> {
     const listing = this.runInOrder(
       "list",
@@ -282,8 +326,8 @@ export class Client extends Operations {
   ): Promise<T> {
     const { signal } = options;
     for (let attempt = 1; ; attempt++) {
-      const record = await this.getRecord(key, { signal }).catch(ignoreMissingSwarm);
-      const old = await loadValue(this.connection, record as JsonObject | undefined, signal);
+      const [found, old] = await this.readValue(key, { signal });
+      const record = found as Replies["get"] | undefined;
       const value = await change(old as T | undefined);
       if (value === undefined) throw new Rejected("the function of update() returned no value");
       // Without its type, a JSON string would become text.

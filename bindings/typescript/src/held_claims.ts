@@ -3,6 +3,7 @@
 
 import { isTemporary, WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
+import { matchesKey } from "./glob.js";
 import type { JsonObject } from "./json.js";
 import { RecentMap } from "./recent_map.js";
 
@@ -19,6 +20,14 @@ export class HeldClaims {
   /** By pattern. */
   tokens(): JsonObject {
     return Object.fromEntries([...this.claims].map(([pattern, { token }]) => [pattern, token]));
+  }
+
+  /** The fencing token of a write of this key. */
+  tokenFor(key: string): number | undefined {
+    const covering = [...this.claims].filter(
+      ([pattern, held]) => !held.releasing && matchesKey(pattern, key),
+    );
+    return covering.length > 0 ? Math.max(...covering.map(([, held]) => held.token)) : undefined;
   }
 
   /** `grant` is the reply to a claim, or a claim_gained event. */

@@ -51,10 +51,18 @@ export async function* bytesOf(
   }
 }
 
-export function streamOf(pieces: AsyncGenerator<Bytes>): ReadableStream<Bytes> {
+export function streamOf(
+  first: IteratorResult<Bytes>,
+  rest: AsyncGenerator<Bytes>,
+  onFailure: () => void,
+): ReadableStream<Bytes> {
   return new ReadableStream({
+    start: (controller) => (first.done ? controller.close() : controller.enqueue(first.value)),
     async pull(controller) {
-      const { done, value } = await pieces.next();
+      const { done, value } = await rest.next().catch((error) => {
+        onFailure();
+        throw error;
+      });
       if (done) controller.close();
       else controller.enqueue(value);
     },
@@ -77,7 +85,10 @@ export async function loadValue(
   const bytes = await (await blobOf(bytesOf(connection, record, signal))).arrayBuffer();
   if (record.type === "bytes") return new Uint8Array(bytes);
   try {
-    const text = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true }).decode(bytes);
+    const text = new TextDecoder("utf-8", {
+      ignoreBOM: record.type !== "json",
+      fatal: true,
+    }).decode(bytes);
     return record.type === "json" ? parseJson(text) : text;
   } catch (error) {
     throw new Rejected(`cannot read '${record.key}' as ${record.type} (${error}); use getStream()`);

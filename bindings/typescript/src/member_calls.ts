@@ -80,7 +80,7 @@ export class MemberCalls implements Calls {
   constructor(
     private readonly connection: Connection,
     private readonly membership: Membership,
-    private readonly claims: HeldClaims,
+    readonly claims: HeldClaims,
     private readonly holdings: Holdings,
   ) {}
 

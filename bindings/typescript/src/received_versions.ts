@@ -30,6 +30,8 @@ interface Version {
   editedIn?: number;
   /** The server counts another version as received. */
   unsent?: boolean;
+  /** Of a read: what counts again if its download fails. */
+  before?: Version | undefined;
 }
 
 /** What the application had received of a call's keys when it made the call. */
@@ -91,12 +93,26 @@ export class ReceivedVersions {
       for (const write of writesOf(op, args)) this.noteWrite(write, reply, number);
     if (!receives || !reads || args.at !== undefined || reply.cursor === undefined) return;
     const { revision } = parseCursor(String(reply.cursor));
-    for (const record of (reply.records as JsonObject[] | undefined) ?? [reply]) {
+    const records = (reply.records as JsonObject[] | undefined) ?? [reply];
+    const downloads = records.some(({ stub }) => stub !== undefined);
+    for (const record of records) {
       const { key, version, type } = record;
+      const before = downloads ? this.versions.get(String(key)) : undefined;
+      if (before?.before) before.before.before = undefined;
       if (record.exists === false && args.field === undefined)
         this.add({ key: key!, version: revision, read_at: revision, deleted: true });
       else if (version !== undefined && !record.ephemeral)
-        this.add({ key, version, read_at: version, type } as JsonObject);
+        this.add({ key, version, read_at: version, type } as JsonObject).before = before;
+    }
+  }
+
+  /** The read of these records has failed after all. */
+  takeBack(records: JsonObject[]): void {
+    for (const { key, version } of records) {
+      const { item, before } = this.versions.get(String(key)) ?? {};
+      if (!before || item?.version !== version) continue;
+      before.unsent = true;
+      this.versions.set(String(key), before);
     }
   }
 

@@ -43,7 +43,11 @@ function textContent(
   const isText = type === "text" && typeof value === "string";
   if (!isText && type !== "json") return undefined;
   const source = new Blob([isText ? value : toJson(value)]);
-  return source.size > CALL_BYTES_MAX ? { source, type } : undefined;
+  if (source.size <= CALL_BYTES_MAX) return undefined;
+  // The Blob has a replacement character in its place.
+  if (isText && /\p{Surrogate}/u.test(value))
+    throw new Rejected("the text has an unpaired surrogate");
+  return { source, type };
 }
 
 const usedIterators = new WeakSet<object>();
@@ -94,10 +98,11 @@ async function append(
   query: Query,
   offset: number,
   part: Bytes,
+  total: number | "*",
   signal: AbortSignal,
 ): Promise<JsonObject> {
   const end = offset + part.length;
-  const headers = { "Content-Range": `bytes ${offset}-${end - 1}/*` };
+  const headers = { "Content-Range": `bytes ${offset}-${end - 1}/${total}` };
   const request: Request = {
     method: "PUT",
     path: "value/upload",
@@ -113,7 +118,8 @@ async function append(
     // An attempt without an answer has delivered some or all of the part.
     const size = Number(error.reply.size);
     if (size === end) return error.reply;
-    if (size > offset) return append(connection, query, size, part.subarray(size - offset), signal);
+    if (size > offset)
+      return append(connection, query, size, part.subarray(size - offset), total, signal);
     throw new Unavailable("the server has dropped the upload; put the value again");
   }
 }
@@ -160,6 +166,7 @@ export class Uploads {
     const { connection } = this;
     if (source instanceof Blob && source.size > VALUE_BYTES_MAX)
       throw new Rejected("the value is larger than the limit of 1 GiB");
+    const total = source instanceof Blob ? source.size : "*";
     let received: JsonObject = { size: 0 };
     if (resumes) {
       const request: Request = { method: "GET", path: "value/upload", query, fields: ["size"] };
@@ -172,7 +179,8 @@ export class Uploads {
         const offset = Number(received.size);
         if (offset + part.length <= CALL_BYTES_MAX)
           return encodeArguments({ value: part, type: query.type });
-        if (part.length > 0) received = await append(connection, query, offset, part, scope.signal);
+        if (part.length > 0)
+          received = await append(connection, query, offset, part, total, scope.signal);
       }
       return { stub: received.stub! };
     } finally {
