@@ -22,19 +22,31 @@ def millis(duration):
     return int(duration.removesuffix("ms"))
 
 
-def entry_fields(put):
+def condition_of(put):
     condition = "unchanged" if put.get("if_unchanged") else put.get("if_version", "always")
     for key, version in put.get("depends_on", {}).items():
         condition = f"{key}={version}"
-    return [put["key"], json.dumps(put["value"]), condition]
+    return condition
+
+
+def entry_fields(put):
+    return [put["key"], json.dumps(put["value"]), condition_of(put)]
 
 
 def fields(call):
     """The library has no token arguments: the agent adds its own."""
     match call:
         case ({"op": "get", "key": name} | {"op": "list", "glob": name}
-              | {"op": "claim_release", "pattern": name}):
+              | {"op": "claim_release", "pattern": name} | {"op": "follow", "key": name}
+              | {"op": "end_put", "ticket": name}):
             return [call["op"], name]
+        case {"op": "next_change" | "delta"}:
+            return [call["op"]]
+        case {"op": "begin_put", "key": key, "file": file, "via": via}:
+            return ["begin_put", key, file, via, call.get("type", "bytes"), condition_of(call),
+                    millis(call.get("ttl", "0ms"))]
+        case {"op": "load", "key": key, "file": file, "via": via}:
+            return ["load", key, file, via]
         case {"op": "put"}:
             return ["commit", *entry_fields(call)]
         case {"op": "group", "entries": entries}:

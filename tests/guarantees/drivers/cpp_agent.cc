@@ -10,10 +10,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <fstream>
 #include <functional>
 #include <iostream>
 #include <map>
 #include <mutex>
+#include <optional>
+#include <semaphore>
 #include <span>
 #include <sstream>
 #include <stop_token>
@@ -29,6 +32,7 @@
 
 namespace {
 
+using waggle::ContentKind;
 using waggle::Expected;
 using waggle::SwarmAgent;
 using Arguments = std::span<const std::string>;
@@ -65,7 +69,7 @@ Fields reply_fields(const Expected<void>& result) {
 
 Fields record_fields(const waggle::StateItem& item) {
   if (!item.exists) return R"("exists":false)";
-  const bool is_json = item.content == waggle::ContentKind::kJson;
+  const bool is_json = item.content == ContentKind::kJson;
   return R"("exists":true,"key":)" + json_string(item.key) + R"(,"version":)" +
          std::to_string(item.version) + R"(,"value":)" +
          (is_json ? item.bytes : json_string(item.bytes));
@@ -92,25 +96,115 @@ Fields list(SwarmAgent& agent, Arguments arguments) {
   });
 }
 
-// KEY JSON CONDITION for each entry. The condition is "always", "unchanged", a version, or the
-// dependency KEY=VERSION.
+Fields write_fields(const waggle::WriteResult& write) {
+  return status_fields(write.code, write.text) + R"(,"conflict":)" + json_string(write.conflict) +
+         R"(,"changed":)" + (write.changed ? "true" : "false");
+}
+
+// The condition is "always", "unchanged", a version, or the dependency KEY=VERSION.
+void add_condition(waggle::WriteGroup& group, const std::string& condition) {
+  if (condition == "unchanged") {
+    group.if_unchanged();
+  } else if (const std::size_t equals = condition.find('='); equals != std::string::npos) {
+    group.depends_on(condition.substr(0, equals), std::stoull(condition.substr(equals + 1)));
+  } else if (condition != "always") {
+    group.if_version(std::stoull(condition));
+  }
+}
+
+// KEY JSON CONDITION for each entry
 Fields commit(SwarmAgent& agent, Arguments arguments) {
   waggle::WriteGroup group;
   for (std::size_t at = 0; at + 2 < arguments.size(); at += 3) {
     group.put_json(arguments[at], arguments[at + 1]);
-    const std::string& condition = arguments[at + 2];
-    if (condition == "unchanged") {
-      group.if_unchanged();
-    } else if (const std::size_t equals = condition.find('='); equals != std::string::npos) {
-      group.depends_on(condition.substr(0, equals), std::stoull(condition.substr(equals + 1)));
-    } else if (condition != "always") {
-      group.if_version(std::stoull(condition));
-    }
+    add_condition(group, arguments[at + 2]);
   }
   const auto result = agent.commit(group, kTimeout);
   return reply_fields(result, [](const waggle::WriteResult& write) {
     return status_fields(write.code, write.text);
   });
+}
+
+ContentKind content_named(std::string_view type) {
+  if (type == "text") return ContentKind::kText;
+  return type == "json" ? ContentKind::kJson : ContentKind::kBytes;
+}
+
+// KEY FILE VIA TYPE CONDITION TTL_MS. values.py describes this operation and the next four.
+Fields begin_put(SwarmAgent& agent, Arguments arguments) {
+  const std::string& key = arguments[0];
+  const ContentKind content = content_named(arguments[3]);
+  std::ifstream file(arguments[1], std::ios::binary);
+  waggle::WriteGroup group;
+  if (arguments[2] == "file") {
+    group.put_stream(key, file, content);
+  } else {
+    std::ostringstream value;
+    value << file.rdbuf();
+    if (content == ContentKind::kText) group.put(key, value.view());
+    if (content == ContentKind::kJson) group.put_json(key, value.view());
+    if (content == ContentKind::kBytes) group.put_bytes(key, value.view());
+  }
+  add_condition(group, arguments[4]);
+  if (arguments[5] != "0") group.ttl(millis(arguments[5]));
+  const auto result = agent.write(group);
+  return reply_fields(result, [](waggle::WriteTicket ticket) {
+    return R"("ticket":)" + std::to_string(ticket.number);
+  });
+}
+
+// TICKET
+Fields end_put(SwarmAgent& agent, Arguments arguments) {
+  const auto result = agent.wait({std::stoull(arguments[0])}, kTimeout);
+  return reply_fields(result, write_fields);
+}
+
+// KEY FILE VIA
+Fields load(SwarmAgent& agent, Arguments arguments) {
+  std::ofstream file(arguments[1], std::ios::binary);
+  const auto result = arguments[2] == "file" ? agent.get_stream(arguments[0], file, 0, kTimeout)
+                                             : agent.get(arguments[0], 0, kTimeout);
+  return reply_fields(result, [&file](const waggle::StateItem& item) {
+    Fields fields = item.exists ? R"("exists":true)" : R"("exists":false)";
+    file << item.bytes;
+    ContentKind content = item.content;
+    if (content == ContentKind::kDetached && item.stub) {
+      content = item.stub->content;
+      fields += R"(,"size":)" + std::to_string(item.stub->size) + R"(,"hash":)" +
+                json_string(item.stub->hash);
+    }
+    for (const std::string_view type : {"text", "json", "bytes"})
+      if (content == content_named(type)) fields += R"(,"type":)" + json_string(type);
+    return fields;
+  });
+}
+
+// Belongs to the thread of one caller.
+struct Follower {
+  std::counting_semaphore<> changes{0};
+  std::optional<waggle::ScopedWatch> watch;
+};
+thread_local std::optional<Follower> follower;
+
+// KEY
+Fields follow(SwarmAgent& agent, Arguments arguments) {
+  Follower& started = follower.emplace();
+  auto watch = agent.watch(arguments[0],
+                           [&started](const waggle::StateChange&) { started.changes.release(); });
+  if (!watch) return status_fields(watch.error().code, watch.error().text);
+  started.watch.emplace(*std::move(watch));
+  return status_fields(waggle::StatusCode::kCommitted);
+}
+
+Fields next_change(SwarmAgent& /*agent*/, Arguments /*arguments*/) {
+  const bool arrived = follower && follower->changes.try_acquire_for(kTimeout);
+  follower.reset();
+  return status_fields(arrived ? waggle::StatusCode::kCommitted : waggle::StatusCode::kTimeout);
+}
+
+Fields delta(SwarmAgent& agent, Arguments /*arguments*/) {
+  const auto result = agent.wait_attached(kTimeout);
+  return reply_fields(result);
 }
 
 // PATTERN TTL_MS WAIT_MS
@@ -204,6 +298,12 @@ std::string execute(SwarmAgent& agent, Arguments line) {
       {"get", get},
       {"list", list},
       {"commit", commit},
+      {"begin_put", begin_put},
+      {"end_put", end_put},
+      {"load", load},
+      {"follow", follow},
+      {"next_change", next_change},
+      {"delta", delta},
       {"claim", claim},
       {"claim_release", claim_release},
       {"task_add", task_add},

@@ -16,6 +16,7 @@ TOOLS = {
     "message_send": "message", "message_receive": "message", "message_ack": "message",
     "offer": "sync", "withdraw": "sync", "sync": "sync",
     "presence_near": "presence_read",
+    "result_read": "result_read",
 }
 INITIALIZE = {"jsonrpc": "2.0", "id": 0, "method": "initialize",
               "params": {"protocolVersion": "2025-11-25", "capabilities": {},
@@ -47,5 +48,7 @@ def tool_call(id, op, **arguments):
     tool = TOOLS.get(op, "advanced")
     if tool == "advanced":
         arguments = {"arguments": arguments}
+    if tool != "result_read":
+        arguments = {"action": op, **arguments}
     return {"jsonrpc": "2.0", "id": id, "method": "tools/call",
-            "params": {"name": tool, "arguments": {"action": op, **arguments}}}
+            "params": {"name": tool, "arguments": arguments}}

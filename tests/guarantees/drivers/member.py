@@ -49,6 +49,9 @@ class Channel:
         with self._received:
             return call["id"] in self._replies
 
+    def has_printed(self, *texts):
+        return any(all(text in line for text in texts) for line in self._process.out.lines)
+
     def take_settled_offers(self):
         with self._received:
             events, self._settled_offers = self._settled_offers, []

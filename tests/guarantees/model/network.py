@@ -56,6 +56,7 @@ class Connection:
                 await held.released.wait()
                 await self._deliver_unheard(data)
                 return held.answered.set()
+            await self._proxy.admit("up", data)
             match await self._proxy.draw():
                 case "cut":
                     return self._to_server.write(self._proxy.part_of(data))
@@ -76,6 +77,7 @@ class Connection:
     async def _pass_answers(self):
         with contextlib.suppress(OSError):
             while (data := await self._from_server.read(PIECE_BYTES)) and not self._loses_answer:
+                await self._proxy.admit("down", data)
                 if await self._proxy.draw() == "cut":
                     self._to_client.write(self._proxy.part_of(data))
                     break
@@ -123,6 +125,9 @@ class FaultyProxy:
         held.caught.set()
         return held
 
+    async def admit(self, direction, data):
+        """Returns when the data may pass. "up" is the direction towards the server."""
+
     async def draw(self):
         """Returns the next fault, after waiting if that is a delay or a stall."""
         [fault] = self._random.choices(list(self._faults), self._faults.values())
@@ -146,3 +151,38 @@ class FaultyProxy:
             server = await asyncio.open_connection(*target)
             with contextlib.closing(server[1]):
                 await Connection(self, client, server).run()
+
+
+class PausingProxy(FaultyProxy):
+    """Has no random faults. It pauses a transfer, or cuts its clients off."""
+
+    def __init__(self):
+        super().__init__(0, {"none": 1})
+        self.paused = threading.Event()
+        self._direction, self._piece_bytes = None, 0
+        self._resumed = asyncio.Event()
+        self._refusing = False
+
+    def pause_at(self, direction, piece_bytes):
+        """Holds the first piece of at least that size, and the rest of its connection's data."""
+        self.paused, self._resumed = threading.Event(), asyncio.Event()
+        self._piece_bytes, self._direction = piece_bytes, direction
+
+    def cut_off(self):
+        self._refusing = True
+        self._loop.call_soon_threadsafe(lambda: [task.cancel() for task in self._connections])
+
+    def resume(self):
+        self._direction, self._refusing = None, False
+        self._loop.call_soon_threadsafe(self._resumed.set)
+
+    async def admit(self, direction, data):
+        resumed = self._resumed
+        if direction == self._direction and len(data) >= self._piece_bytes:
+            self.paused.set()
+            await resumed.wait()
+
+    def _accept(self, target, *client):
+        if self._refusing:
+            return client[1].close()
+        super()._accept(target, *client)
