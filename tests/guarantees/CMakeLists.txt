@@ -62,8 +62,11 @@ waggle_add_test(guarantees_invariance_during_rounds
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 4 --variation during_rounds)
 waggle_add_test(guarantees_invariance_rejoins
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation rejoins)
+# One seed for each library and for the commands.
+waggle_add_test(guarantees_invariance_sizes
+  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 6 --variation sizes)
 waggle_add_test(guarantees_invariance_takeover
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)
-waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_(front|rejoins))"
+waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_(front|rejoins|sizes))"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

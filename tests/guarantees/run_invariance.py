@@ -1,4 +1,4 @@
-"""Checks that restarts, takeovers, replicas, links and front ends change no answer of a script."""
+"""Checks that restarts, takeovers, replicas, links, front ends and sizes change no answer."""
 
 import argparse
 import functools

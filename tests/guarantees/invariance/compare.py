@@ -13,6 +13,7 @@ from model.steps import CLIENT, EVENTS, WRITES, Step, keys_of
 
 from .offers import OfferLog, happens_within
 from .round_faults import PLACED_WITHIN, RoundFaults
+from .sizes import compare_sizes
 from .variations import Variation
 
 # What an application acts on. Revisions, tokens, times and prose may differ.
@@ -182,6 +183,8 @@ class Comparison:
         self._plain = {}  # by script
 
     def compare(self, variation, setup, steps):
+        if variation.sizes:
+            return compare_sizes(setup, steps, variation.sizes)
         try:
             varied, offers, refused = run(setup, steps, variation)
             plain_steps = list(plain_script(setup, steps, variation.replica, varied, refused))

@@ -12,6 +12,7 @@ from .round_faults import FAULTS, FAULTS_WHILE_WAITING
 from .round_script import MEMBERS, RoundPlanner
 from .script import (FrontEndPlanner, RestartPlanner, WholeValuePlanner, draw_script, with_reads,
                      with_withdrawals)
+from .size_script import SIZES, SizePlanner
 
 OTHER_FRONT_ENDS = ("python", "mcp", "mcp_http", "typescript", "commands")
 KILLS_MAX = 2  # during the rounds of one script, since they take most of its time
@@ -28,6 +29,7 @@ class Variation:
     round_faults: tuple = ()  # the number of a round's step, a fault and the member that it hits
     plain_front_end: str = ""  # if set, all members of the plain run have this one
     detach: bool = False  # see Setup
+    sizes: tuple = ()  # of the values, in bytes, in ascending order
 
 
 def restarts(seed, steps):
@@ -127,6 +129,11 @@ def detached(seed):
     return *draw_script(seed, WholeValuePlanner), Variation(detach=True)
 
 
+def sizes(seed):
+    planner = SizePlanner(seed)
+    return planner.setup, planner.steps(), Variation(sizes=SIZES)
+
+
 def of_common_script(vary):
     def draw(seed):
         setup, steps = draw_script(seed)
@@ -152,4 +159,5 @@ VARIATIONS = {
     "during_rounds": during_rounds,
     "rejoins": rejoins,
     "detached": detached,
+    "sizes": sizes,
 }
