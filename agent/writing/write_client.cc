@@ -41,17 +41,18 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 
 }  // namespace
 
-void WriteClient::fix(WriteStart& start) {
-  WriteStart::Fixed fixed;
+void WriteClient::capture(WriteStart& start) {
+  WriteStart::Captured captured;
   for (const Entry& entry : start.entries) {
-    if (follower_.replica().holds_state()) fixed.bases.push_back(received_.received_basis(entry));
+    if (follower_.replica().holds_state())
+      captured.bases.push_back(received_.received_basis(entry));
     observe_timestamp(entry.key);
   }
-  if (!claims_.precedes(start.entries, step_.next_call()))
-    fixed.fence = fence_for(start.entries, {}).value_or(FenceToken());
-  fixed.timestamp = step_.timestamp();
-  fixed.next_write = {outbox_.incarnation(), outbox_.last().next()};
-  start.fixed = std::move(fixed);
+  if (!start.keeps_order && !claims_.precedes(start.entries, step_.next_call()))
+    captured.fence = fence_for(start.entries, {}).value_or(FenceToken());
+  captured.timestamp = step_.timestamp();
+  captured.next_write = {outbox_.incarnation(), outbox_.last().next()};
+  start.captured = std::move(captured);
 }
 
 void WriteClient::write(const WriteCommand& command, const WriteOptions& options) {
@@ -74,9 +75,10 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                     fmt::format(R"('{}' has changed since it was read, and that event may have )"
                                 R"(crossed this write; read it again, or use "if_version")",
                                 entry.key.value()));
-  const WriteStart::Fixed* const fixed =
-      command.start && command.start->fixed ? &*command.start->fixed : nullptr;
-  const FenceToken given = command.fence || fixed == nullptr ? command.fence : fixed->fence;
+  const WriteStart* const start =
+      command.start && command.start->captured ? command.start.get() : nullptr;
+  const FenceToken given =
+      command.fence || start == nullptr ? command.fence : start->captured->fence;
   const std::uint64_t call = step_.next_call();
   // Its fencing token depends on the answer to that request.
   const bool awaits_claim = claims_.precedes(command.entries, call);
@@ -87,7 +89,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   mutation.entries = command.entries;
   const bool has_state = follower_.replica().holds_state();
   Status valid = command.as_of ? apply_as_of(*command.as_of, mutation)
-                 : has_state   ? set_context(mutation, options, fixed)
+                 : has_state   ? set_context(mutation, options, start)
                                : Status();
   if (!valid) return std::unexpected(std::move(valid.error()));
   if (!options.derived) valid = submitter_.rebuilder().doubts().check(mutation);
@@ -95,7 +97,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   for (Entry& entry : mutation.entries)
     if (overwrites(entry.op) && !options.derived)
       entry.base.after_offer = offers_.supersede(entry.key);
-  mutation.hlc = fixed != nullptr ? fixed->timestamp : step_.timestamp();
+  mutation.hlc = start != nullptr ? start->captured->timestamp : step_.timestamp();
   mutation.kind = options.kind;
   Intent intent = options.intent;
   if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
@@ -217,34 +219,38 @@ void WriteClient::observe_timestamp(const Key& key) {
     (void)step_.hlc().observe(std::max(held->hlc, held->stamp()), step_.wall_millis());
 }
 
-Basis WriteClient::fixed_basis(const WriteStart::Fixed& fixed, const std::vector<Entry>& entries,
-                               const Entry& entry) const {
+Basis WriteClient::captured_basis(const WriteStart& start, const std::vector<Entry>& entries,
+                                  const Entry& entry) const {
   const Replica& replica = follower_.replica();
-  if (fixed.bases.empty())  // as in set_first_context()
+  const WriteStart::Captured& captured = *start.captured;
+  if (start.keeps_order && received_.known_version(entry.key).received)
+    return received_.received_basis(entry);
+  if (captured.bases.empty())  // as in set_first_context()
     return std::holds_alternative<ExpectUnchanged>(entry.expect) && replica.find(entry.key)
                ? Basis{.seen = {replica.cursor().epoch, {}}, .behind = true}
                : received_.received_basis(entry);
-  Basis basis = fixed.bases.at(static_cast<std::size_t>(&entry - entries.data()));
+  Basis basis = captured.bases.at(static_cast<std::size_t>(&entry - entries.data()));
   basis.behind = true;
   if (basis.seen.epoch != replica.cursor().epoch &&
       basis.seen.revision > link_.end_of(basis.seen.epoch))
     basis.undone = true;
   // Another thread may have written the key since, on top of a version that this write has missed.
   const auto is_later = [&](const auto& write) {
-    return write.incarnation == fixed.next_write.incarnation && write.seq >= fixed.next_write.seq;
+    return write.incarnation == captured.next_write.incarnation &&
+           write.seq >= captured.next_write.seq;
   };
   const RecordPtr held = replica.find(entry.key);
-  if (!basis.unknown_from &&
+  if (!basis.unknown_from && !start.keeps_order &&
       ((held && is_later(held->writer)) ||
        std::ranges::any_of(outbox_.hoped_for(entry.key), is_later, &Pending::mutation)))
-    basis.unknown_from = fixed.next_write;
+    basis.unknown_from = captured.next_write;
   return basis;
 }
 
 // The context names the oldest basis of the entries, and each entry with a newer one names its own.
 // A basis that is too old causes at worst a needless conflict, except for the positions of an edit.
 Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
-                                const WriteStart::Fixed* fixed) {
+                                const WriteStart* start) {
   const Replica& replica = follower_.replica();
   Context& context = mutation.context;
   context.epoch = replica.cursor().epoch;
@@ -255,7 +261,7 @@ Status WriteClient::set_context(Mutation& mutation, const WriteOptions& options,
   bool edits_in_this_history = false;
   for (Entry& entry : mutation.entries) {
     Basis basis = options.basis && &entry == &mutation.entries.front() ? *options.basis
-                  : fixed != nullptr ? fixed_basis(*fixed, mutation.entries, entry)
+                  : start != nullptr ? captured_basis(*start, mutation.entries, entry)
                   : options.derived  ? received_.view_basis(entry.key)
                                      : received_.received_basis(entry);
     if (options.seen_at_most && *options.seen_at_most < basis.seen.revision) {

@@ -41,7 +41,7 @@ class WriteClient final : public Component {
         submitter_(submitter),
         offers_(offers) {
     submitter.connect(received);
-    received.on_write_start = [this](WriteStart& start) { fix(start); };
+    received.on_write_start = [this](WriteStart& start) { capture(start); };
   }
 
   // Reports a failure as CommandFailed.
@@ -63,15 +63,15 @@ class WriteClient final : public Component {
   void on_state_loaded() override;
 
  private:
-  void fix(WriteStart& start);
+  void capture(WriteStart& start);
   [[nodiscard]] Status check(const std::vector<Entry>& entries) const;
   [[nodiscard]] bool creates_blindly(const Entry& entry) const;
   [[nodiscard]] Result<FenceToken> fence_for(const std::vector<Entry>& entries,
                                              FenceToken given) const;
   [[nodiscard]] Status set_context(Mutation& mutation, const WriteOptions& options,
-                                   const WriteStart::Fixed* fixed);
-  [[nodiscard]] Basis fixed_basis(const WriteStart::Fixed& fixed, const std::vector<Entry>& entries,
-                                  const Entry& entry) const;
+                                   const WriteStart* start);
+  [[nodiscard]] Basis captured_basis(const WriteStart& start, const std::vector<Entry>& entries,
+                                     const Entry& entry) const;
   void observe_timestamp(const Key& key);
   [[nodiscard]] Status set_base(Entry& entry, const Basis& basis,
                                 const WriteOptions& options) const;

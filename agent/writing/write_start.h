@@ -1,7 +1,8 @@
 #pragma once
 
 // A write of a large value reaches the agent core only once its bytes are stored. So that it means
-// the same as a small one, its caller announces it first, and the core fixes what it is based on.
+// the same as a small one, its caller announces it first, and the core captures what it is based
+// on.
 
 #include <memory>
 #include <optional>
@@ -15,15 +16,18 @@
 namespace waggle {
 
 struct WriteStart {
-  struct Fixed {
+  struct Captured {
     std::vector<agent_core::Basis> bases;  // of the entries; empty before the agent's first state
     FenceToken fence;
     Hlc timestamp;
     OwnThrough next_write;
   };
 
-  std::vector<Entry> entries;       // without the bytes of puts
-  std::optional<Fixed> fixed = {};  // only for the core
+  std::vector<Entry> entries;  // without the bytes of puts
+  // The caller keeps its later calls and notices behind the write, and earlier ones may follow the
+  // announcement. Its claims and received versions then count as they are when the write arrives.
+  bool keeps_order = false;
+  std::optional<Captured> captured = {};  // only for the core
 };
 
 // For WriteCommand::start.

@@ -356,6 +356,7 @@ class HeldPutsTest(SwarmCase):
         ada.incr("count")
         ada.get("count")
         release, first = self.hold_calls(ada, "large", if_unchanged=True)
+        ada.nowait.claim("other")
         writes = [first, ada.nowait.put("unread", LARGE, if_unchanged=True),
                   ada.nowait.incr("count", if_unchanged=True)]
         with ada.changes(timeout=PATIENCE) as changes:
@@ -378,6 +379,35 @@ class HeldPutsTest(SwarmCase):
             for value in (1, LARGE[2:], 2, LARGE[3:]):
                 batch.put("k", value, if_unchanged=True)
         self.assertSame(self.join("bob").get("k"), LARGE[3:])
+
+    def test_a_held_put_has_the_timestamp_of_its_call(self):
+        ada = self.join()
+        release, _ = self.hold_calls(ada, "k")
+        older = ada.nowait.put("k", "older")
+        ada.get("other")  # the agent has noted the calls
+        self.out("state", "put", "k", "newer")
+        release.set()
+        self.assertRaises(waggle.Conflict, older.result, PATIENCE)
+        self.assertEqual(self.out("state", "get", "k"), "newer")
+
+    def test_a_held_put_follows_the_agents_own_round_and_patch(self):
+        ada = self.join()
+        self.join("bob").offer("round", "offered")
+        release, _ = self.hold_calls(ada)
+        ada.nowait.sync("round")
+        ada.nowait.patch("patch", {"a": 1})
+        puts = [ada.nowait.put(key, "last", if_unchanged=True) for key in ("round", "patch")]
+        release.set()
+        self.assertTrue(all(put.result(PATIENCE).changed for put in puts))
+
+    def test_a_pipeline_puts_the_same_value_again(self):
+        ada = self.join()
+        with ada.pipeline() as batch:
+            batch.put("k", LARGE)
+            batch.delete("k")
+            batch.sync("k")  # the next put is then in a later group of commits
+            batch.put("k", LARGE)
+        self.assertSame(self.join("bob").get("k"), LARGE)
 
     def test_a_file_counts_as_it_was_at_the_call(self):
         ada, path, buffer = self.offline(), self.directory / "frame", io.BytesIO()

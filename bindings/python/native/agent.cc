@@ -13,11 +13,11 @@
 
 #include <poll.h>
 
-#include "agent/writing/write_start.h"
 #include "base/glob.h"
 #include "base/limits.h"
 #include "bindings/python/native/batch_results.h"
 #include "bindings/python/native/call_gate.h"
+#include "bindings/python/native/held_writes.h"
 #include "bindings/python/native/plain_calls.h"
 #include "bindings/python/native/read_cache.h"
 #include "bindings/python/native/simulation.h"
@@ -116,16 +116,15 @@ class NativeAgent : public ProcessBound {
     return true;
   }
 
-  // Fixes the base of a write that submit() will get, once its values are stored, at this place.
-  void announce(std::uint64_t ticket, std::size_t index, const std::string& text) {
-    const Result<Json> call = parse_json(text);
-    const auto request = cli::make_request(call.value_or(Json()), id_);
-    const auto* write =
-        request && request->command ? get_if<WriteCommand>(&*request->command) : nullptr;
+  // Takes calls that submit() will get later, without their large values.
+  void announce(std::uint64_t ticket, const std::vector<std::string>& calls) {
     const CallGate::Pass pass(gate_);
-    if (!is_open() || write == nullptr) return;
+    if (!is_open()) return;
     report_received();
-    calls_->note_received(announcement(starts_[ticket][index] = start_write(write->entries)));
+    for (std::size_t index = 0; index < calls.size(); ++index)
+      if (const auto request = cli::make_request(parse_json(calls[index]).value_or(Json()), id_))
+        if (auto start = held_.add(ticket, index, *request))
+          calls_->note_received(announcement(std::move(start)));
   }
 
   // Runs a "changes" call for one page; see RequestClient::delta().
@@ -357,7 +356,7 @@ class NativeAgent : public ProcessBound {
 
   void start_batch(std::uint64_t ticket, Json::Array calls, const Amendment& amend = {}) {
     const CallGate::Pass pass(gate_);
-    const auto starts = starts_.extract(ticket);
+    const HeldWrites::Starts starts = held_.release(ticket);
     if (state_ != State::kOpen) throw CodedError(Code::kUnavailable, "the agent is closed");
     if (calls_->size() >= kOpenCallsMax || open_bytes_ >= kOpenCallBytesMax) {
       for (const Json& call : calls) calls_->note_dropped(cli::make_request(call, id_));
@@ -382,9 +381,8 @@ class NativeAgent : public ProcessBound {
       batch.writes.push_back(outlives_its_caller(call));
       Result<cli::Request> request = cli::make_request(std::move(call), id_);
       if (request && amend) amend(*request);
-      if (starts && starts.mapped().contains(index) && request && request->command)
-        if (auto* write = get_if<WriteCommand>(&*request->command))
-          write->start = starts.mapped().at(index);
+      if (starts.contains(index) && request && request->command)
+        if (auto* write = get_if<WriteCommand>(&*request->command)) write->start = starts.at(index);
       batch.ids.push_back(calls_->add(std::move(request), on_result, {.filter = add_to_range}));
     }
     open_bytes_ += batch.bytes;
@@ -452,7 +450,7 @@ class NativeAgent : public ProcessBound {
   std::optional<cli::CallQueue> calls_;
   std::optional<ReadCache> cache_;
   std::map<std::uint64_t, Batch> batches_;
-  std::map<std::uint64_t, std::map<std::size_t, std::shared_ptr<WriteStart>>> starts_;
+  HeldWrites held_;
   std::size_t open_bytes_ = 0;  // of the calls in batches_
   std::map<Key, ReceivedCommand::Item> received_;
   Output output_;

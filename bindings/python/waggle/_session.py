@@ -10,7 +10,7 @@ import re
 import select
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Protocol, TypeAlias
 
@@ -19,7 +19,7 @@ from ._callers import with_caller
 from ._simulation import SimulationThread
 from ._transfers import has_source, stored, with_sources, without_sources
 from ._update import ExactRead, parse_exactly
-from ._uploads import Keys, Uploads, keys_of
+from ._uploads import Uploads
 from .errors import Unavailable, WaggleError, error_from
 from .realtime import Simulation
 from .values import Call, Reply, copied, to_json
@@ -223,19 +223,9 @@ class Session:
             if not may_upload:
                 raise Unavailable("the calls would wait for an upload")
             calls = [copied(with_sources(call)) for call in calls]
+            texts = [to_json(without_sources(call)) for call in calls]
             self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()),
-                              self._announcements(ticket, calls))
-
-    def _announcements(self, ticket: int, calls: list[Call]
-                       ) -> Iterator[tuple[Keys, Callable[[], None]]]:
-        """Fixes the base of each write, unless that depends on an earlier call of the batch."""
-        earlier: Keys = set()
-        for index, call in enumerate(calls):
-            keys = keys_of([call])
-            if call.get("op") in ("put", "delete", "group") and earlier.isdisjoint({None, *keys}):
-                text = to_json(without_sources(call))
-                yield keys, partial(self.native.announce, ticket, index, text)
-            earlier |= keys
+                              partial(self.native.announce, ticket, texts))
 
     def _start_held(self, ticket: int, calls: list[Call], from_handler: bool) -> None:
         """If one value cannot be stored, none of the calls runs."""

@@ -1,4 +1,4 @@
-"""Fixes the bytes of a put when it is called, although they are uploaded later."""
+"""Captures the bytes of a put when it is called, although they are uploaded later."""
 
 import contextlib
 import io
@@ -103,15 +103,15 @@ class Source:
         weakref.finalize(self, self._held.close).atexit = False
         try:
             if not isinstance(file, str | os.PathLike):
-                self._fix(file)
+                self._capture(file)
             elif stat.S_ISREG(os.stat(file).st_mode):  # opening a pipe could block
                 self._file = os.path.realpath(file)
                 with open(file, "rb") as opened:
-                    self._fix(opened)
+                    self._capture(opened)
         except (OSError, ValueError) as error:
             self._error = error
 
-    def _fix(self, file: Any) -> None:
+    def _capture(self, file: Any) -> None:
         if type(file).__module__ == tempfile.__name__:
             self._wrapper = file  # it closes its file when it is collected
             self._file = file = getattr(file, "_file", None) or file.file
@@ -126,7 +126,11 @@ class Source:
         if type(file) in _PLAIN_FILES:
             if size <= _COPIED_FILE_BYTES and _copied_bytes.take(size, self._held):
                 self._file = file.read()
-                return _check_unchanged(file, stamp)
+                # A file that has only grown meanwhile, such as a log, still begins with the copy.
+                if len(self._file) < size or (_stamp(file) != stamp and self._file != os.pread(
+                        file.fileno(), len(self._file), self._start)):
+                    _check_unchanged(file, stamp)
+                return
             if _open_files.take(1, self._held):
                 # Unlike a duplicate, this descriptor has a position of its own.
                 with contextlib.suppress(OSError):

@@ -14,11 +14,11 @@ _HELD_MAX = 100_000
 Keys: TypeAlias = set[str | None]  # None stands for any key
 
 
-def keys_of(calls: Iterable[Call]) -> Keys:
+def _keys_of(calls: Iterable[Call]) -> Keys:
     keys: Keys = set()
     for call in calls:
         if call.get("op") == "group":
-            keys |= keys_of(call.get("entries", ()))
+            keys |= _keys_of(call.get("entries", ()))
         else:
             keys.add(key if isinstance(key := call.get("key"), str) else None)
     return keys
@@ -41,17 +41,16 @@ class Uploads:
 
     def delays(self, calls: list[Call]) -> bool:
         """Only the reads of other keys may pass the held calls."""
-        return any(call.get("op") != "get" for call in calls) or self._holds(keys_of(calls))
+        return any(call.get("op") != "get" for call in calls) or self._holds(_keys_of(calls))
 
     def hold(self, calls: list[Call], start: Callable[[], None],
-             notices: Iterable[tuple[Keys, Callable[[], None]]]) -> None:
-        """Runs `start` on another thread, after the earlier calls and these notices."""
+             announce: Callable[[], None]) -> None:
+        """Runs `announce` now, and `start` on another thread, after the earlier calls."""
         with self._lock:
             if len(self.held) >= _HELD_MAX:
                 raise Overloaded("too many calls wait for an upload; wait for their results")
-            for keys, notice in notices:
-                self.notify(keys, notice, notice)
-            self.held.append(_Held(keys_of(calls), start))
+            announce()
+            self.held.append(_Held(_keys_of(calls), start))
             self._holders.update(self.held[-1].keys)
             if len(self.held) == 1:
                 threading.Thread(target=self._run, name="waggle-uploads", daemon=True).start()

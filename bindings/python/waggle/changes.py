@@ -1,5 +1,6 @@
 """Changes of keys, without gaps across reconnects and slow readers."""
 
+import threading
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from operator import itemgetter
@@ -7,12 +8,13 @@ from typing import Any, NamedTuple
 
 from . import _native
 from ._session import Results, Session
-from .errors import Rejected, Unavailable, error_from
+from .errors import Overloaded, Rejected, Unavailable, error_from
 from .streams import UNREAD_BYTES_MAX, Feed
 from .values import Reply, value_of
 
 _UNREAD_DELETION_BYTES_MAX = 256 << 20
 _READ_AHEAD_BYTES = 2 << 20
+_OVERLOAD_PAUSE = 0.1
 
 
 @dataclass(frozen=True)
@@ -149,6 +151,11 @@ class ChangeFeed(Feed[Change]):
                 "~page": page.rest}
         try:
             self.session.submit([call], lambda results: self._on_fetched(page, results))
+        except Overloaded:
+            self._next_page = page
+            retry = threading.Timer(_OVERLOAD_PAUSE, self._read_ahead)
+            retry.daemon = True
+            retry.start()
         except Unavailable as error:
             self.close(error)
 
