@@ -87,13 +87,18 @@ Result<Stub> AgentValues::upload_now(const Key& key, ValueSource& chunks,
     if (copy && copy->size() > LargeValueCache::kBytes / kValueChunkBytes) copy.reset();
     return chunk;
   };
-  if (chunks.rewind)
+  MutexLock lock(mutex_);
+  // An upload that can be resumed might be that of a pending put, which would use it up.
+  if (std::ranges::any_of(queued_, [&](const auto& one) { return one.second.key == key; }))
+    copying.rewind = nullptr;
+  lock.unlock();
+  if (copying.rewind)
     copying.rewind = [&] {
       if (copy) copy->clear();
       return chunks.rewind();
     };
   Result<Stub> stub = (*client)->upload(key, copying, timeout_millis);
-  if (stub && copy)
+  if (stub)
     keep({key, {stub->content, stub->size, stub->hash, new_value_id()}, copy}, /*for_write=*/true);
   return stub;
 }
@@ -127,7 +132,7 @@ void AgentValues::keep(LargeValueCache::Value value, bool for_write) {
     if (for_write)
       queued_.emplace(value.stub.id,
                       Queued{value.key, value.stub, Clock::now() + kUnusedValueKept});
-    if (value.stub.size > LargeValueCache::kBytes) return;
+    if (value.stub.size > LargeValueCache::kBytes || !(value.chunks || value.stub.queued)) return;
     cache_.add(std::move(value));
     for (const Stub& evicted : cache_.take_evicted()) release(evicted);
   }
