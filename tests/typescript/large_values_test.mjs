@@ -251,6 +251,7 @@ await scenario("putStream keeps the claim that it was called under", async (swar
   }
   await assert.rejects(ada.putStream("plan", slowly()), /token/);
   assert.equal(await other.get("plan"), "south");
+  await Promise.all([ada.claimRelease("plan"), ada.putStream("plan", new Blob([DATA]))]);
 });
 
 await scenario("a download that fails does not count as received", async (swarm) => {

@@ -96,6 +96,7 @@ export class Client extends Operations {
           : run(encodeArguments(others, OPERATIONS[name].durations));
       });
     }) as Promise<Replies[Name]>;
+    this.calls.claims?.noteCall(name, others as JsonObject, result);
     if (OPERATIONS[name].reads || ACQUIRING.has(name) || name === "sync") return await result;
     return await this.openWrites.track(String((others as JsonObject).key ?? name), result);
   }
@@ -156,13 +157,15 @@ export class Client extends Operations {
     const listing = await this.listRecords(pattern, options).catch(ignoreMissingSwarm);
     const records = listing?.records.filter(({ key }) => matchesKey(pattern, key)) ?? [];
     const values = [];
+    let loading: JsonObject | undefined; // if that fails, it has been taken back
     try {
       for (const record of records as JsonObject[]) {
+        loading = record;
         const [, value] = await this.readValue(String(record.key), options, record);
         if (value !== undefined) values.push([record.key, value]);
       }
     } catch (error) {
-      this.calls.received?.takeBack(records as JsonObject[]);
+      this.calls.received?.takeBack((records as JsonObject[]).filter((one) => one !== loading));
       throw error;
     }
     return Object.fromEntries(values);

@@ -1,6 +1,7 @@
 // A server forgets an agent's claims when its membership ends. The next membership is told which of
 // them the application has not released, so that it refuses the writes under them.
 
+import { ignore } from "./cancellation.js";
 import { isTemporary, WaggleError } from "./errors.js";
 import type { OperationName } from "./generated/types.js";
 import { matchesKey } from "./glob.js";
@@ -16,17 +17,24 @@ interface Held {
 
 export class HeldClaims {
   private readonly claims = new RecentMap<Held>(CLAIMS_MAX); // by pattern
+  private readonly changing = new Map<Promise<unknown>, string>(); // the patterns of open calls
 
   /** By pattern. */
   tokens(): JsonObject {
     return Object.fromEntries([...this.claims].map(([pattern, { token }]) => [pattern, token]));
   }
 
-  /** The fencing token of a write of this key. */
+  /** Takes any call when it is made. */
+  noteCall(name: OperationName, { pattern }: JsonObject, result: Promise<unknown>): void {
+    if (name !== "claim" && name !== "claim_release" && name !== "claim_handover") return;
+    this.changing.set(result, String(pattern));
+    result.finally(() => this.changing.delete(result)).catch(ignore);
+  }
+
+  /** The fencing token for a write of this key, unless that depends on an unanswered call. */
   tokenFor(key: string): number | undefined {
-    const covering = [...this.claims].filter(
-      ([pattern, held]) => !held.releasing && matchesKey(pattern, key),
-    );
+    if ([...this.changing.values()].some((pattern) => matchesKey(pattern, key))) return undefined;
+    const covering = [...this.claims].filter(([pattern, held]) => !held.releasing && matchesKey(pattern, key));
     return covering.length > 0 ? Math.max(...covering.map(([, held]) => held.token)) : undefined;
   }
 
