@@ -75,8 +75,8 @@ Status ValueService::check_room(const Key& key, std::uint64_t arrived, std::uint
                                         kStoredTwiceBytes);
   if (rest + margin <= step_.disk_room()) return {};
   return failed(Code::kUnavailable,
-                fmt::format("the coordinator's disk has no room for the {}{} bytes of '{}'",
-                            total == 0 ? "more than " : "", std::max(total, arrived), key.value()));
+                fmt::format("the coordinator's disk has no room for '{}' (at least {} bytes)",
+                            key.value(), std::max(total, arrived)));
 }
 
 Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& request) {
@@ -119,15 +119,21 @@ std::uint64_t ValueService::quota() const {
 }
 
 Violation ValueService::make_room(std::uint64_t more) {
-  for (auto upload = uploads_.begin();
-       upload != uploads_.end() && more <= quota() && bytes() + more > quota();)
-    upload =
-        upload->second.reserved_until <= step_.wall_millis() ? abandon(upload) : std::next(upload);
   if (bytes() + more <= quota()) return std::nullopt;
+  const auto is_idle = [this](const Upload& one) {
+    return one.reserved_until <= step_.wall_millis();
+  };
+  std::uint64_t needed = bytes() + more;
+  for (const auto& [name, upload] : uploads_) needed -= is_idle(upload) ? upload.received.size : 0;
+  if (needed <= quota()) {
+    for (auto upload = uploads_.begin(); bytes() + more > quota();)
+      upload = is_idle(upload->second) ? abandon(upload) : std::next(upload);
+    return std::nullopt;
+  }
   return fmt::format(
       "the swarm's detached values and unfinished uploads would have {} bytes, and at most {} are "
       "allowed; delete keys or raise limits.{}",
-      bytes() + more, quota(),
+      needed, quota(),
       quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
 
