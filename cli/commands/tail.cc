@@ -35,6 +35,10 @@ constexpr std::size_t kBufferBytes = std::size_t{1} << 20;
 constexpr int kTailFlushMillis = 2'000;
 constexpr int kTailLeaveMillis = 500;
 
+bool is_permanent(Code code) {
+  return code != Code::kUnavailable && code != Code::kTimeout && code != Code::kOverloaded;
+}
+
 class Tail {
  public:
   Tail(const CommandLine& line, const Config& config)
@@ -232,7 +236,8 @@ class Tail {
       DeliveryQueue::Taken taken = queue_.take();
       for (const Delivery& delivery : taken.deliveries) on_delivery(delivery);
       missed_ = missed_ || taken.dropped;
-      if (missed_ && buffer_.empty() && !enough()) (void)fetch();
+      const Status fetched = missed_ && buffer_.empty() && !enough() ? fetch() : Status();
+      if (!fetched && is_permanent(fetched.error().code)) ended_ = fetched.error();
     }
   }
 
