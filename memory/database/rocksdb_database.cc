@@ -349,6 +349,9 @@ rocksdb::Status RocksdbDatabase::open_database(const DatabaseOptions& options, R
   settings.listeners.push_back(background_);
   settings.create_missing_column_families = lacks_detached_family_;
   auto families = descriptors(kind_, options);
+  // With a filter, a manual compaction also rewrites the tables that it could move as they are.
+  if (families.back().name == kDetachedFamily)
+    families.back().options.compaction_filter = &blob_mover_;
   OpenedDb db = nullptr;
   read_only_ = access == Access::kRead;
   rocksdb::Status status;
@@ -558,14 +561,9 @@ Result<std::string> RocksdbDatabase::meta(std::string_view key, const rocksdb::S
 
 // A compaction frees no blob file before it ends, so each takes only the oldest few.
 Status RocksdbDatabase::compact(std::string_view family_name) {
-  const auto blob_files = [&] {
-    rocksdb::ColumnFamilyMetaData metadata;
-    db_->GetColumnFamilyMetaData(family(family_name), &metadata);
-    return std::move(metadata.blob_files);
-  };
   const std::uint64_t at_once = std::max(kBlobBytesAtOnce, file_bytes() / kCompactionSteps);
-  for (std::size_t left = blob_files().size();;) {
-    const std::vector<rocksdb::BlobMetaData> files = blob_files();
+  for (std::size_t left = files_of(family_name).blob_files.size();;) {
+    const std::vector<rocksdb::BlobMetaData> files = files_of(family_name).blob_files;
     std::size_t count = 0;
     for (std::uint64_t live = 0; count < std::min(left, files.size()) && live < at_once; ++count)
       live += files[count].total_blob_bytes - files[count].garbage_blob_bytes;
@@ -577,6 +575,31 @@ Status RocksdbDatabase::compact(std::string_view family_name) {
     if (!done || last) return done;
     left -= count;
   }
+}
+
+Status RocksdbDatabase::compact_chunks(const std::vector<rocksdb::BlobMetaData>& blobs) {
+  const MutexLock lock(moving_blobs_);
+  const std::uint64_t at_once =
+      std::max(kBlobBytesAtOnce,
+               std::min(file_bytes() / kCompactionSteps, free_bytes(path_).value_or(0) / 4));
+  auto blob = blobs.begin();
+  Status done;
+  do {
+    for (std::uint64_t live = 0; done && blob != blobs.end() && live < at_once; ++blob) {
+      live += blob->total_blob_bytes - blob->garbage_blob_bytes;
+      if (const rocksdb::Status read = blob_mover_.select(*db_, *blob); !read.ok())
+        done = std::unexpected(read_error(kDetachedFamily, read));
+    }
+    if (done) done = compact_once(kDetachedFamily, 0);
+    blob_mover_.clear();
+  } while (done && blob != blobs.end());
+  return done;
+}
+
+rocksdb::ColumnFamilyMetaData RocksdbDatabase::files_of(std::string_view family_name) const {
+  rocksdb::ColumnFamilyMetaData metadata;
+  if (family(family_name) != nullptr) db_->GetColumnFamilyMetaData(family(family_name), &metadata);
+  return metadata;
 }
 
 Status RocksdbDatabase::compact_once(std::string_view family_name, double share_of_blob_files) {

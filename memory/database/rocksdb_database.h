@@ -19,6 +19,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "memory/database/rocksdb_background.h"
+#include "memory/database/rocksdb_blob_mover.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
 #include "memory/store_format.h"
@@ -112,6 +113,10 @@ class RocksdbDatabase {
   // Rewrites the files of one family, or flushes and rewrites all. Stops before it fills the disk.
   [[nodiscard]] Status compact(std::string_view family);
   [[nodiscard]] Status compact();
+  // Rewrites the tables of kDetachedFamily, and moves the live chunks out of these blob files. A
+  // chunk that only a snapshot can see stays where it is.
+  [[nodiscard]] Status compact_chunks(const std::vector<rocksdb::BlobMetaData>& blobs = {});
+  [[nodiscard]] rocksdb::ColumnFamilyMetaData files_of(std::string_view family) const;
   // Everything that was written is in synced files, also what was written without a log.
   [[nodiscard]] Status flush();
   // Reads every block of every table and checks its checksum.
@@ -150,6 +155,8 @@ class RocksdbDatabase {
   TaskFailures failures_;
   Mutex writing_;  // only for ThreadSanitizer
   const std::shared_ptr<BackgroundListener> background_;
+  BlobMover blob_mover_;
+  Mutex moving_blobs_;  // held while `blob_mover_` has a selection
   bool read_only_ = false;
   bool has_log_ = false;
   bool lacks_detached_family_ = false;

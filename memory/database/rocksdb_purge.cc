@@ -19,6 +19,7 @@ namespace {
 constexpr std::chrono::seconds kPurgeStepInterval{1};
 constexpr std::chrono::milliseconds kPurgeFilePoll{100};
 constexpr std::chrono::seconds kRewriteRetry{5};
+constexpr int kBlobMoveAttempts = 3;
 constexpr std::chrono::seconds kMinRoutineRewriteSpacing{10};
 constexpr std::uint64_t kRoutineRewriteBytesPerSecond = 1'000'000;  // on average
 
@@ -45,21 +46,35 @@ Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
   return files;
 }
 
+std::set<std::string> file_names(const rocksdb::ColumnFamilyMetaData& family) {
+  std::set<std::string> names;
+  for (const rocksdb::LevelMetaData& level : family.levels)
+    for (const rocksdb::SstFileMetaData& table : level.files)
+      names.insert(std::filesystem::path(table.name).filename());
+  for (const rocksdb::BlobMetaData& blob : family.blob_files)
+    names.insert(std::filesystem::path(blob.blob_file_name).filename());
+  return names;
+}
+
+// The blob files of detached values of which more than this share is deleted. RocksDB counts a
+// chunk as deleted once a compaction has dropped the reference to it.
+std::vector<rocksdb::BlobMetaData> blobs_with_garbage(RocksdbDatabase& database, double share) {
+  std::vector<rocksdb::BlobMetaData> blobs = database.files_of(kDetachedFamily).blob_files;
+  std::erase_if(blobs, [&](const rocksdb::BlobMetaData& blob) {
+    return static_cast<double>(blob.garbage_blob_bytes) <=
+           share * static_cast<double>(blob.total_blob_bytes);
+  });
+  return blobs;
+}
+
 // The column families that still use one of the files.
 std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string>& files) {
-  const auto is_listed = [&](const std::string& path) {
-    return files.contains(std::filesystem::path(path).filename().string());
-  };
+  const auto is_listed = [&](const std::string& name) { return files.contains(name); };
   std::vector<rocksdb::ColumnFamilyMetaData> all;
   db.GetAllColumnFamilyMetaData(&all);
   std::set<std::string> families;
-  for (const rocksdb::ColumnFamilyMetaData& family : all) {
-    for (const rocksdb::LevelMetaData& level : family.levels)
-      if (std::ranges::any_of(level.files, is_listed, &rocksdb::SstFileMetaData::name))
-        families.insert(family.name);
-    if (std::ranges::any_of(family.blob_files, is_listed, &rocksdb::BlobMetaData::blob_file_name))
-      families.insert(family.name);
-  }
+  for (const rocksdb::ColumnFamilyMetaData& family : all)
+    if (std::ranges::any_of(file_names(family), is_listed)) families.insert(family.name);
   return families;
 }
 
@@ -143,7 +158,7 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
     (void)batch.Put(database_.family(task_.mark_family), task_.mark_key, "1");
   }
   if (only_routine && std::chrono::steady_clock::now() < next_routine_rewrite_) return;
-  if (std::chrono::steady_clock::now() < next_retry_ || waits_for_snapshot()) return;
+  if (std::chrono::steady_clock::now() < next_retry_ || has_snapshot_before(sequence_)) return;
   rewrite_ =
       std::async(std::launch::async, [this, covered = purges_.load(), routine = routine_.load()] {
         Status done = rewrite_files();
@@ -161,12 +176,17 @@ PurgeCompactor::Progress PurgeCompactor::progress() const {
   return {purges, erased, inherited_ || erased < purges || routine_done_ < routine_};
 }
 
-bool PurgeCompactor::waits_for_snapshot() const {
+bool PurgeCompactor::has_snapshot_before(std::uint64_t sequence) const {
   // 0 means that there is no snapshot.
   std::uint64_t oldest = 0;
   return !database_.db().GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence,
                                         &oldest) ||
-         (oldest != 0 && oldest < sequence_);
+         (oldest != 0 && oldest < sequence);
+}
+
+void PurgeCompactor::await_snapshots() const {
+  const std::uint64_t sequence = database_.db().GetLatestSequenceNumber();
+  while (!stopping_ && has_snapshot_before(sequence)) std::this_thread::sleep_for(kPurgeFilePoll);
 }
 
 Status PurgeCompactor::flush_logs() {
@@ -188,14 +208,36 @@ Status PurgeCompactor::release_closed_logs() {
   return flush_logs();
 }
 
+// Afterwards no file that the family uses holds a chunk that was deleted before the last flush.
+Status PurgeCompactor::erase_deleted_chunks() {
+  if (Status counted = database_.compact_chunks(); !counted) return counted;
+  std::vector<rocksdb::BlobMetaData> blobs = blobs_with_garbage(database_, 0);
+  for (int attempt = 0; !blobs.empty(); ++attempt) {
+    if (attempt == kBlobMoveAttempts)
+      return failed(Code::kUnavailable,
+                    directory_ + ": a file with deleted values is still in use");
+    if (attempt > 0) await_snapshots();
+    if (Status moved = database_.compact_chunks(blobs); !moved) return moved;
+    const std::set<std::string> used = file_names(database_.files_of(kDetachedFamily));
+    std::erase_if(blobs, [&](const rocksdb::BlobMetaData& blob) {
+      return !used.contains(std::filesystem::path(blob.blob_file_name).filename());
+    });
+  }
+  return {};
+}
+
 Status PurgeCompactor::rewrite_files() {
   rocksdb::DB& db = database_.db();
   if (Status flushed = flush_logs(); !flushed) return flushed;
+  Status chunks_erased = erase_deleted_chunks();
   Result<std::set<std::string>> remaining = closed_data_files(db);
   if (!remaining) return std::unexpected(remaining.error());
   while (!stopping_) {
+    for (const std::string& name : file_names(database_.files_of(kDetachedFamily)))
+      remaining->erase(name);
     // A compaction can move a file without rewriting it, so a family may need a second one.
-    const std::set<std::string> families = families_using(db, *remaining);
+    std::set<std::string> families = families_using(db, *remaining);
+    families.erase(std::string(kDetachedFamily));  // it may just have gained a file
     // One that lacks space can succeed once the others have shrunk.
     Status compacted;
     for (const std::string& name : families)
@@ -204,7 +246,7 @@ Status PurgeCompactor::rewrite_files() {
     const Result<std::set<std::string>> present = closed_data_files(db);
     if (!present) return std::unexpected(present.error());
     std::erase_if(*remaining, [&](const std::string& name) { return !present->contains(name); });
-    if (remaining->empty()) return {};
+    if (remaining->empty()) return chunks_erased;
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
     if (std::ranges::any_of(*remaining, is_log))
       if (Status released = release_closed_logs(); !released) return released;

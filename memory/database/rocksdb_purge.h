@@ -5,7 +5,8 @@
 // for as long as an iterator reads it. A purge therefore counts as erased only once every file
 // that could hold its rows is gone. All purges that wait share one rewrite. A compaction
 // request counts as a purge. Routine rewrites, which follow the deletion of a swarm or the expiry
-// of much history, are spaced by the size of the store.
+// of much history, are spaced by the size of the store. Of the blob files of detached values, only
+// those that hold a deleted chunk are rewritten.
 //
 // A row marks unfinished work, so that it resumes after a restart. The caller writes it together
 // with each purge.
@@ -58,9 +59,11 @@ class PurgeCompactor {
   [[nodiscard]] Progress progress() const;
 
  private:
-  [[nodiscard]] bool waits_for_snapshot() const;
+  [[nodiscard]] bool has_snapshot_before(std::uint64_t sequence) const;
   // These run on their own thread.
   [[nodiscard]] Status rewrite_files();
+  [[nodiscard]] Status erase_deleted_chunks();
+  void await_snapshots() const;
   [[nodiscard]] Status flush_logs();
   [[nodiscard]] Status release_closed_logs();
 

@@ -1,9 +1,11 @@
 // A coordinator's core on a real store: uploads, and when the bytes of detached values are deleted.
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
@@ -188,6 +190,28 @@ struct StoredSwarm {
   [[nodiscard]] const SwarmState& state() const { return *bench->core.swarm(SwarmId("s")); }
   [[nodiscard]] Stub current(const char* key) const {
     return stub_of(register_in(state().find(Key(key)).get())).value();
+  }
+  // Empty if no blob file holds the start of these bytes.
+  [[nodiscard]] std::string blob_file_with(const std::string& bytes) const {
+    for (const std::string& file : scratch.files(".blob"))
+      if (read_file(file).contains(bytes.substr(0, 64))) return file;
+    return {};
+  }
+  [[nodiscard]] std::uint64_t counter(const std::string& name) const {
+    const std::vector<NamedCount> counters = store->statistics();
+    return std::ranges::find(counters, name, &NamedCount::name)->count;
+  }
+  // Files are rewritten in the background.
+  template <typename Condition>
+  void maintain_until(const Condition& condition) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+    for (maintain(); !condition(); maintain()) {
+      BOOST_REQUIRE(std::chrono::steady_clock::now() < deadline);
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+  }
+  void finish_purges() {
+    maintain_until([this] { return counter("store_purge_pending") == 0; });
   }
   // Closes the store.
   std::vector<Finding> findings() {
@@ -424,6 +448,29 @@ BOOST_AUTO_TEST_CASE(a_purge_erases_earlier_values_and_uploads_at_once) {
   restart();
   BOOST_TEST((put("k", first, "b").reason == Reason::kBaseLost));
   BOOST_TEST(holds("k2", first));
+  BOOST_TEST(findings().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_purge_rewrites_only_the_blob_files_that_held_the_key) {
+  const std::string expired = testing::noise(5'000, 3);
+  const std::string last = testing::noise(5'000, 4);
+  upload_and_put("older", first);
+  restart();  // ends a blob file
+  upload_and_put("neighbour", second);
+  BOOST_REQUIRE(write("d/k", PutOp{ContentType::kBytes, expired}).changed);
+  restart();
+  BOOST_REQUIRE(write("d/k", PutOp{ContentType::kBytes, last}).changed);
+  restart();
+  expire_history();
+  const std::string untouched = blob_file_with(first.bytes);
+  BOOST_REQUIRE(blob_file_with(expired) == blob_file_with(second.bytes));
+
+  BOOST_REQUIRE(write("d/k", DeleteOp{.purge = true}).changed);
+  restart();
+  finish_purges();
+  BOOST_TEST(blob_file_with(expired) + blob_file_with(last) == "");
+  BOOST_TEST(fs::exists(untouched));
+  BOOST_TEST(holds("neighbour", second));
   BOOST_TEST(findings().empty());
 }
 
