@@ -26,7 +26,12 @@ class MemoryStore final : public CommitStore {
   [[nodiscard]] Level level() const override { return Level::kMemory; }
   [[nodiscard]] Result<std::vector<ReceiptRow>> receipts(const ReceiptScan& scan) override;
   [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) override {
-    return table_.read_chunk(place);
+    Result<std::string> bytes = table_.read_chunk(place);
+    if (bytes) table_.note_fetch(place);
+    return bytes;
+  }
+  void expire_fetches(Instant now, std::uint64_t kept_bytes) {
+    table_.expire_fetches(now, kept_bytes);
   }
 
   [[nodiscard]] const RowTable& table() const { return table_; }

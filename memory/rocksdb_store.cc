@@ -68,6 +68,9 @@ class Store final : public RocksdbStore {
   void set_disk_low(bool low) override {
     if (log_) log_->set_disk_low(low);
   }
+  void expire_fetches(Instant now) override {
+    if (log_) log_->values().expire_fetches(now);
+  }
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }
@@ -283,6 +286,7 @@ Result<std::string> Store::read_chunk(const ValuePlace& place) {
   Result<std::string> bytes = database_->get(kDetachedFamily, store_keys::chunk(place));
   if (!bytes && bytes.error().code == Code::kNotFound)
     return std::unexpected(value_is_gone(place.key));
+  if (bytes && log_) log_->values().note_fetch(place);
   return bytes;
 }
 

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "base/time.h"
 #include "memory/commit_store.h"
 #include "memory/encryption/store_key.h"
 #include "memory/log/history_limits.h"
@@ -70,6 +71,8 @@ class RocksdbStore : public CommitStore {
   [[nodiscard]] virtual Status maintain(std::int64_t wall_millis) = 0;
   // Postpones the work that takes space. Any thread may call it.
   virtual void set_disk_low(bool low) = 0;
+  // Lets go of the released values whose downloads have ended. Any thread may call it.
+  virtual void expire_fetches(Instant now) = 0;
   // Rewrites all files, which drops what was overwritten. Takes as long as the store is large.
   [[nodiscard]] virtual Status compact() = 0;
   // Everything that was acknowledged before the call, at one moment, as a snapshot, encrypted with

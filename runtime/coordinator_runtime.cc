@@ -82,6 +82,7 @@ struct CoordinatorRuntime::Parts {
   // The core on one opened store. Replaced as a whole when a full disk has space again.
   struct Service {
     std::unique_ptr<CommitStore> store;
+    MemoryStore* in_memory = nullptr;       // `store`, when it is one
     RocksdbStore* on_disk = nullptr;        // `store`, when it is one
     ReplicatedStore* replicated = nullptr;  // `store` of a shard; `on_disk` is then behind it
     std::unique_ptr<Coordinator> core;
@@ -124,6 +125,7 @@ struct CoordinatorRuntime::Parts {
   void deliver(const Delivery& delivery) const;
   [[nodiscard]] std::string offer_snapshots();
   void measure();
+  void expire_fetches(const MemoryUse& memory);
   void watch_disk();
   void maintain_store();
   // Of what was called for. After a failed start_again() there is no core, and run() returns.
@@ -194,7 +196,9 @@ Status CoordinatorRuntime::Parts::start() {
     service.on_disk = options.shard->store.get();
     core.new_epoch = options.shard->new_epoch;
   } else if (options.data.empty()) {
-    service.store = std::make_unique<MemoryStore>();
+    auto store = std::make_unique<MemoryStore>();
+    service.in_memory = store.get();
+    service.store = std::move(store);
   } else {
     RocksdbOptions disk;
     disk.path = options.data;
@@ -300,6 +304,7 @@ void CoordinatorRuntime::Parts::measure() {
   const ZmqCoordinatorTransport::Counters& seen = transport->counters();
   const ConnectionGuard::Counters connections = transport->connections();
   const MemoryUse memory = measure_memory(options.memory_budget_bytes);
+  expire_fetches(memory);
   alarms.watch_connections(connections);
   std::vector<NamedCount> counters = {
       {"transport_frames_in", seen.frames_in},
@@ -352,6 +357,15 @@ void CoordinatorRuntime::Parts::measure() {
   }
   // A full queue: measured again at the next look.
   static_cast<void>(loop.post(*service.host, std::move(measured)));
+}
+
+void CoordinatorRuntime::Parts::expire_fetches(const MemoryUse& memory) {
+  const Instant now = clock.now().monotonic;
+  if (service.on_disk != nullptr) service.on_disk->expire_fetches(now);
+  // Downloads of replaced values give way before the budget stops writes.
+  const bool has_room = memory.used < memory.budget / 10 * 9;
+  if (service.in_memory != nullptr)
+    service.in_memory->expire_fetches(now, has_room ? options.core.state_bytes_max : 0);
 }
 
 void CoordinatorRuntime::Parts::watch_disk() {

@@ -88,8 +88,10 @@ Status LogWriter::open() {
     log.end = *end;
     // A deletion raises the floor, which still shows once the swarm has been created again.
     // A compaction leaves the mark instead.
-    if (log.bounds.expired.revision <= swarm.floor || marked)
+    if (log.bounds.expired.revision <= swarm.floor || marked) {
       log.discarded_at = log.bounds.expired.offset;
+      values_.note_discarded(swarm.swarm, log.bounds.expired.revision);
+    }
     if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
     values_.note_release(swarm.swarm, {});
   }
@@ -206,6 +208,7 @@ void LogWriter::discard_history(const SwarmId& swarm, rocksdb::WriteBatch& batch
   log.verifier = DeltaVerifier();
   log.bounds.expired = log.end;
   log.discarded_at = log.end.offset;
+  values_.note_discarded(swarm, log.end.revision);
   log.rows.put_bounds(log.bounds, batch);
 }
 

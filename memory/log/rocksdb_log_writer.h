@@ -44,6 +44,7 @@ class LogWriter {
   // Any thread may call it.
   void set_disk_low(bool low) { disk_is_low_ = low; }
 
+  [[nodiscard]] ValueSweeper& values() { return values_; }
   [[nodiscard]] std::uint64_t bytes() const;
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
   // True while the logs are far over their limit, or is_discarding().

@@ -110,9 +110,27 @@ void RowTable::apply_row(const ReleaseRow& row) {
   }
   for (; released_bytes_ > kReleasedBytesKept || released_.size() > kReleasedValuesKept;
        released_.pop_front()) {
-    const auto& [first, size] = released_.front();
-    erase_chunks(first, {first.swarm, first.key, first.id, UINT32_MAX});
-    released_bytes_ -= size;
+    postponed_.push_front(released_.front());
+    released_bytes_ -= released_.front().second;
+  }
+  erase_unfetched();
+}
+
+void RowTable::expire_fetches(Instant now, std::uint64_t kept_bytes) {
+  fetches_.expire(now);
+  postponed_bytes_max_ = kept_bytes;
+  erase_unfetched();
+}
+
+void RowTable::erase_unfetched() {
+  std::uint64_t room = postponed_bytes_max_;
+  for (const auto& [first, size] : std::exchange(postponed_, {})) {
+    if (size <= room && fetches_.contains(first)) {
+      postponed_.emplace_back(first, size);
+      room -= size;
+    } else {
+      erase_chunks(first, {first.swarm, first.key, first.id, UINT32_MAX});
+    }
   }
 }
 

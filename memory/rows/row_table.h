@@ -15,6 +15,7 @@
 
 #include "base/status.h"
 #include "memory/commit_store.h"
+#include "memory/recent_fetches.h"
 #include "protocol/row.h"
 
 namespace waggle {
@@ -35,6 +36,9 @@ class RowTable {
   [[nodiscard]] AgentState load_agent() const;
   [[nodiscard]] std::vector<ReceiptRow> receipts(const ReceiptScan& scan) const;
   [[nodiscard]] Result<std::string> read_chunk(const ValuePlace& place) const;
+  void note_fetch(const ValuePlace& place) { fetches_.note(place); }
+  // From now on, keeps up to `kept_bytes` of released values because they were fetched recently.
+  void expire_fetches(Instant now, std::uint64_t kept_bytes);
 
   friend bool operator==(const RowTable&, const RowTable&) = default;
 
@@ -63,6 +67,7 @@ class RowTable {
   void apply_row(const AuxRow& row);
   void apply_row(const ChunkRow& row);
   void apply_row(const ReleaseRow& row);
+  void erase_unfetched();
   void erase_chunks(const ValuePlace& first, const ValuePlace& last);
   void apply_row(const IdentityRow& row);
   void apply_row(const OutboxRow& row);
@@ -84,6 +89,10 @@ class RowTable {
   // The first chunk of each value and its size, oldest first. Readers may still hold their stubs.
   std::deque<std::pair<ValuePlace, std::uint64_t>> released_;
   std::uint64_t released_bytes_ = 0;
+  // Those that have left `released_` but may be in the middle of a download, newest first.
+  std::deque<std::pair<ValuePlace, std::uint64_t>> postponed_;
+  std::uint64_t postponed_bytes_max_ = 0;
+  RecentFetches fetches_;
 
   IdentityRow identity_;
   HeldState held_;

@@ -13,6 +13,7 @@
 
 #include "memory/database/rocksdb_database.h"
 #include "memory/database/rocksdb_doctor.h"
+#include "memory/memory_store.h"
 #include "memory/rows/store_keys.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 #include "protocol/all_messages.h"
@@ -180,7 +181,11 @@ struct StoredSwarm {
     for (int step = 0; step < 6; ++step)
       BOOST_REQUIRE(store->maintain(bench->now.wall_millis + millis_later));
   }
-  void expire_history() { maintain(++expiries * 2 * HistoryLimits().age_millis); }
+  // Downloads count as idle for that many minutes.
+  void expire_history(int idle_minutes = 2) {
+    for (int i = 0; i < idle_minutes; ++i) store->expire_fetches(Instant{++minutes * 60'000});
+    maintain(++expiries * 2 * HistoryLimits().age_millis);
+  }
   [[nodiscard]] std::uint32_t stored_chunks(const char* key, const Stub& stub) const {
     std::uint32_t count = 0;
     for (std::uint32_t index = 0; index < LargeValue::kChunks; ++index)
@@ -227,6 +232,7 @@ struct StoredSwarm {
   std::map<std::string, Welcome> sessions;
   std::uint64_t writes = 0;
   std::int64_t expiries = 0;
+  std::int64_t minutes = 0;
   const LargeValue first{1};
   const LargeValue second{2};
 };
@@ -472,6 +478,66 @@ BOOST_AUTO_TEST_CASE(a_purge_rewrites_only_the_blob_files_that_held_the_key) {
   BOOST_TEST(fs::exists(untouched));
   BOOST_TEST(holds("neighbour", second));
   BOOST_TEST(findings().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_download_keeps_a_replaced_value_and_delays_no_other_erasure) {
+  const Stub fetched = upload_and_put("k", first);
+  BOOST_REQUIRE(holds("k", first));
+  const Stub unread = upload_and_put("k", second);
+  BOOST_REQUIRE(write("k", DeleteOp{}).changed);
+  put_text("d/other", "secret");
+  BOOST_REQUIRE(write("d/other", DeleteOp{.purge = true}).changed);
+  for (int minute = 0; minute < 3; ++minute) {
+    expire_history(1);
+    finish_purges();
+    BOOST_TEST((fetch("k", fetched) == first.bytes));
+    BOOST_TEST(stored_chunks("k", unread) == 0U);
+  }
+  expire_history();
+  BOOST_TEST(stored_chunks("k", fetched) == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(a_download_does_not_outlast_a_purge_or_a_discarded_history) {
+  for (const bool purge : {true, false}) {
+    const Stub fetched = upload_and_put("k", first);
+    BOOST_REQUIRE(holds("k", first));
+    upload_and_put("k", second);
+    expire_history(0);
+    if (purge)
+      BOOST_REQUIRE(write("k", DeleteOp{.purge = true}).changed);
+    else
+      BOOST_REQUIRE(ask<CompactResult>(
+          kAdmin, CompactRequest{session(kAdmin).session, RequestId(3), {}, true}));
+    finish_purges();
+    BOOST_TEST(stored_chunks("k", fetched) == 0U);
+    BOOST_TEST(blob_file_with(first.bytes) == "");
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_memory_store_keeps_a_replaced_value_while_it_is_fetched_and_has_room) {
+  constexpr std::uint64_t kSize = std::uint64_t{40} << 20;
+  MemoryStore memory;
+  const auto release = [&](std::uint64_t id, bool fetched) {
+    ValuePlace place{SwarmId("s"), Key("k"), kUploadedId | id, 1};
+    BOOST_REQUIRE(memory.commit({{ChunkRow{place, "bytes"}}}) == CommitResult::kDone);
+    if (fetched) BOOST_REQUIRE(memory.read_chunk(place));
+    const ReleaseRow row{place.swarm, Revision(id), {{place.key, place.id, kSize}}};
+    BOOST_REQUIRE(memory.commit({{row}}) == CommitResult::kDone);
+    return place;
+  };
+  const auto has = [&](const ValuePlace& place) {
+    return memory.table().read_chunk(place).has_value();
+  };
+  memory.expire_fetches(Instant{0}, 3 * kSize);
+  const ValuePlace older = release(1, true);
+  const ValuePlace newer = release(2, true);
+  BOOST_TEST(!has(release(3, false)));
+  BOOST_TEST(has(older));
+  memory.expire_fetches(Instant{60'000}, kSize);
+  BOOST_TEST(!has(older));
+  BOOST_TEST(has(newer));
+  memory.expire_fetches(Instant{120'000}, kSize);
+  BOOST_TEST(!has(newer));
 }
 
 BOOST_AUTO_TEST_CASE(a_clear_releases_values_and_uploads) {
