@@ -1,5 +1,6 @@
 #include "memory/rocksdb_store.h"
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -30,6 +31,16 @@ constexpr std::size_t kIdleCheckpointBytes = std::size_t{4} << 20;
 constexpr std::chrono::milliseconds kCatchUpTime{200};
 constexpr std::uint64_t kQueueReserveBytes = std::uint64_t{64} << 20;
 constexpr std::size_t kLargeBatchBytes = std::size_t{32} << 20;
+// Released values leave this much above the reserve for the writes that arrive while they are
+// deleted.
+constexpr std::uint64_t kHeadroomBytes = std::uint64_t{64} << 20;
+// Fewer released values than this are not worth deleting early, nor fewer deleted ones a
+// compaction.
+constexpr std::uint64_t kMinReclaimBytes = std::uint64_t{2} << 20;
+
+std::uint64_t excess_over(std::uint64_t bytes, std::uint64_t limit) {
+  return bytes - std::min(bytes, limit);
+}
 
 std::size_t logged_bytes(const Batch& batch) {
   std::size_t bytes = 0;
@@ -68,6 +79,10 @@ class Store final : public RocksdbStore {
   void set_disk_low(bool low) override {
     if (log_) log_->set_disk_low(low);
   }
+  void set_disk_reserve(std::uint64_t bytes) override { disk_reserve_ = bytes; }
+  [[nodiscard]] std::uint64_t reclaimable_bytes() const override {
+    return excess_over(released_bytes_ + purges_->garbage(), 2 * kMinReclaimBytes);
+  }
   void expire_fetches(Instant now) override {
     if (log_) log_->values().expire_fetches(now);
   }
@@ -95,6 +110,8 @@ class Store final : public RocksdbStore {
   [[nodiscard]] bool confirm_in_place();
   // False: the store has stopped.
   [[nodiscard]] bool update_unsynced_mark();
+  void count_released_values();
+  void limit_released_values();
   void note_heads(const Batch& batch);
   void publish_heads();
   void close();
@@ -108,6 +125,7 @@ class Store final : public RocksdbStore {
   std::optional<oplog::HistoryReader> history_;
   std::optional<PurgeCompactor> purges_;
 
+  std::optional<std::uint64_t> disk_reserve_;
   std::string rolled_back_;
   std::string failure_;  // of a commit: nothing is committed any more
   // The same for the marker's thread: RocksDB aborts when a log is synced after a failed write or
@@ -124,6 +142,7 @@ class Store final : public RocksdbStore {
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<std::uint64_t> log_bytes_ = 0;
   std::atomic<std::uint64_t> checkpoints_ = 0;
+  std::atomic<std::uint64_t> released_bytes_ = 0;
 };
 
 const DatabaseKind& database_kind(StoreKind kind) {
@@ -266,6 +285,7 @@ Result<CoordinatorState> Store::load_coordinator(const RecordReceiver& receive) 
   if (log_) {
     if (const Status opened = log_->open(); !opened) return std::unexpected(opened.error());
     log_bytes_ = log_->bytes();
+    count_released_values();
   }
   return load_coordinator_rows(*database_, receive);
 }
@@ -329,6 +349,7 @@ CommitResult Store::commit(const Batch& batch) {
   if (!confirm_in_place()) return CommitResult::kUnknown;
   // A busy store may never get to maintain().
   if (log_ && purges_->is_due() && !log_->is_discarding()) purges_->step(batch_);
+  if (log_) limit_released_values();
   // Such a batch clears a swarm, and the process may need the memory of its keys to write it.
   if (logged_bytes(batch) > kLargeBatchBytes) (void)release_all_unused_memory();
   add_rows(*database_, batch.rows, batch_);
@@ -390,14 +411,36 @@ bool Store::write_batch(const Status& built, bool sync) {
       history_->clear_cache();
     purges_->on_written(log_->purges(), log_->rewrites());
     log_bytes_ = log_->bytes();
+    count_released_values();
   }
   return failure_.empty();
+}
+
+void Store::count_released_values() {
+  oplog::ValueSweeper& values = log_->values();
+  purges_->note_garbage(values.take_deleted_bytes());
+  released_bytes_ = values.queued_bytes() + values.postponed_bytes();
+}
+
+// Of the space that nothing else needs, the history's values get half and deleted ones a quarter.
+// Both thus shrink ahead of a growing upload, and downloads give way last.
+void Store::limit_released_values() {
+  oplog::ValueSweeper& values = log_->values();
+  std::uint64_t spare = UINT64_MAX;
+  if (disk_reserve_ && released_bytes_ + purges_->garbage() > kMinReclaimBytes) {
+    const std::uint64_t held = values.queued_bytes() + purges_->garbage();
+    if (const Result<std::uint64_t> space = free_bytes(options_.path))
+      spare = excess_over(excess_over(*space + held, *disk_reserve_), kHeadroomBytes);
+  }
+  values.set_limit(std::max(spare / 2, kMinReclaimBytes), /*may_postpone=*/spare > 0);
+  purges_->collect_garbage(std::max(spare / 4, kMinReclaimBytes));
 }
 
 Status Store::maintain(std::int64_t wall_millis) {
   if (!log_ || !failure_.empty()) return {};
   options_.external ? options_.external->retry_failed_work() : database_->retry_failed_work();
   if (!log_->is_discarding()) purges_->step(batch_);
+  limit_released_values();
   const auto until = std::chrono::steady_clock::now() + kCatchUpTime;
   do {
     const Status built = log_->maintain(wall_millis, kIdleCheckpointBytes, batch_);
@@ -464,6 +507,7 @@ std::vector<NamedCount> Store::statistics() const {
           {"store_rows_estimate", database_->property("rocksdb.estimate-num-keys")},
           {"store_file_bytes", database_->file_bytes()},
           {"store_disk_bytes", database_->disk_bytes()},
+          {"store_reclaimable_bytes", reclaimable_bytes()},
           {"store_memory_bytes", database_->property("rocksdb.cur-size-all-mem-tables")},
           {"store_pending_compaction_bytes",
            database_->property("rocksdb.estimate-pending-compaction-bytes")},

@@ -71,6 +71,10 @@ class RocksdbStore : public CommitStore {
   [[nodiscard]] virtual Status maintain(std::int64_t wall_millis) = 0;
   // Postpones the work that takes space. Any thread may call it.
   virtual void set_disk_low(bool low) = 0;
+  // From now on, released values are deleted early if the free space would fall below `bytes`.
+  virtual void set_disk_reserve(std::uint64_t bytes) = 0;
+  // About how much space that can free. Any thread may ask.
+  [[nodiscard]] virtual std::uint64_t reclaimable_bytes() const = 0;
   // Lets go of the released values whose downloads have ended. Any thread may call it.
   virtual void expire_fetches(Instant now) = 0;
   // Rewrites all files, which drops what was overwritten. Takes as long as the store is large.

@@ -69,6 +69,14 @@ std::uint64_t disk_room(const std::vector<NamedCount>& counters, std::uint64_t r
   return space == counters.end() ? UINT64_MAX : space->count - std::min(space->count, reserve);
 }
 
+// Includes what the store frees as an upload proceeds.
+std::uint64_t upload_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
+  const auto held = std::ranges::find(counters, "store_reclaimable_bytes", &NamedCount::name);
+  const std::uint64_t space = disk_room(counters, 0);
+  if (held == counters.end() || space == UINT64_MAX) return disk_room(counters, reserve);
+  return std::max(space + held->count, reserve) - reserve;
+}
+
 // Discarding a history first copies its live values, which are at most as large as the log.
 std::uint64_t history_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
   const auto log = std::ranges::find(counters, "store_log_bytes", &NamedCount::name);
@@ -232,6 +240,7 @@ Status CoordinatorRuntime::Parts::start() {
       core.may_delete = *space >= deletion_reserve(options.disk_reserve_bytes);
     }
   }
+  if (service.on_disk != nullptr) service.on_disk->set_disk_reserve(options.disk_reserve_bytes);
   // The core begins with it: what it finds undecided is not decided on a full disk.
   core.not_writable = full;
   writable = full.empty();
@@ -349,7 +358,7 @@ void CoordinatorRuntime::Parts::measure() {
     for (const auto& [name, count] : options.counters()) counters.push_back({name, count});
   monitor.sample(*service.host, options, counters);
   Measured measured{std::move(counters)};
-  measured.disk_room = disk_room(measured.counters, options.disk_reserve_bytes);
+  measured.disk_room = upload_room(measured.counters, options.disk_reserve_bytes);
   measured.history_room = history_room(measured.counters, options.disk_reserve_bytes);
   if (options.memory_budget_bytes != UINT64_MAX) {
     alarms.watch_memory(memory);
@@ -380,10 +389,13 @@ void CoordinatorRuntime::Parts::watch_disk() {
     loop.stop();
     return;
   }
+  // Writes may borrow from the reserve what the store is about to free.
+  const std::uint64_t borrowed =
+      std::min(service.on_disk->reclaimable_bytes(), options.disk_reserve_bytes / 2);
   const Result<std::uint64_t> space = free_bytes(options.data);
   if (!space) return;
-  const bool enough = *space >= options.disk_reserve_bytes;
-  service.on_disk->set_disk_low(!enough);
+  const bool enough = *space + borrowed >= options.disk_reserve_bytes;
+  service.on_disk->set_disk_low(*space < options.disk_reserve_bytes);
   const std::uint64_t for_deletions = deletion_reserve(options.disk_reserve_bytes);
   const bool deletes = *space >= for_deletions;
   if (enough == writable && deletes == may_delete) return;

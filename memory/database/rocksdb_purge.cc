@@ -22,6 +22,9 @@ constexpr std::chrono::seconds kRewriteRetry{5};
 constexpr int kBlobMoveAttempts = 3;
 constexpr std::chrono::seconds kMinRoutineRewriteSpacing{10};
 constexpr std::uint64_t kRoutineRewriteBytesPerSecond = 1'000'000;  // on average
+constexpr std::string_view kCollectionTask = "freeing the space of deleted values";
+constexpr std::uint64_t kGarbageWorthCollecting = std::uint64_t{64} << 20;
+constexpr double kGarbageShareKept = 0.125;  // of a blob file
 
 // The tables, blob files and write-ahead logs on disk, except for the log that is being written.
 Result<std::set<std::string>> closed_data_files(rocksdb::DB& db) {
@@ -90,6 +93,14 @@ void delete_obsolete_files(rocksdb::DB& db) {
 #endif
 }
 
+bool has_garbage(RocksdbDatabase& database) {
+  const rocksdb::ColumnFamilyMetaData family = database.files_of(kDetachedFamily);
+  for (const rocksdb::LevelMetaData& level : family.levels)
+    for (const rocksdb::SstFileMetaData& table : level.files)
+      if (table.num_deletions > 0) return true;
+  return !blobs_with_garbage(database, kGarbageShareKept).empty();
+}
+
 bool may_be_marked(RocksdbDatabase& database, const PurgeTask& task) {
   const Result<std::string> mark = database.get(task.mark_family, task.mark_key);
   return mark || mark.error().code != Code::kNotFound;
@@ -103,14 +114,17 @@ PurgeCompactor::PurgeCompactor(RocksdbDatabase& database, std::string directory,
       task_(task),
       marked_(may_be_marked(database, task)),
       sequence_(database.db().GetLatestSequenceNumber()),
-      inherited_(marked_) {}
+      inherited_(marked_),
+      garbage_is_unknown_(has_garbage(database)) {}
 
 PurgeCompactor::~PurgeCompactor() {
   database_.failures().report(task_.name, {});  // the next compactor resumes it
-  if (!rewrite_.valid()) return;
+  database_.failures().report(kCollectionTask, {});
+  if (!rewrite_.valid() && !collection_.valid()) return;
   stopping_ = true;
   database_.db().DisableManualCompaction();
-  rewrite_.wait();
+  if (rewrite_.valid()) rewrite_.wait();
+  if (collection_.valid()) collection_.wait();
   // A cluster node keeps the database open as a standby.
   database_.db().EnableManualCompaction();
 }
@@ -142,6 +156,7 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
     if (!done) next_retry_ = std::chrono::steady_clock::now() + kRewriteRetry;
   }
   if (rewritten) {
+    if (garbage_ > 0) garbage_is_unknown_ = true;  // part of it is free now
     const std::chrono::seconds spacing(database_.file_bytes() / kRoutineRewriteBytesPerSecond);
     next_routine_rewrite_ =
         std::chrono::steady_clock::now() + std::max(spacing, kMinRoutineRewriteSpacing);
@@ -168,6 +183,33 @@ void PurgeCompactor::step(rocksdb::WriteBatch& batch) {
         erased_ = covered;
         return done;
       });
+}
+
+void PurgeCompactor::collect_garbage(std::uint64_t allowed_bytes) {
+  if (collection_.valid()) {
+    if (collection_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return;
+    const Status done = collection_.get();
+    database_.failures().report(kCollectionTask, done);
+    garbage_is_unknown_ = !done;
+    if (!done) next_collection_ = std::chrono::steady_clock::now() + kRewriteRetry;
+    chunk_table_bytes_ = database_.files_of(kDetachedFamily).size;
+  }
+  const std::uint64_t worthwhile = std::max(kGarbageWorthCollecting, chunk_table_bytes_ / 4);
+  const bool due = garbage_is_unknown_ || garbage_ > std::min(allowed_bytes, worthwhile);
+  if (due && std::chrono::steady_clock::now() >= next_collection_)
+    collection_ = std::async(std::launch::async, [this] { return free_deleted_chunks(); });
+}
+
+Status PurgeCompactor::free_deleted_chunks() {
+  const std::uint64_t covered = garbage_;
+  await_snapshots();
+  if (Status flushed = flush_logs(); !flushed) return flushed;
+  if (Status counted = database_.compact_chunks(); !counted) return counted;
+  if (const auto blobs = blobs_with_garbage(database_, kGarbageShareKept); !blobs.empty())
+    if (Status moved = database_.compact_chunks(blobs); !moved) return moved;
+  delete_obsolete_files(database_.db());
+  garbage_ -= covered;
+  return {};
 }
 
 PurgeCompactor::Progress PurgeCompactor::progress() const {

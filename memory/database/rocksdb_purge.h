@@ -32,7 +32,8 @@ struct PurgeTask {
   std::string_view mark_key = store_keys::kPurged;
 };
 
-// Used by the thread that commits, except for progress(). The database must outlive it.
+// Used by the thread that commits, except for progress() and garbage(). The database must outlive
+// it.
 class PurgeCompactor {
  public:
   // `directory` is on the database's file system.
@@ -50,6 +51,14 @@ class PurgeCompactor {
   // True about once a second while step() has work left.
   [[nodiscard]] bool is_due() const;
 
+  // Call after a write that deleted detached values.
+  void note_garbage(std::uint64_t bytes) { garbage_ += bytes; }
+  // The size of those whose space may not be free yet.
+  [[nodiscard]] std::uint64_t garbage() const { return garbage_; }
+  // Starts to free that space once it is worth the work, or exceeds `allowed_bytes`. This touches
+  // only the files of detached values, and does not promise to erase every byte.
+  void collect_garbage(std::uint64_t allowed_bytes = UINT64_MAX);
+
   struct Progress {
     std::uint64_t purges = 0;  // since the store was opened
     std::uint64_t erased = 0;  // of these, in order
@@ -63,6 +72,7 @@ class PurgeCompactor {
   // These run on their own thread.
   [[nodiscard]] Status rewrite_files();
   [[nodiscard]] Status erase_deleted_chunks();
+  [[nodiscard]] Status free_deleted_chunks();
   void await_snapshots() const;
   [[nodiscard]] Status flush_logs();
   [[nodiscard]] Status release_closed_logs();
@@ -83,6 +93,12 @@ class PurgeCompactor {
   std::atomic<std::uint64_t> routine_done_ = 0;
   std::atomic<bool> stopping_ = false;
   std::future<Status> rewrite_;
+
+  std::atomic<std::uint64_t> garbage_ = 0;
+  bool garbage_is_unknown_;              // after a start, a rewrite or a failure
+  std::uint64_t chunk_table_bytes_ = 0;  // which each collection rewrites
+  std::chrono::steady_clock::time_point next_collection_;
+  std::future<Status> collection_;
 };
 
 }  // namespace waggle

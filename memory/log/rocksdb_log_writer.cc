@@ -93,7 +93,7 @@ Status LogWriter::open() {
       values_.note_discarded(swarm.swarm, log.bounds.expired.revision);
     }
     if (log.bounds.start.revision) receipts_.schedule(swarm.swarm);
-    values_.note_release(swarm.swarm, {});
+    values_.open(swarm.swarm);
   }
   if (Status read = amendments_.open(); !read) return read;
   for (const std::string_view family : {kWritersFamily, kOutcomesFamily})
@@ -143,6 +143,7 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     if (row == nullptr) continue;
     if (row->purge) {
       purges[row->swarm][row->key.value()] = i;
+      values_.note_purge(row->swarm, row->key);
       request_rewrite(purges_, batch);
     }
     if (!is_amendment(*row)) newest_wall_millis = row->record->commit_wall_millis;
@@ -154,12 +155,14 @@ Status LogWriter::append(const std::vector<Row>& rows, rocksdb::WriteBatch& batc
     log.verifier = DeltaVerifier();
     if (Status erased = erase_keys(log.rows, log.bounds.start, keys, batch); !erased) return erased;
   }
-  // Batches without new versions are also committed on a nearly full disk, and must stay small.
+  // Batches without new data are also committed on a nearly full disk, and must stay small.
+  const auto is_chunk = [](const Row& row) { return std::holds_alternative<ChunkRow>(row); };
+  if (purges.empty() && (newest_wall_millis || std::ranges::any_of(rows, is_chunk)))
+    sweep_values(batch);
   if (purges.empty() && newest_wall_millis) {
     const std::size_t factor = is_far_over_limit() ? kCatchUpFactor : kStepFactor;
     const std::size_t budget = kMinStepBytes + factor * std::exchange(unpaid_bytes_, 0);
     sweep_receipts_for(rows, batch);
-    sweep_values(batch);
     if (Status done = advance_checkpoint(*newest_wall_millis, budget, batch); !done) return done;
   }
   const std::size_t before = batch.GetDataSize();
@@ -193,7 +196,8 @@ void LogWriter::add(const Row& row, rocksdb::WriteBatch& batch) {
     discard_history(swarm->swarm, batch);
   } else if (const auto* release = std::get_if<ReleaseRow>(&row)) {
     (void)log_of(release->swarm);
-    values_.note_release(release->swarm, release->revision);
+    for (const ReleasedValue& value : release->values)
+      values_.note_release(release->swarm, release->revision, value.size);
   } else if (const auto* compact = std::get_if<CompactRow>(&row)) {
     if (compact->history) discard_history(compact->swarm, batch);
     request_rewrite(purges_, batch);

@@ -47,9 +47,10 @@ class LogWriter {
   [[nodiscard]] ValueSweeper& values() { return values_; }
   [[nodiscard]] std::uint64_t bytes() const;
   [[nodiscard]] std::uint64_t checkpoints() const { return checkpoints_; }
-  // True while the logs are far over their limit, or is_discarding().
+  // True while the logs are far over their limit, the released values are over theirs, or
+  // is_discarding().
   [[nodiscard]] bool is_behind() const {
-    return (is_far_over_limit() && !disk_is_low_) || is_discarding();
+    return (is_far_over_limit() && !disk_is_low_) || values_.is_over_limit() || is_discarding();
   }
   // True until checkpoints have dropped the history that was discarded or is of a deleted swarm,
   // and the detached values that only the dropped history needed.

@@ -7,6 +7,7 @@
 #include <rocksdb/snapshot.h>
 
 #include "base/mutex.h"
+#include "base/parse_number.h"
 #include "memory/database/rocksdb_external.h"
 #include "memory/database/rocksdb_purge.h"
 #include "memory/database/store_directory.h"
@@ -33,6 +34,15 @@ bool changes_purge_mark(const LogRecord& record, ChangeKind kind) {
   return std::ranges::any_of(record.changes, [kind](const RowChange& change) {
     return change.kind == kind && change.key == store_keys::kPurged && change.family == "meta";
   });
+}
+
+// The size of the released values that the record is about to delete.
+std::uint64_t swept_bytes(RocksdbDatabase& database, const LogRecord& record) {
+  std::uint64_t bytes = 0;
+  for (const auto& [kind, family, key, value] : record.changes)
+    if (kind == ChangeKind::kDelete && family == kDetachedFamily && store_keys::read_release(key))
+      bytes += parse_number<std::uint64_t>(database.get(family, key).value_or("")).value_or(0);
+  return bytes;
 }
 
 class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
@@ -76,6 +86,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status recover();
   Status recreate();
   void close();
+  PurgeCompactor& compactor();
   void note_purge();
   void step_purges();
   Result<std::string> read_local(std::string_view key, const rocksdb::Snapshot* at = nullptr);
@@ -91,7 +102,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   StoreDirectory directory_;
   std::shared_ptr<RocksdbDatabase> database_;
   std::string damage_;
-  std::optional<PurgeCompactor> purges_;  // created for the first purge
+  std::optional<PurgeCompactor> purges_;  // created on first use
   std::atomic<bool> intact_ = false;
   Mutex closing_;  // keeps the database open for read_rows()
   Mutex writing_;  // see position_mutex()
@@ -250,21 +261,28 @@ Status RocksdbShardCopy::apply(std::int64_t term, std::string_view body) {
   Status done = add_changes(*database_, record->changes, batch);
   const bool purges = changes_purge_mark(*record, ChangeKind::kDelete);
   if (purges) (void)batch.Put(kErasure.mark_key, "1");
+  const std::uint64_t swept = swept_bytes(*database_, *record);
   if (done) done = advance(batch, record->position);
+  if (done && swept > 0) compactor().note_garbage(swept);
   if (done && purges) note_purge();
   if (done) step_purges();
   return done;
 }
 
-void RocksdbShardCopy::note_purge() {
+PurgeCompactor& RocksdbShardCopy::compactor() {
   if (!purges_) purges_.emplace(*database_, directory_.path(), kErasure);
-  purges_->on_written(purges_->progress().purges + 1, 0);
+  return *purges_;
+}
+
+void RocksdbShardCopy::note_purge() {
+  compactor().on_written(compactor().progress().purges + 1, 0);
 }
 
 void RocksdbShardCopy::step_purges() {
   if (!purges_) return;
   rocksdb::WriteBatch batch;
   purges_->step(batch);
+  purges_->collect_garbage();
   // If the mark stays, the next start only repeats the rewrite.
   if (batch.Count() > 0) (void)write_rows(batch);
 }

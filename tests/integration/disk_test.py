@@ -97,7 +97,7 @@ class FullDisk(program.Case):
 
     def test_an_unfinished_upload_does_not_keep_the_disk_low(self):
         self.disk.grow("512m")
-        self.serve_on_disk(reserve="192MiB")
+        serve = self.serve_on_disk(reserve="192MiB")
         put = self.enterContext(subprocess.Popen(
             [program.PROGRAM, "state", "put", "k", "--coordinator", self.endpoint],
             stdin=subprocess.PIPE, env=program.environment()))
@@ -105,11 +105,27 @@ class FullDisk(program.Case):
         put.stdin.write(os.urandom(80 << 20))
         put.stdin.flush()
         self.disk.grow("256m")
-        self.until(lambda: not self.writable(), "writes are refused")
+        serve.wait_for_message("nearly full")
         self.until(lambda: self.json("status")["counters"]["detached_bytes_largest"] == 0,
                    "the upload is discarded")
-        self.out("compact", "--history")
         self.until(self.writable, "writes resume")
+
+    def test_replaced_values_give_way_to_a_value_that_needs_their_room(self):
+        self.disk.grow("400m")
+        serve = self.serve_on_disk(reserve="256MiB")
+        self.out("state", "put", "plan", "north")
+        self.out("state", "put", "plan", "south")
+        for _ in range(20):
+            (self.directory / "file").write_bytes(os.urandom(8 << 20))
+            self.out("state", "put", "model", "--file", "file")
+        # It waits until twice its size is free or reclaimable.
+        (self.directory / "file").write_bytes(os.urandom(54 << 20))
+        agent = self.attached_agent("a", "--data", "a")
+        agent.send({"op": "put", "key": "large", "file": "file", "id": 1})
+        self.assertEqual(agent.wait_for("settled", id=1)["code"], "committed")
+        self.assertNotIn("ALARM", serve.messages)
+        self.assertEqual(self.out("state", "get", "plan", "--at", 1), "north")
+        self.assertIn("no longer kept", self.waggle("state", "get", "model", "--at", 3).stderr)
 
     def test_a_queued_value_waits_until_the_disk_has_room_for_it(self):
         self.serve_on_disk(reserve="32MiB")

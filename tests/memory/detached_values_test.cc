@@ -540,6 +540,47 @@ BOOST_AUTO_TEST_CASE(a_memory_store_keeps_a_replaced_value_while_it_is_fetched_a
   BOOST_TEST(!has(newer));
 }
 
+BOOST_AUTO_TEST_CASE(a_low_disk_frees_the_oldest_replaced_values_and_keeps_the_log) {
+  const Stub fetched = upload_and_put("k", first);
+  upload_and_put("k", second);
+  const std::string small = testing::noise(100'000, 3);
+  Stub previous;
+  for (std::uint64_t seed = 3; seed < 60; ++seed) {
+    if (seed > 3) previous = current("d/k");
+    BOOST_REQUIRE(write("d/k", PutOp{ContentType::kBytes, testing::noise(100'000, seed)}).changed);
+  }
+  restart();
+  BOOST_TEST(store->reclaimable_bytes() > 2'000'000U);
+  BOOST_REQUIRE(fetch("k", fetched));
+  const std::uint64_t log_bytes = counter("store_log_bytes");
+
+  store->set_disk_reserve(UINT64_MAX);
+  maintain_until([&] { return store->reclaimable_bytes() == 0 && blob_file_with(small).empty(); });
+  BOOST_TEST(fetch("k", fetched).error().code == Code::kStale);
+  BOOST_TEST(fetch("d/k", previous).has_value());
+  BOOST_TEST(holds("k", second));
+  BOOST_TEST(counter("store_log_bytes") == log_bytes);
+  BOOST_TEST(findings().empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_start_frees_the_values_that_were_deleted_before_it) {
+  upload_and_put("k", first);
+  upload_and_put("k", second);
+  restart();
+  expire_history();
+  restart();
+  maintain_until([&] { return blob_file_with(first.bytes).empty(); });
+  BOOST_TEST(holds("k", second));
+}
+
+BOOST_AUTO_TEST_CASE(purged_values_do_not_count_as_reclaimable) {
+  for (std::uint64_t seed = 0; seed < 6; ++seed) upload_and_put("k", LargeValue(seed));
+  BOOST_TEST(store->reclaimable_bytes() > 0U);
+  BOOST_REQUIRE(write("k", DeleteOp{.purge = true}).changed);
+  maintain();
+  BOOST_TEST(store->reclaimable_bytes() == 0U);
+}
+
 BOOST_AUTO_TEST_CASE(a_clear_releases_values_and_uploads) {
   const Stub value = upload_and_put("k", first);
   const Stub unfinished = upload("other", second);
