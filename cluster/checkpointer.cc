@@ -13,6 +13,9 @@ constexpr Millis kCheckpointPoll{250};
 constexpr Millis kCheckpointRetry{5'000};
 // Lets standbys read past a purge, so that trimming does not force them to rebuild.
 constexpr Millis kPurgeGrace{2'000};
+// A standby that is further behind a new checkpoint rebuilds its copy from it.
+constexpr std::int64_t kMinLogTailBytes = std::int64_t{64} << 20;
+constexpr std::int64_t kMinVacuumBytes = std::int64_t{4} << 20;
 
 }  // namespace
 
@@ -55,19 +58,27 @@ Status Checkpointer::write_checkpoint() {
   const Result<std::int64_t> id = log_.new_checkpoint_id();
   if (!id) return std::unexpected(id.error());
   std::int64_t size = 0;
+  const std::int64_t offset = copy_.position().bytes;
   const auto at = copy_.dump(*id, [&](std::int64_t part, std::string_view body) {
     const Instant start = monotonic_now();
     size += std::ssize(body);
     Status written = log_.write_part(*id, part, body);
-    // Leaves at least half of the database's time to commits.
-    sleep_for(monotonic_now() - start, lease_.ended());
+    // Leaves at least half of the database's time to commits, unless the log would outgrow the
+    // checkpoint meanwhile.
+    if (copy_.position().bytes - offset < size / 4)
+      sleep_for(monotonic_now() - start, lease_.ended());
     return written;
   });
   if (!at) return std::unexpected(at.error());
   const CheckpointInfo next{*id, at->seq, at->bytes, size};
   const auto publish = [&](Fence fence) { return log_.publish_checkpoint(fence, next); };
   if (Status confirmed = lease_.confirm(publish); !confirmed) return confirmed;
-  return trim(std::exchange(published_, next).seq);
+  const CheckpointInfo previous = std::exchange(published_, next);
+  const auto floor = log_.floor_keeping(std::max(min_log_bytes_, kMinLogTailBytes), next.seq);
+  if (Status trimmed = trim(std::max(previous.seq, floor.value_or(0))); !trimmed) return trimmed;
+  // Autovacuum may come many checkpoints later. It still does the work if this fails.
+  if (previous.size + next.offset - previous.offset >= kMinVacuumBytes) (void)log_.vacuum();
+  return {};
 }
 
 Status Checkpointer::trim(std::int64_t floor) {

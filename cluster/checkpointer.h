@@ -2,7 +2,8 @@
 
 // Keeps an owned shard's log short, on its own thread and connection. When the log outgrows both
 // the last checkpoint and a minimum size, it uploads a new checkpoint and deletes the entries
-// before the previous one. After a purge it also deletes the entries that held the purged values.
+// before it, except for a tail that standbys may still need. After a purge it also deletes the
+// entries that held the purged values.
 
 #include <cstdint>
 #include <stop_token>

@@ -432,7 +432,10 @@ void Store::limit_released_values() {
     if (const Result<std::uint64_t> space = free_bytes(options_.path))
       spare = excess_over(excess_over(*space + held, *disk_reserve_), kHeadroomBytes);
   }
-  values.set_limit(std::max(spare / 2, kMinReclaimBytes), /*may_postpone=*/spare > 0);
+  // A cluster's database holds each value several times.
+  const std::uint64_t kept =
+      options_.external ? std::min(spare / 2, options_.history.bytes) : spare / 2;
+  values.set_limit(std::max(kept, kMinReclaimBytes), /*may_postpone=*/spare > 0);
   purges_->collect_garbage(std::max(spare / 4, kMinReclaimBytes));
 }
 

@@ -202,6 +202,21 @@ Status ShardLog::trim(Fence fence, std::int64_t floor) {
                           {shard_, row->number(0, "horizon"), row->number(0, "checkpoint")});
 }
 
+Result<std::int64_t> ShardLog::floor_keeping(std::int64_t bytes, std::int64_t through) {
+  constexpr std::string_view kSql = R"(
+      SELECT seq FROM (
+        SELECT seq, sum(octet_length(body)) OVER (ORDER BY seq DESC) AS tail
+        FROM waggle.log WHERE shard = $1 AND seq <= $2 AND seq > $2 - 65536) newest
+      WHERE tail > $3 ORDER BY seq DESC LIMIT 1)";
+  const Result<SqlRows> rows = database_.query(kSql, {shard_, through, bytes});
+  if (!rows) return std::unexpected(rows.error());
+  return rows->number(0, "seq");
+}
+
+Status ShardLog::vacuum() {
+  return to_status(database_.query("VACUUM (TRUNCATE false) waggle.log, waggle.checkpoint"));
+}
+
 Status ShardLog::delete_in_slices(std::string_view sql, std::initializer_list<SqlValue> values) {
   while (true) {
     const Result<SqlRows> deleted = database_.query(sql, values);

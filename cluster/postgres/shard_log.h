@@ -63,6 +63,11 @@ class ShardLog {
   // Raises the floor. Once that is confirmed, deletes the entries up to it and all earlier
   // checkpoints but the published one.
   [[nodiscard]] Status trim(Fence fence, std::int64_t floor);
+  // The floor that leaves at most `bytes` of the entries up to `through`. It reads a bounded number
+  // of entries, and returns 0 if those are smaller.
+  [[nodiscard]] Result<std::int64_t> floor_keeping(std::int64_t bytes, std::int64_t through);
+  // Makes the space of trimmed rows reusable, in all shards. It blocks no commit.
+  [[nodiscard]] Status vacuum();
 
  private:
   [[nodiscard]] Result<SqlRows> update(std::string_view sql,

@@ -74,6 +74,20 @@ class LargeValues(MoveCase):
         wait_until(lambda: not self.holds_the_value(), "the erasure")
         self.assertEqual(self.get("small"), "detached")
 
+    def test_replacing_it_does_not_grow_the_database(self):
+        self.node("a", "--cluster-checkpoint-bytes", 1, config='[limits]\nlog_bytes = "4MiB"\n')
+        checkpointed = ("SELECT coalesce(sum(octet_length(body)), 0) < max(checkpoint_size) + 1e5 "
+                        "FROM waggle.shard s LEFT JOIN waggle.log l ON l.seq > s.checkpoint_seq")
+        for _ in range(20):
+            (self.directory / "value").write_bytes(os.urandom(3 << 20))
+            self.out("state", "put", "large", "--file", "value")
+            wait_until(lambda: self.sql(checkpointed) == "t", "a checkpoint")
+        # The current value, a replaced one, and one that is arriving or leaving.
+        self.assertLess(int(self.sql("SELECT checkpoint_size FROM waggle.shard")), 10 << 20)
+        size = self.sql("SELECT pg_total_relation_size('waggle.log') + "
+                        "pg_total_relation_size('waggle.checkpoint')")
+        self.assertLess(int(size), 80 << 20)
+
     def test_a_purge_erases_its_bytes(self):
         self.node("a")
         self.put_values()
