@@ -81,6 +81,7 @@ class Store final : public RocksdbStore {
   }
   void set_disk_reserve(std::uint64_t bytes) override { disk_reserve_ = bytes; }
   [[nodiscard]] std::uint64_t reclaimable_bytes() const override {
+    if (purges_->is_stalled()) return 0;
     return excess_over(released_bytes_ + purges_->garbage(), 2 * kMinReclaimBytes);
   }
   void expire_fetches(Instant now) override {

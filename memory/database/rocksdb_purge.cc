@@ -191,18 +191,23 @@ void PurgeCompactor::collect_garbage(std::uint64_t allowed_bytes) {
     const Status done = collection_.get();
     database_.failures().report(kCollectionTask, done);
     garbage_is_unknown_ = !done;
+    stalled_ = !done;
     if (!done) next_collection_ = std::chrono::steady_clock::now() + kRewriteRetry;
     chunk_table_bytes_ = database_.files_of(kDetachedFamily).size;
   }
   const std::uint64_t worthwhile = std::max(kGarbageWorthCollecting, chunk_table_bytes_ / 4);
-  const bool due = garbage_is_unknown_ || garbage_ > std::min(allowed_bytes, worthwhile);
+  const bool due = garbage_is_unknown_ ||
+                   garbage_ > std::clamp(allowed_bytes, chunk_table_bytes_ / 32, worthwhile);
   if (due && std::chrono::steady_clock::now() >= next_collection_)
     collection_ = std::async(std::launch::async, [this] { return free_deleted_chunks(); });
 }
 
 Status PurgeCompactor::free_deleted_chunks() {
   const std::uint64_t covered = garbage_;
+  const bool has_failed = stalled_;
+  stalled_ = has_failed || has_snapshot_before(database_.db().GetLatestSequenceNumber());
   await_snapshots();
+  stalled_ = has_failed;
   if (Status flushed = flush_logs(); !flushed) return flushed;
   if (Status counted = database_.compact_chunks(); !counted) return counted;
   if (const auto blobs = blobs_with_garbage(database_, kGarbageShareKept); !blobs.empty())

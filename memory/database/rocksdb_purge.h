@@ -32,8 +32,8 @@ struct PurgeTask {
   std::string_view mark_key = store_keys::kPurged;
 };
 
-// Used by the thread that commits, except for progress() and garbage(). The database must outlive
-// it.
+// Used by the thread that commits, except for progress(), garbage() and is_stalled(). The database
+// must outlive it.
 class PurgeCompactor {
  public:
   // `directory` is on the database's file system.
@@ -55,6 +55,8 @@ class PurgeCompactor {
   void note_garbage(std::uint64_t bytes) { garbage_ += bytes; }
   // The size of those whose space may not be free yet.
   [[nodiscard]] std::uint64_t garbage() const { return garbage_; }
+  // True while it cannot be freed, because of a snapshot or a failure.
+  [[nodiscard]] bool is_stalled() const { return stalled_; }
   // Starts to free that space once it is worth the work, or exceeds `allowed_bytes`. This touches
   // only the files of detached values, and does not promise to erase every byte.
   void collect_garbage(std::uint64_t allowed_bytes = UINT64_MAX);
@@ -95,6 +97,7 @@ class PurgeCompactor {
   std::future<Status> rewrite_;
 
   std::atomic<std::uint64_t> garbage_ = 0;
+  std::atomic<bool> stalled_ = false;
   bool garbage_is_unknown_;              // after a start, a rewrite or a failure
   std::uint64_t chunk_table_bytes_ = 0;  // which each collection rewrites
   std::chrono::steady_clock::time_point next_collection_;
