@@ -214,7 +214,8 @@ Result<std::int64_t> ShardLog::floor_keeping(std::int64_t bytes, std::int64_t th
 }
 
 Status ShardLog::vacuum() {
-  return to_status(database_.query("VACUUM (TRUNCATE false) waggle.log, waggle.checkpoint"));
+  return to_status(
+      database_.query("VACUUM (SKIP_LOCKED, TRUNCATE false) waggle.log, waggle.checkpoint"));
 }
 
 Status ShardLog::delete_in_slices(std::string_view sql, std::initializer_list<SqlValue> values) {
