@@ -213,7 +213,8 @@ const Setting kSettings[] = {
      }},
     {"limits", "log_bytes", "WAGGLE_LOG_BYTES", "\"128MiB\"",
      "Size of the operation log of all swarms together, from 1MiB to 4GiB. Beyond it, the oldest\n"
-     "history is discarded. A larger log takes longer to read at startup.",
+     "history is discarded. A larger log takes longer to read at startup. In a cluster, it also\n"
+     "limits each shard's replaced detached values.",
      [](Config& config, const RawValue& raw) -> Status {
        const auto size = as_size(raw);
        if (size && (*size < (std::uint64_t{1} << 20) || *size > (std::uint64_t{4} << 30)))

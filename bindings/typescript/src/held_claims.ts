@@ -34,7 +34,9 @@ export class HeldClaims {
   /** The fencing token for a write of this key, unless that depends on an unanswered call. */
   tokenFor(key: string): number | undefined {
     if ([...this.changing.values()].some((pattern) => matchesKey(pattern, key))) return undefined;
-    const covering = [...this.claims].filter(([pattern, held]) => !held.releasing && matchesKey(pattern, key));
+    const covering = [...this.claims].filter(
+      ([pattern, held]) => !held.releasing && matchesKey(pattern, key),
+    );
     return covering.length > 0 ? Math.max(...covering.map(([, held]) => held.token)) : undefined;
   }
 
