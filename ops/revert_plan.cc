@@ -68,12 +68,15 @@ Status accept_earlier_reverts(ClientExecutor& executor, UndoLog& log) {
                  {KeyVersion{key, log.keys.at(key).before}, KeyVersion{key, change.left}});
   RecordPtr original;
   return each_version(executor, pairs, [&](std::size_t i, const RecordPtr& record) -> Status {
-    if (pairs[i].version && (!record || !record->live()))
-      return std::unexpected(version_gone(pairs[i]));
     if (i % 2 == 0) {
       original = record;
       return {};
     }
+    // Without both versions, the key stays skipped.
+    const auto is_gone = [](const KeyVersion& wanted, const RecordPtr& found) {
+      return wanted.version && !(found && found->live());
+    };
+    if (is_gone(pairs[i - 1], original) || is_gone(pairs[i], record)) return {};
     const bool replaced = !record || type_of(*record->value) == ValueType::kRegister ||
                           log.foreign.at(pairs[i].key).replaced;
     if (replaced && shows_same_value({original, record})) {
@@ -93,7 +96,12 @@ Status fetch_old_records(ClientExecutor& executor, std::map<Key, Undo>& keys) {
   std::ranges::stable_sort(wanted, {}, &KeyVersion::version);
   return each_version_with_shares(executor, wanted, [&](std::size_t i, const RecordPtr& record) {
     Undo& undo = keys.at(wanted[i].key);
-    if (!record) undo.obstacle = version_gone(wanted[i]).text;
+    const std::optional<Stub> stub = stub_of(register_in(record.get()));
+    const Status kept = stub ? to_status(executor.client().fetcher(
+                                   wanted[i].key, *stub, executor.options().timeout_millis)(0))
+                             : Status();
+    if (!record || (!kept && kept.error().code == Code::kStale))
+      undo.obstacle = version_gone(wanted[i]).text;
     if (record && record->live()) undo.old = record;
     return Status();
   });

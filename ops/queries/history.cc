@@ -105,13 +105,21 @@ Result<LogExtent> read_log(ClientExecutor& executor, const Arguments& arguments,
 Status each_version_with_shares(ClientExecutor& executor, const std::vector<KeyVersion>& versions,
                                 const TakeVersion& take) {
   std::vector<Change> fetched;  // the next one last
+  std::size_t batch = kMaxVersionsPerQuery;
   for (std::size_t index = 0; index < versions.size(); ++index) {
-    if (versions[index].version && fetched.empty()) {
+    while (versions[index].version && fetched.empty()) {
       VersionsQuery query;
-      for (std::size_t i = index;
-           i < versions.size() && query.versions.size() < kMaxVersionsPerQuery; ++i)
+      for (std::size_t i = index; i < versions.size() && query.versions.size() < batch; ++i)
         if (versions[i].version) query.versions.push_back(versions[i]);
+      const std::size_t asked = query.versions.size();
       const Result<QueryResult> page = executor.query(std::move(query));
+      // One version whose detached value was deleted for space fails the whole query.
+      if (!page && page.error().code == Code::kStale) {
+        if (asked == 1) fetched.emplace_back();
+        batch = (asked + 1) / 2;
+        continue;
+      }
+      batch = std::min<std::size_t>(2 * batch, kMaxVersionsPerQuery);
       if (!page) return std::unexpected(page.error());
       if (page->changes.empty())
         return failed(Code::kInternal, "the coordinator returned no versions");
@@ -154,8 +162,8 @@ Status fetch_shares(ClientExecutor& executor, std::vector<Change>& changes) {
 }
 
 Error version_gone(const KeyVersion& wanted) {
-  return {Code::kStale, fmt::format("version {} of '{}' expired or was purged while it was being "
-                                    "read; see `waggle log` for what is kept",
+  return {Code::kStale, fmt::format("version {} of '{}' is no longer kept: it has expired, was "
+                                    "purged, or was deleted to free disk space",
                                     wanted.version.value(), wanted.key.value())};
 }
 
