@@ -314,7 +314,9 @@ Result<std::string> Store::read_chunk(const ValuePlace& place) {
 Status Store::queue_chunk(const ChunkRow& row) {
   // A failed write would stop the agent.
   if (free_bytes(options_.path).value_or(0) < kQueueReserveBytes)
-    return failed(Code::kUnavailable, options_.path + ": the disk is too full to queue the value");
+    return failed(Code::kUnavailable,
+                  options_.path + ": the disk is too full to queue the value; " +
+                      std::to_string(kQueueReserveBytes >> 20) + " MiB must stay free");
   rocksdb::WriteBatch batch;
   (void)batch.Put(database_->family(kDetachedFamily), store_keys::chunk(row.place), row.bytes);
   const rocksdb::Status status = database_->write_once({}, batch);

@@ -17,7 +17,7 @@ constexpr std::int64_t kUnreservedUploadMillis = std::int64_t{50} * 60'000;
 constexpr std::size_t kUploadsMax = 1'024;  // beyond: the longest idle one is dropped
 constexpr std::int64_t kQueuedRetryMillis = 100;
 // The newest chunks are in the write-ahead log too.
-constexpr std::uint64_t kStoredTwiceBytes = std::uint64_t{64} << 20;
+constexpr std::uint64_t kStoredTwiceBytes = std::uint64_t{32} << 20;
 constexpr std::string_view kUploading = "a large value is being uploaded";
 // Ends the key of the row that has an upload's ContentCheck. Older releases ignore that row.
 constexpr char kCheckRowSuffix = 'c';
@@ -69,14 +69,14 @@ Status ValueService::check_room(const Key& key, std::uint64_t arrived, std::uint
   const std::uint64_t rest = total - std::min(total, arrived);
   if (Violation text = make_room(rest)) return failed(Code::kOverloaded, *std::move(text));
   // The disk is measured only now and then, so a value of unknown size must stop in good time.
-  const std::uint64_t margin = std::min(total == 0     ? arrived
-                                        : arrived == 0 ? total
-                                                       : 0,
-                                        kStoredTwiceBytes);
-  if (rest + margin <= step_.disk_room()) return {};
+  std::uint64_t margin = total == 0 ? arrived : 0;
+  if (arrived == 0) margin = total;
+  const std::uint64_t needed = rest + std::min(margin, kStoredTwiceBytes);
+  if (needed <= step_.disk_room()) return {};
   return failed(Code::kUnavailable,
-                fmt::format("the coordinator's disk has no room for '{}' (at least {} bytes)",
-                            key.value(), std::max(total, arrived)));
+                fmt::format("the coordinator's disk has no room for '{}': the upload needs {} MiB "
+                            "beyond the reserve, and {} MiB are free",
+                            key.value(), ((needed - 1) >> 20) + 1, step_.disk_room() >> 20));
 }
 
 Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& request) {

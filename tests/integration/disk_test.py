@@ -118,7 +118,7 @@ class FullDisk(program.Case):
         for _ in range(20):
             (self.directory / "file").write_bytes(os.urandom(8 << 20))
             self.out("state", "put", "model", "--file", "file")
-        # It waits until twice its size is free or reclaimable.
+        # It waits until enough space is free or reclaimable.
         (self.directory / "file").write_bytes(os.urandom(54 << 20))
         agent = self.attached_agent("a", "--data", "a")
         agent.send({"op": "put", "key": "large", "file": "file", "id": 1})
@@ -126,6 +126,32 @@ class FullDisk(program.Case):
         self.assertNotIn("ALARM", serve.messages)
         self.assertEqual(self.out("state", "get", "plan", "--at", 1), "north")
         self.assertIn("no longer kept", self.waggle("state", "get", "model", "--at", 3).stderr)
+
+    def test_a_revert_skips_the_values_that_were_deleted_for_space(self):
+        self.serve_on_disk(reserve="8MiB")
+        self.out("state", "put", "detached", "old", "--detach")
+        self.out("state", "put", "large", input=os.urandom(3 << 20))
+        self.out("state", "put", "plain", "old")
+        agent = self.attached_agent("a")
+        for key in ("detached", "large", "plain"):
+            self.assertTrue(agent.ask(op="put", key=key, value="new")["ok"])
+        self.until(lambda: self.waggle("state", "get", "large", "--at", 2, "--output", "copy")
+                   .returncode, "the old values are deleted")
+        for options in (["--dry-run"], []):
+            done = self.waggle("revert", "--by", "a", "--since", 0, "--json", *options, patient=True)
+            self.assertEqual([one["key"] for one in json.loads(done.stdout)["skipped"]],
+                             ["detached", "large"])
+        self.assertEqual(self.out("state", "get", "plain"), "old")
+
+    def test_a_file_that_cannot_fit_is_refused_before_it_fills_the_disk(self):
+        serve = self.serve_on_disk(reserve="32MiB")
+        self.until(lambda: "disk_free_bytes" in self.json("status")["counters"], "the first sample")
+        (self.directory / "file").write_bytes(os.urandom(40 << 20))
+        put = self.waggle("state", "put", "k", "--file", "file", patient=True)
+        self.assertIn("no room for 'k': the upload needs 72 MiB", put.stderr)
+        self.assertLess(self.json("status")["counters"]["store_bytes_committed"], 1 << 18)
+        self.out("state", "put", "k", "v", "--swarm", "other")
+        self.assertNotIn("ALARM", serve.messages)
 
     def test_a_queued_value_waits_until_the_disk_has_room_for_it(self):
         self.serve_on_disk(reserve="32MiB")
