@@ -76,6 +76,7 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
       base = chunk.head;
       continue;
     }
+    if (snapshot && !at.revision) base = chunk.head;  // the welcome may be much older
     for (const Change& change : chunk.changes) {
       // A client holds nothing, and said so.
       if (change.delta)
