@@ -74,7 +74,11 @@ Result<Stub> AgentValues::queue(const Key& key, ValueSource& chunks) {
 
 Result<Stub> AgentValues::upload_now(const Key& key, ValueSource& chunks,
                                      std::int64_t timeout_millis) {
-  const auto client = setup_.dial(timeout_millis, {true});
+  // The puts that have waited behind a failed one do not each wait for the timeout again.
+  const bool waits = !offline_ || Clock::now() >= unreachable_until_.load();
+  const auto client = waits ? setup_.dial(timeout_millis, {true})
+                            : failed(Code::kUnavailable, "the agent is offline");
+  if (!client && waits) unreachable_until_ = Clock::now() + kUploadRetry;
   if (!client)
     return failed(client.error().code,
                   "without a data directory, a value of more than 1 MiB needs a connection: " +

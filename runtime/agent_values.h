@@ -91,6 +91,7 @@ class AgentValues {
 
   const Setup setup_;
   std::atomic<bool> offline_ = false;
+  std::atomic<Clock::time_point> unreachable_until_{};
   Mutex store_mutex_;                                               // taken before mutex_
   std::uint64_t erased_bytes_ WAGGLE_GUARDED_BY(store_mutex_) = 0;  // since the last compaction
   Mutex mutex_;
