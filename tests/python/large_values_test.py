@@ -105,6 +105,7 @@ class LargeValuesTest(SwarmCase):
                 revision = ada.put_file("k", file, metadata={"name": "a.bin"}).revision
                 record = ada.get_file("k", target)
                 self.assertSame(target.read_bytes(), data)
+                self.assertEqual(record.size, len(data))
                 self.assertEqual((record.version, record.metadata), (revision, {"name": "a.bin"}))
         self.assertRaises(waggle.Conflict, ada.put_file, "k", source, if_absent=True)
         ada.put_file("k", io.BytesIO(b'{"b": 0.12345678901234567890123, "a": "\xc3\xa9"}'),
@@ -370,6 +371,14 @@ class HeldPutsTest(SwarmCase):
         self.assertEqual([type(one.exception(PATIENCE)) for one in writes], [waggle.Conflict] * 3)
         self.assertTrue(later.result(PATIENCE).changed)
 
+    def test_puts_without_a_connection_share_one_wait(self):
+        ada = self.join(timeout=2)
+        self.server.end()
+        self.until(lambda: not ada.connected, "the loss of the link")
+        puts = [ada.nowait.put(key, LARGE) for key in "ab"]
+        self.assertRaisesRegex(waggle.Unavailable, "needs a connection", puts[0].result, PATIENCE)
+        self.assertRaisesRegex(waggle.Unavailable, "agent is offline", puts[1].result, PATIENCE)
+
     def test_the_puts_of_one_key_keep_their_order(self):
         ada = self.join()
         release, _ = self.hold_calls(ada, "k")
@@ -504,6 +513,8 @@ class ReadingTest(SwarmCase):
         with ada.changes("k/?", since=0, timeout=PATIENCE) as changes:
             last = [next(changes) for _ in range(10)][-1]
         self.assertEqual((last.key, ada.delta_sync(last.cursor).changes), ("k/9", []))
+        bob.put("k/deleted", 1)
+        bob.delete("k/deleted")
         with ada.changes("k/*", since=0, timeout=PATIENCE) as changes:
             self.assertEqual(next(changes).key, "k/0")
             bob.put("k/15", "replaced")

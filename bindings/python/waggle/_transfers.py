@@ -113,8 +113,11 @@ def download(native: Native, record: Reply, file: File, attempts: ReadAttempts,
     """Writes the value of a register's record to the file. Returns the record without it."""
     if not record["exists"]:
         raise NotFound(f"there is no key '{record['key']}'")
+    size = 0
     with _writing(file) as opened:
         def write(chunk: bytes) -> None:
+            nonlocal size
+            size += len(chunk)
             attempts.repeats_left = -1
             while chunk:  # an unbuffered file may take only a part
                 check()
@@ -127,7 +130,7 @@ def download(native: Native, record: Reply, file: File, attempts: ReadAttempts,
         else:
             value_of(record)  # raises for a sealed value
             write(_native.register_bytes(exact_json(record)))
-    return Reply(_with_value(record, type=kind))
+    return Reply(_with_value(record, type=kind, size=size))
 
 
 def loaded(native: Native, record: Reply, parse: Callable[[bytes], Any], check: Check) -> Reply:
