@@ -159,6 +159,12 @@ Status detect_text(ValueSource& source, const std::string& file) {
   return {};
 }
 
+// Shortens a name that leaves no room for the suffix.
+std::string partial_name(const std::string& file, std::string_view tag) {
+  constexpr std::size_t kNameBytesMax = 230;
+  return fmt::format("{}.{:.8}.partial", file.substr(0, file.rfind('/') + 1 + kNameBytesMax), tag);
+}
+
 // Lets `fill` write the file `partial`, which then replaces `file`.
 Status replace_file(const std::string& file, const std::string& partial,
                     const std::function<Status(int fd)>& fill) {
@@ -286,12 +292,12 @@ Status check_readable(const Key& key, const Stub& stub, bool has_group_keys) {
 }
 
 Status save_value(const std::string& file, std::string_view bytes) {
-  return replace_file(file, fmt::format("{}.{}.partial", file, getpid()),
+  return replace_file(file, partial_name(file, std::to_string(getpid())),
                       [&](int fd) { return append_to(fd, file, bytes); });
 }
 
 Status download_value(const std::string& file, const Stub& stub, const ReadValue& read) {
-  const std::string partial = fmt::format("{}.{:.8}.partial", file, to_hex(stub.hash));
+  const std::string partial = partial_name(file, to_hex(stub.hash));
   return replace_file(file, partial, [&](int fd) -> Status {
     // The hash of a sealed value covers its ciphertext, so it cannot verify what was saved.
     const Result<bool> continued =

@@ -58,7 +58,7 @@ class Transfers(LargeCase):
             self.put("k", text.encode())
             self.assertTrue(self.out("state", "get", "k", "--output", "-") == text)
             for mode in (0o666, 0o400, 0o775):
-                copy = self.file(f"copy-{mode}-{len(text)}", b"")
+                copy = self.file(f"{mode}-{len(text)}".ljust(255, "x"), b"")
                 copy.chmod(mode)
                 self.out("state", "get", "k", "--output", copy)
                 self.assertEqual(copy.stat().st_mode & 0o777, mode)
