@@ -107,8 +107,10 @@ Status ContentCheck::add(std::string_view piece) {
 
 Status ContentCheck::finish() const {
   ContentCheck end = *this;
-  // A space ends a number, and exposes a cut character.
-  if (Status valid = end.add(" "); !valid || content_ != ContentType::kJson) return valid;
+  // Spaces end a number, and expose a cut character or escape.
+  if (Status valid = end.add(std::string(kUnicodeEscapeBytes, ' '));
+      !valid || content_ != ContentType::kJson)
+    return valid;
   if (end.next_ == Next::kCommaOrClose && end.closers_.empty()) return {};
   return malformed_content("the value is not JSON: it ends too early");
 }
