@@ -260,7 +260,7 @@ inline constexpr int kFields<DeleteSwarmResult> = 5;
 template <>
 inline constexpr int kFields<Stub> = 5;
 template <>
-inline constexpr int kFields<UploadRequest> = 6;
+inline constexpr int kFields<UploadRequest> = 7;
 template <>
 inline constexpr int kFields<UploadResult> = 3;
 template <>
