@@ -8,6 +8,7 @@
 #include <future>
 #include <iterator>
 #include <memory>
+#include <span>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -38,7 +39,7 @@ constexpr std::chrono::milliseconds kStallPoll{10};
 // A manual compaction leaves this much of the disk free, or half of what was free if that is less.
 constexpr std::uint64_t kKeptFreeBytes = std::uint64_t{64} << 20;
 constexpr std::uint64_t kBlobBytesAtOnce = std::uint64_t{16} << 20;
-constexpr std::uint64_t kCompactionSteps = 32;  // at most, for a large store
+constexpr std::uint64_t kCompactionSteps = 32;  // about, for a large store
 
 // The output parameter of DB::Open().
 #if ROCKSDB_MAJOR >= 10
@@ -202,6 +203,16 @@ Error open_error(const std::string& path, std::string_view remedy, const rocksdb
   if (status.IsNotSupported())
     return {Code::kUnsupported, text + status.ToString() + "; upgrade Waggle"};
   return {Code::kUnavailable, text + "cannot be used: " + status.ToString()};
+}
+
+// How many of the first files one compaction rewrites: at least one, and otherwise up to `bytes`.
+std::size_t blobs_in_step(std::span<const rocksdb::BlobMetaData> files, std::uint64_t bytes) {
+  std::size_t count = 0;
+  for (std::uint64_t live = 0; count < files.size(); ++count) {
+    live += files[count].total_blob_bytes - files[count].garbage_blob_bytes;
+    if (live > bytes && count > 0) break;
+  }
+  return count;
 }
 
 }  // namespace
@@ -564,9 +575,7 @@ Status RocksdbDatabase::compact(std::string_view family_name) {
   const std::uint64_t at_once = std::max(kBlobBytesAtOnce, file_bytes() / kCompactionSteps);
   for (std::size_t left = files_of(family_name).blob_files.size();;) {
     const std::vector<rocksdb::BlobMetaData> files = files_of(family_name).blob_files;
-    std::size_t count = 0;
-    for (std::uint64_t live = 0; count < std::min(left, files.size()) && live < at_once; ++count)
-      live += files[count].total_blob_bytes - files[count].garbage_blob_bytes;
+    const std::size_t count = std::min(left, blobs_in_step(files, at_once));
     const bool last = count == std::min(left, files.size());
     const double share = count == files.size() ? 1
                                                : (static_cast<double>(count) + 0.5) /
@@ -585,8 +594,8 @@ Status RocksdbDatabase::compact_chunks(const std::vector<rocksdb::BlobMetaData>&
   auto blob = blobs.begin();
   Status done;
   do {
-    for (std::uint64_t live = 0; done && blob != blobs.end() && live < at_once; ++blob) {
-      live += blob->total_blob_bytes - blob->garbage_blob_bytes;
+    for (std::size_t left = blobs_in_step({blob, blobs.end()}, at_once); done && left > 0;
+         --left, ++blob) {
       if (const rocksdb::Status read = blob_mover_.select(*db_, *blob); !read.ok())
         done = std::unexpected(read_error(kDetachedFamily, read));
     }
@@ -617,8 +626,21 @@ Status RocksdbDatabase::compact_once(std::string_view family_name, double share_
     if (free_bytes(path_).value_or(kept_free) < kept_free) cancelled = out_of_space = true;
   rocksdb::Status status = done.get();
   if (status.ok()) return {};
+  delete_obsolete_files();  // a cancelled compaction leaves its output, which would fill the disk
   if (out_of_space) status = rocksdb::Status::NoSpace("no room for the rewritten files");
   return std::unexpected(open_error(path_, kind_.remedy, status));
+}
+
+// An idle RocksDB keeps a file that became obsolete during another job, and a log from which it has
+// recovered nothing. Enabling deletions scans the directory for them.
+void RocksdbDatabase::delete_obsolete_files() {
+  (void)db_->DisableFileDeletions();
+#if ROCKSDB_MAJOR >= 9
+  (void)db_->EnableFileDeletions();
+#else
+  // RocksDB disables deletions itself while it cannot tell which files the manifest lists.
+  (void)db_->EnableFileDeletions(/*force=*/false);
+#endif
 }
 
 Status RocksdbDatabase::compact() {

@@ -119,6 +119,7 @@ class RocksdbDatabase {
   [[nodiscard]] rocksdb::ColumnFamilyMetaData files_of(std::string_view family) const;
   // Everything that was written is in synced files, also what was written without a log.
   [[nodiscard]] Status flush();
+  void delete_obsolete_files();
   // Reads every block of every table and checks its checksum.
   [[nodiscard]] Status verify_tables();
   // The size of all tables and blob files.

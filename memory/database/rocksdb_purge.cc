@@ -9,7 +9,6 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
-#include <rocksdb/version.h>
 
 #include "memory/rocksdb_store.h"
 
@@ -79,18 +78,6 @@ std::set<std::string> families_using(rocksdb::DB& db, const std::set<std::string
   for (const rocksdb::ColumnFamilyMetaData& family : all)
     if (std::ranges::any_of(file_names(family), is_listed)) families.insert(family.name);
   return families;
-}
-
-// An idle RocksDB keeps a file that became obsolete during another job, and a log from which it has
-// recovered nothing. Enabling deletions scans the directory for them.
-void delete_obsolete_files(rocksdb::DB& db) {
-  (void)db.DisableFileDeletions();
-#if ROCKSDB_MAJOR >= 9
-  (void)db.EnableFileDeletions();
-#else
-  // RocksDB disables deletions itself while it cannot tell which files the manifest lists.
-  (void)db.EnableFileDeletions(/*force=*/false);
-#endif
 }
 
 bool has_garbage(RocksdbDatabase& database) {
@@ -212,7 +199,7 @@ Status PurgeCompactor::free_deleted_chunks() {
   if (Status counted = database_.compact_chunks(); !counted) return counted;
   if (const auto blobs = blobs_with_garbage(database_, kGarbageShareKept); !blobs.empty())
     if (Status moved = database_.compact_chunks(blobs); !moved) return moved;
-  delete_obsolete_files(database_.db());
+  database_.delete_obsolete_files();
   garbage_ -= covered;
   return {};
 }
@@ -298,7 +285,7 @@ Status PurgeCompactor::rewrite_files() {
     if (std::ranges::any_of(*remaining, is_log))
       if (Status released = release_closed_logs(); !released) return released;
     if (!families.empty()) continue;
-    delete_obsolete_files(db);
+    database_.delete_obsolete_files();
     std::this_thread::sleep_for(kPurgeFilePoll);
   }
   return failed(Code::kUnavailable, "the store is closing");
