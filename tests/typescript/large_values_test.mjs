@@ -128,11 +128,11 @@ await scenario("an update keeps a value detached, and bad text is refused", asyn
   await client.update("note", (old) => `${old}b`);
   assert("~detach" in (await client.getRecord("note")).metadata);
   await assert.rejects(client.put("file", DATA, { type: "text" }), /not UTF-8/);
-  for (const text of ["a", "a".repeat(2 * MIB)]) {
-    await assert.rejects(client.put("file", `${text}\ud800`), Rejected);
-    await assert.rejects(client.put("file", new Blob([`"${text}`]), { type: "json" }), /JSON/);
-    await client.put("file", new Blob([`\ufeff"${text}"`]), { type: "json" });
-    assert((await client.get("file")) === text);
+  for (const letters of ["a", "a".repeat(2 * MIB)]) {
+    await assert.rejects(client.put("file", `${letters}\ud800`), Rejected);
+    await assert.rejects(client.put("file", new Blob([`"${letters}`]), { type: "json" }), /JSON/);
+    await client.put("file", new Blob([`\ufeff"${letters}"`]), { type: "json" });
+    assert((await client.get("file")) === letters);
   }
 });
 
