@@ -18,6 +18,12 @@ namespace {
 
 constexpr std::size_t kLargeBytes = limits::kValueBytes + kValueChunkBytes / 2;
 
+std::string random_text(std::size_t size, std::uint64_t seed) {
+  std::string text = testing::noise(size, seed);
+  for (char& c : text) c &= 0x7f;
+  return text;
+}
+
 GroupKeys group_keys(std::uint8_t secret) {
   return GroupKeys({std::make_shared<const GroupKey>(std::array<std::uint8_t, 32>{secret},
                                                      std::vector<std::string>{"*"})});
@@ -106,7 +112,7 @@ BOOST_AUTO_TEST_CASE(every_size_near_the_limit_can_be_sealed_as_a_register_or_as
 }
 
 BOOST_AUTO_TEST_CASE(the_size_of_a_sources_pieces_does_not_change_the_stub) {
-  const std::string value = testing::noise(kLargeBytes, 1);
+  const std::string value = random_text(kLargeBytes, 1);
   Prng random(1);
   std::size_t at = 0;
   const auto next = [&] {
@@ -119,7 +125,7 @@ BOOST_AUTO_TEST_CASE(the_size_of_a_sources_pieces_does_not_change_the_stub) {
 }
 
 BOOST_AUTO_TEST_CASE(a_range_gives_exactly_those_bytes) {
-  const std::string value = testing::noise(kLargeBytes, 2);
+  const std::string value = random_text(kLargeBytes, 2);
   for (const GroupKeys* keys : kPlainAndSealed) {
     Stored stored(value, keys);
     const Stub stub = stored.stub();
@@ -134,14 +140,14 @@ BOOST_AUTO_TEST_CASE(a_range_gives_exactly_those_bytes) {
 }
 
 BOOST_AUTO_TEST_CASE(a_range_of_a_plain_value_fetches_only_its_chunks) {
-  Stored stored(testing::noise(kLargeBytes, 3), nullptr);
+  Stored stored(random_text(kLargeBytes, 3), nullptr);
   BOOST_REQUIRE(stored.read(stored.stub(), {3 * kValueChunkBytes - 1, 2}));
   BOOST_TEST(stored.fetches == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(a_damaged_value_fails_before_its_last_piece) {
   for (const GroupKeys* keys : kPlainAndSealed) {
-    Stored stored(testing::noise(kLargeBytes, 4), keys);
+    Stored stored(random_text(kLargeBytes, 4), keys);
     const Stub stub = stored.stub();
     stored.bytes[kValueChunkBytes + 1'000] ^= 1;
     BOOST_TEST((stored.read(stub).error().code == Code::kCorrupt));
@@ -156,11 +162,11 @@ BOOST_AUTO_TEST_CASE(a_value_above_the_limit_is_refused_before_it_is_read) {
 }
 
 BOOST_AUTO_TEST_CASE(sealed_segments_cannot_be_dropped_reordered_repeated_or_swapped) {
-  const std::string value = testing::noise(2 * limits::kValueBytes, 5);
+  const std::string value = random_text(2 * limits::kValueBytes, 5);
   Stored stored(value, &kKeys);
   BOOST_TEST(!stored.bytes.contains(value.substr(0, 32)));
   const std::vector<std::string> whole = stored.segments();
-  const std::string other_value = testing::noise(value.size(), 6);
+  const std::string other_value = random_text(value.size(), 6);
   const std::vector<std::string> other = Stored(other_value, &kKeys).segments();
   const auto is_refused = [&](const auto& change) {
     std::vector<std::string> segments = whole;
@@ -183,7 +189,7 @@ BOOST_AUTO_TEST_CASE(sealed_segments_cannot_be_dropped_reordered_repeated_or_swa
 }
 
 BOOST_AUTO_TEST_CASE(a_sealed_value_opens_only_under_its_key_and_with_its_group_key) {
-  Stored stored(testing::noise(kLargeBytes, 7), &kKeys);
+  Stored stored(random_text(kLargeBytes, 7), &kKeys);
   const Register segment{ContentType::kSealed, stored.segments().front().substr(8)};
   BOOST_TEST((kKeys.open(SwarmId("s"), stored.key, segment).content == ContentType::kSealed));
   stored.key = Key("other");
@@ -195,7 +201,7 @@ BOOST_AUTO_TEST_CASE(a_sealed_value_opens_only_under_its_key_and_with_its_group_
 }
 
 BOOST_AUTO_TEST_CASE(a_rewound_source_gives_a_whole_value_again) {
-  const std::string value = testing::noise(kLargeBytes, 8);
+  const std::string value = random_text(kLargeBytes, 8);
   for (const GroupKeys* keys : kPlainAndSealed) {
     Stored stored(value, keys);
     stored.bytes.clear();
