@@ -164,7 +164,7 @@ class CommitGate(program.Case):
     def test_detached_and_large_puts(self):
         self.impose_rules()
         self.assertIn("limits.value_bytes", self.put_large("plain"))
-        self.restart(rules().replace("2KiB", "1MiB")
+        self.restart(rules().replace("2KiB", "2MiB")
                      + '[[policy]]\nprefix = "merged"\nstrategy = "merge"\n')
         self.bot = self.attached_agent("bot")
         puts = {"new": lambda key: json.dumps(self.ask("put", key=key, value="new", detach=True)),
