@@ -8,6 +8,7 @@
 
 #include "base/element.h"
 #include "base/json/json_document.h"
+#include "base/text.h"
 #include "bindings/cpp/application_code.h"
 #include "bindings/cpp/convert.h"
 #include "ops/builders.h"
@@ -136,6 +137,7 @@ WriteGroup& WriteGroup::operator=(WriteGroup&& other) noexcept {
 WriteGroup::~WriteGroup() = default;
 
 WriteGroup& WriteGroup::put(std::string_view key, std::string_view text) {
+  if (!is_utf8(text)) parts_->misused("the value is not UTF-8 text; use put_bytes()");
   return append(*this, key, PutOp{ContentType::kText, std::string(text)});
 }
 WriteGroup& WriteGroup::put_json(std::string_view key, std::string_view json) {
