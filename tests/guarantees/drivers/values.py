@@ -154,10 +154,9 @@ class CommandsValues(Values, CommandsDriver):
         return self._reply("put", key, *flags, input=file.read_bytes())
 
     def get(self, key, file, via):
-        if via == "file":
-            return self._reply("get", key, "--output", file)
-        done = self._run("get", key)
-        file.write_bytes(done.bytes)
+        done = self._run("get", key, *(["--output", file] if via == "file" else []))
+        if via != "file":
+            file.write_bytes(done.bytes)
         return {"code": f"exit {done.returncode}", "text": done.stderr} if done.returncode else {}
 
     def _reply(self, *arguments, input=None):
