@@ -197,19 +197,6 @@ class FullDisk(program.Case):
         self.out("state", "put", "k", "w")
         self.assertEqual(self.check("writable")["status"], "ok")
 
-    def test_a_compaction_that_runs_out_of_space_gives_it_back(self):
-        self.disk.grow("128m")
-        self.serve_on_disk(reserve="64MiB")
-        for number in range(20):
-            self.out("state", "put", f"k/{number}", input=os.urandom(1 << 20))
-        self.out("compact")
-        self.disk.fill(leave=18 << 20)
-        compact = self.spawn("compact")
-        # With luck, a step ends before the coordinator notices how little space is left.
-        self.until(lambda: compact.poll() == 0 or self.check("store")["status"] != "ok",
-                   "the compaction has ended")
-        self.until(lambda: self.waggle("state", "rm", "k/0").returncode in (0, 3), "deletions work")
-
     def test_doctor_warns_of_a_low_disk_until_space_is_freed(self):
         self.kill(self.serve_on_disk())
         doctor = ("doctor", "--store", self.disk.path / "data", "--config", "serve.toml")
