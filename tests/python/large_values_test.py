@@ -379,6 +379,14 @@ class HeldPutsTest(SwarmCase):
         self.assertRaisesRegex(waggle.Unavailable, "needs a connection", puts[0].result, PATIENCE)
         self.assertRaisesRegex(waggle.Unavailable, "agent is offline", puts[1].result, PATIENCE)
 
+    def test_a_catch_up_includes_the_put_before_it(self):
+        ada = self.join()
+        ada.put("k", "old")
+        release, _ = self.hold_calls(ada, "k")
+        with ada.changes("k", since=0, timeout=PATIENCE) as changes:
+            release.set()
+            self.assertEqual(next(changes).record.get("size"), len(LARGE))
+
     def test_the_puts_of_one_key_keep_their_order(self):
         ada = self.join()
         release, _ = self.hold_calls(ada, "k")

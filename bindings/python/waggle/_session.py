@@ -104,9 +104,6 @@ class Session:
         try:
             if calls and "simulation" in calls[0]:
                 self._join(ticket, **calls[0])
-            elif calls and "~page" in calls[0]:
-                page = calls[0].pop("~page")
-                self.native.fetch_page(ticket, to_json(calls[0]), page)
             else:
                 self._start(ticket, list(map(with_caller, calls)), may_upload)
         except BaseException:
@@ -218,7 +215,7 @@ class Session:
 
     def _start(self, ticket: int, calls: list[Call], may_upload: bool) -> None:
         waits = (self.uploads.held and self.uploads.delays(calls)) or any(map(has_source, calls))
-        if waits or not self.native.submit(ticket, calls, to_json, in_handler.get()):
+        if waits or not self._submit_now(ticket, calls, in_handler.get()):
             self.check_open()
             if not may_upload:
                 raise Unavailable("the calls would wait for an upload")
@@ -227,12 +224,21 @@ class Session:
             self.uploads.hold(calls, partial(self._start_held, ticket, calls, in_handler.get()),
                               partial(self.native.announce, ticket, texts))
 
+    def _submit_now(self, ticket: int, calls: list[Call], from_handler: bool,
+                    is_stored: bool = False) -> bool:
+        """Returns False if a value must be stored first."""
+        if not calls or "~page" not in calls[0]:
+            return self.native.submit(ticket, calls, to_json, from_handler, is_stored)
+        page = calls[0].pop("~page")
+        self.native.fetch_page(ticket, to_json(calls[0]), page)
+        return True
+
     def _start_held(self, ticket: int, calls: list[Call], from_handler: bool) -> None:
         """If one value cannot be stored, none of the calls runs."""
         check = partial(self.check_transfer, lambda: ticket in self._waiting)
         try:
             calls = [stored(self.native, call, check) for call in calls]
-            self.native.submit(ticket, calls, to_json, from_handler, stored=True)
+            self._submit_now(ticket, calls, from_handler, is_stored=True)
         except BaseException as error:  # the later calls must still start
             failure = error if isinstance(error, WaggleError) else WaggleError(repr(error))
             self._fail_held(ticket, len(calls), failure)
