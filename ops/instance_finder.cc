@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "protocol/instance.h"
 #include "protocol/messages/session.h"
+#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {
@@ -19,10 +20,6 @@ namespace {
 constexpr unsigned kInstancesMax = 1'000;
 constexpr std::int64_t kRosterMillisMax = 3'000;  // the process cannot exit during an attempt
 constexpr auto kRosterRetry = std::chrono::milliseconds(500);
-
-bool is_transient(Code code) {
-  return code == Code::kUnavailable || code == Code::kTimeout || code == Code::kOverloaded;
-}
 
 }  // namespace
 
@@ -63,7 +60,7 @@ Result<InstanceFinder::Roster> InstanceFinder::await_roster(std::chrono::millise
   if (roster_.valid() && roster_.wait_for(wait) == std::future_status::ready) {
     Result<Roster> roster = roster_.get();
     // The agent will meet a permanent error too, and report it.
-    if (roster || !is_transient(roster.error().code)) return roster.value_or(Roster());
+    if (roster || !is_temporary(roster.error().code)) return roster.value_or(Roster());
     last_error_.text = roster.error().text;
     retry_at_ = std::chrono::steady_clock::now() + kRosterRetry;
   }
@@ -78,12 +75,12 @@ Result<InstanceFinder::Roster> InstanceFinder::fetch_roster(ClientOptions option
   InspectQuery query;
   query.view = "identity";
   const auto identity = (*client)->query(query, kRosterMillisMax);
-  if (!identity && is_transient(identity.error().code)) return std::unexpected(identity.error());
+  if (!identity && is_temporary(identity.error().code)) return std::unexpected(identity.error());
   if (const Result<Json> document = parse_json(identity ? identity->document : ""))
     roster.key_owner = AgentId(Arguments(*document).text("agent"));
   // The query fails for a swarm that does not exist yet, which has no agents.
   const auto listed = (*client)->query(AgentsQuery{}, kRosterMillisMax);
-  if (!listed && is_transient(listed.error().code)) return std::unexpected(listed.error());
+  if (!listed && is_temporary(listed.error().code)) return std::unexpected(listed.error());
   if (listed)
     for (const AgentInfo& one : listed->agents) roster.present.insert(one.agent);
   return roster;

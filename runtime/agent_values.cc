@@ -13,6 +13,7 @@
 #include "protocol/detached.h"
 #include "runtime/io/random.h"
 #include "runtime/request_client.h"
+#include "runtime/temporary_failure.h"
 
 namespace waggle {
 namespace {
@@ -32,10 +33,6 @@ bool is_in_outbox(const Outbox& outbox, const Key& key, const Stub& value) {
     const std::optional<Stub> stub = stub_of(write->entry_of(key)->op);
     return stub && (stub->queued ? stub->id == value.id : stub->same_value(value));
   });
-}
-
-bool is_temporary(Code code) {
-  return code == Code::kUnavailable || code == Code::kTimeout || code == Code::kOverloaded;
 }
 
 }  // namespace

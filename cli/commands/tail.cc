@@ -26,6 +26,7 @@
 #include "protocol/calls/link.h"
 #include "protocol/messages/session.h"
 #include "runtime/agent_runtime.h"
+#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {
@@ -34,10 +35,6 @@ constexpr std::size_t kQueueBytes = std::size_t{64} << 20;
 constexpr std::size_t kBufferBytes = std::size_t{1} << 20;
 constexpr int kTailFlushMillis = 2'000;
 constexpr int kTailLeaveMillis = 500;
-
-bool is_permanent(Code code) {
-  return code != Code::kUnavailable && code != Code::kTimeout && code != Code::kOverloaded;
-}
 
 class Tail {
  public:
@@ -237,7 +234,7 @@ class Tail {
       for (const Delivery& delivery : taken.deliveries) on_delivery(delivery);
       missed_ = missed_ || taken.dropped;
       const Status fetched = missed_ && buffer_.empty() && !enough() ? fetch() : Status();
-      if (!fetched && is_permanent(fetched.error().code)) ended_ = fetched.error();
+      if (!fetched && !is_temporary(fetched.error().code)) ended_ = fetched.error();
     }
   }
 
