@@ -304,11 +304,11 @@ bool ClaimClient::accept_grant(const Call& call, ClaimDone& done) {
 
 void ClaimClient::handle(const ClaimResult& result) {
   // The notice of a revocation must not overtake the grant.
-  if (!result.request)
+  if (!result.request && !is_claim_key(result.pattern))
     return replies_.after(Replies::Lane::kClaims, Revision(), result,
                           [this](const ClaimResult& due) { report(own_.on_revoked(due)); });
   // Renewals and releases reveal nothing about other keys, and must not be delayed.
-  if (!own_.is_take(result.request))
+  if (result.request && !own_.is_take(result.request))
     return report(own_.on_result(result, step_.now(), step_.now()));
   std::size_t bytes = register_bytes(result.checkpoint) + register_bytes(result.task);
   for (const auto& [task, text] : result.results) bytes += text.size();
@@ -320,6 +320,8 @@ void ClaimClient::handle(const ClaimResult& result) {
 
 // A claim that has ended here may still be held at the coordinator, which then repeats its token.
 void ClaimClient::on_take_result(const ClaimResult& result, Instant arrived) {
+  if (!result.request || own_.ends_abandoned_take(result))
+    return report(own_.on_unrequested(result, new_id(), step_.now()));
   const bool held_before = holder_of(result.pattern) != nullptr;
   if (!held_before && would_share_token(result)) return own_.decline(result, new_id(), step_.now());
   // The take is repeated until it is answered, and then gets the same grant.

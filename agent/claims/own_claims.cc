@@ -47,7 +47,17 @@ void OwnClaims::stop_renewing(const std::string& pattern, FenceToken token) {
 
 bool OwnClaims::is_take(RequestId number) const {
   const auto asking = asking_.find(number);
-  return asking != asking_.end() && asking->second.request.verb == ClaimVerb::kTake;
+  return asking != asking_.end() ? asking->second.request.verb == ClaimVerb::kTake
+                                 : abandoned_.contains(number);
+}
+
+void OwnClaims::abandon(RequestId take) {
+  if (abandoned_.size() >= limits::kClaims) abandoned_.erase(abandoned_.begin());
+  abandoned_.insert(take);
+}
+
+bool OwnClaims::ends_abandoned_take(const ClaimResult& result) {
+  return result.place == 0 && abandoned_.erase(result.request) > 0;
 }
 
 bool OwnClaims::gives_back(const std::string& pattern) const {
@@ -115,6 +125,7 @@ RequestId OwnClaims::withdraw(RequestId command, RequestId number, Instant now,
   const RequestId asked = found->first;
   const Change granted = std::move(found->second.record);
   asking_.erase(found);
+  if (!granted.record) abandon(asked);
   // As if the record of the grant came only now.
   if (granted.record) told = on_record(granted, number, now);
   return asked;
@@ -243,7 +254,10 @@ std::vector<Delivery> OwnClaims::tick(Instant now, const std::function<RequestId
     }
     const Asking asking = std::move(at->second);
     at = asking_.erase(at);
-    if (asking.record.record) granted.push_back(asking.record);
+    if (asking.record.record)
+      granted.push_back(asking.record);
+    else if (asking.request.verb == ClaimVerb::kTake)
+      abandon(asking.request.request);
     // It may have been given away or not: if it turns out to be gone, that is told.
     const auto own = held_.find(asking.request.pattern);
     if (own != held_.end() && own->second.token == asking.request.token)

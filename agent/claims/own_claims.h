@@ -73,6 +73,11 @@ class OwnClaims {
   void renew_early(Instant now);
   [[nodiscard]] std::vector<Delivery> on_result(const ClaimResult& result, Instant arrived,
                                                 Instant now);
+  // True, once, if this is the last answer to a take that was withdrawn or has timed out.
+  [[nodiscard]] bool ends_abandoned_take(const ClaimResult& result);
+  // Like on_record(), for a grant that no take awaits. The access rules may hide its record.
+  [[nodiscard]] std::vector<Delivery> on_unrequested(const ClaimResult& grant, RequestId number,
+                                                     Instant now);
   // Use instead of on_result() to release a grant unseen, under `number`, and repeat its take.
   void decline(const ClaimResult& grant, RequestId number, Instant now);
   // Of a claim's key. `number`: for a release of what nobody here asked for any more.
@@ -150,6 +155,7 @@ class OwnClaims {
   };
 
   [[nodiscard]] Instant timeout_of(const Asking& asking) const;
+  void abandon(RequestId take);
   void keep_place(const std::string& pattern, const Own& own, std::string_view why);
   void give_up_place(const std::string& pattern, FenceToken token);
   void renew_place(const std::string& pattern, Place& place, RequestId number, Instant now);
@@ -178,6 +184,8 @@ class OwnClaims {
   std::map<RequestId, Asking> asking_;
   std::uint64_t last_order_ = 0;
   std::set<RequestId> giving_back_;  // may also name requests that are over
+  std::set<RequestId> abandoned_;    // takes that may still be granted
+  FenceToken last_handover_;         // of the newest notice; the coordinator repeats them
   std::map<std::string, Own> held_;
   std::map<std::string, FenceToken> lost_;
   std::map<std::string, Place> places_;

@@ -1,6 +1,7 @@
 // Applies the coordinator's answers, notices and claim records to the agent's claims.
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include <fmt/format.h>
@@ -192,6 +193,25 @@ std::vector<Delivery> OwnClaims::on_revoked(const ClaimResult& notice) {
   lose(notice.pattern, own->second, notice.text, told);
   held_.erase(own);
   return told;
+}
+
+std::vector<Delivery> OwnClaims::on_unrequested(const ClaimResult& grant, RequestId number,
+                                                Instant now) {
+  if (grant.code != Code::kCommitted || gives(grant.pattern, grant.token)) return {};
+  Claim claim = claim_on(grant.request ? grant.pattern : pattern_of(grant.pattern));
+  claim.holder = self_;
+  claim.token = grant.token;
+  claim.ttl_millis = grant.ttl_millis;
+  if (!grant.request) {
+    if (grant.token <= last_handover_) return {};
+    last_handover_ = grant.token;
+    claim.handed_by = AgentId(grant.text);
+  }
+  const auto record = std::make_shared<Record>();
+  record->version = grant.revision;
+  record->value = grant.checkpoint.value_or(Register{ContentType::kText, {}});
+  record->metadata = to_metadata(claim);
+  return on_record({claim_key(claim.pattern), record}, number, now);
 }
 
 OwnClaims::Asking* OwnClaims::asking_for(const Claim& claim) {

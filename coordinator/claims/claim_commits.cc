@@ -1,5 +1,6 @@
 // Commits the grant and the end of a claim, and keeps the table in step with the records.
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -161,6 +162,21 @@ void ClaimService::notify_holder(const Claim& claim, const char* why) {
     for (const auto& [id, session] : step_.sessions().all()) send(session);
   } else if (const Session* member = step_.sessions().holder(ledger_.id(), claim.holder.agent)) {
     send(*member);
+  }
+}
+
+// The notice names the record's key, so that an older agent does not take it for a revocation.
+void ClaimService::notify_recipient(const Session& member, FenceToken from) {
+  std::vector<const Claim*> held = table_.held_by(Claimant{member.agent, member.process});
+  std::ranges::sort(held, {}, &Claim::token);
+  for (const Claim* claim : held) {
+    if (claim->token < from || claim->handed_by.empty() || claim->stopping) continue;
+    ClaimResult notice = grant_result(*claim);
+    notice.session = member.id;
+    notice.pattern = claim_key(claim->pattern).value();
+    notice.text = claim->handed_by.value();
+    if (!member.rights->allows(Act::kRead, notice.pattern))
+      step_.send(member.peer, make_message(std::move(notice)));
   }
 }
 

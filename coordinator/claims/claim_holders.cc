@@ -82,6 +82,7 @@ bool ClaimService::await_queued_report(const Claim& claim, const Session& succes
 // A process that reconnects gets its full leases back. Claims of the agent's earlier processes end.
 void ClaimService::on_session_opened(const Session& session) {
   if (!session.process) return;
+  notify_recipient(session);
   std::vector<Claim> superseded;
   for (const Claim* claim : table_.held_by(session.holder_id())) {
     if (!claim->of_session) {

@@ -228,7 +228,9 @@ ClaimResult ClaimService::hand_over(Claim renewed, const Session& session,
   renewed.asked = {};
   table_.end(request.pattern);
   step_.count("claims_handed_over");
-  return grant({&renewed, 1}, request.checkpoint);
+  ClaimResult result = grant({&renewed, 1}, request.checkpoint);
+  notify_recipient(*to, result.token);
+  return result;
 }
 
 void ClaimService::end_expired() {

@@ -114,6 +114,8 @@ class ClaimService final : public SwarmService {
   void end(const Claim& claim, ClaimEnd how, const char* why,
            const std::optional<Register>& checkpoint = {});
   void notify_holder(const Claim& claim, const char* why);
+  // Announces the claims that were handed to a member that may not read their records.
+  void notify_recipient(const Session& member, FenceToken from = {});
   // Keeps a task held for a short time if its holder's successor may have the report in its outbox.
   // Returns false if that does not apply.
   [[nodiscard]] bool await_queued_report(const Claim& claim, const Session& successor);

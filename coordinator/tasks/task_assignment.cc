@@ -107,6 +107,8 @@ std::optional<PrefetchedTask> TaskService::prefetch(const Session& worker,
       !task.after.empty() || !worker.rights->allows(Act::kWrite, key.value()) ||
       checkpoint_of(ledger_.find(claim_key(key.value())).get()))
     return std::nullopt;
+  // If the reply is lost, only the claim's record tells the worker to return the task.
+  if (!worker.rights->allows(Act::kRead, claim_key(key.value()).value())) return std::nullopt;
   Register document = register_of(ledger_.find(key).get()).value();
   if (document.bytes.size() > kPrefetchedTaskBytes || !stubs_in(key.value(), &document).empty())
     return std::nullopt;

@@ -58,7 +58,8 @@ struct PrefetchedTask {
   FenceToken token;
   std::string document;
 };
-// With `request` 0, it tells a holder that its claim was revoked.
+// With `request` 0, it tells a holder that its claim was revoked. If `pattern` is then the key of a
+// claim's record, the agent in `text` has handed that claim over.
 struct ClaimResult {
   static constexpr MessageKind kKind{31, "claim_result"};
   SessionId session;

@@ -819,6 +819,31 @@ BOOST_AUTO_TEST_CASE(what_can_be_seen_to_be_wrong_is_refused_at_once) {
   BOOST_TEST((bench.told<CommandFailed>()->error.code == Code::kUnavailable));
 }
 
+BOOST_AUTO_TEST_CASE(a_late_grant_is_released_without_its_record) {
+  Holder bench;
+  bench.ask(ClaimVerb::kTake, "k");
+  const ClaimRequest take = *bench.up<ClaimRequest>();
+  bench.wait_unanswered(60);
+  bench.answer(take, Code::kCommitted, 7, 1);
+  BOOST_TEST(bench.gives_back(7));
+}
+
+BOOST_AUTO_TEST_CASE(a_repeated_notice_of_a_handover_counts_once) {
+  Holder bench;
+  ClaimResult notice;
+  notice.session = SessionId(1);
+  notice.pattern = "~claim/k";
+  notice.text = "b";
+  notice.token = FenceToken(7);
+  notice.ttl_millis = kTtl;
+  bench.receive(notice);
+  BOOST_REQUIRE(bench.told<ClaimGained>() != nullptr);
+  bench.ask(ClaimVerb::kRelease, "k");
+  bench.answer(*bench.up<ClaimRequest>(), Code::kCommitted, 7);
+  bench.receive(notice);
+  BOOST_TEST(bench.told<ClaimGained>() == nullptr);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

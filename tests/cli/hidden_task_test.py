@@ -37,6 +37,27 @@ class HiddenTasks(program.Case):
         self.assertIn("the access rules may hide one", answer)
         self.assertNotIn("secret", answer)
 
+    def test_a_worker_that_may_not_read_claims_gets_every_task(self) -> None:
+        for number in range(8):
+            self.as_boss("task_add", title="t", task_id=f"open{number}")
+        worker = self.attached_agent("worker")
+        for _ in range(4):
+            task = worker.ask(op="task_claim", of="open*", batch=10, ttl="1h")["task_id"]
+            worker.send({"op": "task_done", "task_id": task, "id": task})
+            self.assertTrue(worker.wait_for("settled", id=task)["ok"])
+        self.out("task", "run", "--of", "open*", "--", "true")
+        self.assertEqual(self.json("task", "ls")["tasks"], [])
+
+    def test_a_handover_reaches_an_agent_that_may_not_read_claims(self) -> None:
+        for name, flags in ("open1", []), ("open2", ["--subscribe", "~task/open*"]):
+            worker = self.attached_agent(name, *flags)
+            self.as_boss("task_add", title="t", task_id=name)
+            self.boss.ask(op="task_claim")
+            self.boss.ask(op="claim_handover", task_id=name, to=name, checkpoint="half")
+            self.assertEqual(worker.wait_for("claim_gained")["checkpoint"]["value"], "half")
+            worker.send({"op": "task_done", "task_id": name, "id": "done"})
+            self.assertTrue(worker.wait_for("settled", id="done")["ok"])
+
     def test_a_filter_finds_no_hidden_task(self) -> None:
         for name in ("secret", "open1"):
             self.as_boss("task_add", title="payroll", task_id=name)
