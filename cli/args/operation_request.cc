@@ -91,9 +91,8 @@ Status warn_of_literal_paths(Arguments& arguments) {
   for (const std::string& path : arguments.texts("path")) {
     const std::string shown = printable(path, 200);
     const std::size_t escape = path.find('\\');
-    if (path.find('}', path.find(',', path.find('{'))) != std::string::npos) {
-      say(fmt::format("the braces in '{}' are literal; give --path for each alternative", shown));
-    } else if (path.find_first_of(",\n") != std::string::npos && !is_present(path)) {
+    if (path.find_first_of(",\n") != std::string::npos && !path.contains('{') &&
+        !is_present(path)) {
       say(fmt::format("'{}' is one path; give --path for each of several", shown));
     } else if (escape != std::string::npos &&
                std::isalnum(static_cast<unsigned char>(path[escape + 1])) != 0) {

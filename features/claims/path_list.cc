@@ -31,17 +31,22 @@ std::string path_list_name(const std::map<std::string, bool>& paths) {
                      kListMark, names.size() - 1, to_hex(hash128(all)).substr(0, kListHashDigits));
 }
 
-}  // namespace
-
-bool is_path_list(std::string_view name) {
-  const std::size_t mark = is_path_claim(name) ? name.rfind(kListMark) : std::string_view::npos;
-  if (mark == std::string_view::npos) return false;
-  const std::string_view suffix = name.substr(mark + kListMark.size());
-  return suffix.size() > kListHashDigits &&
-         suffix.find_first_not_of("0123456789abcdef-") == std::string_view::npos;
+// True for a shell's "{a,b}", "{1..3}" or "@(a|b)", which git matches literally.
+bool has_alternatives(std::string_view path) {
+  for (std::size_t at = 0; at < path.size(); at += path[at] == '\\' ? 2 : 1) {
+    if (path[at] != '{' && path[at] != '(') continue;
+    const bool braces = path[at] == '{';
+    const std::size_t end = path.find(braces ? '}' : ')', at);
+    const std::string_view inner = path.substr(at + 1, end - at - 1);
+    const bool range = inner.contains("..") && !inner.contains("...");
+    if (end != std::string_view::npos &&
+        (braces ? inner.contains(',') || range : inner.contains('|')))
+      return true;
+  }
+  return false;
 }
 
-Status set_claimed_paths(ClaimRequest& request, const std::vector<std::string>& given) {
+Status name_paths(ClaimRequest& request, const std::vector<std::string>& given) {
   if (given.empty() || given.size() > limits::kClaimPaths)
     return failed(
         Code::kRejected,
@@ -64,6 +69,28 @@ Status set_claimed_paths(ClaimRequest& request, const std::vector<std::string>& 
   return {};
 }
 
+}  // namespace
+
+bool is_path_list(std::string_view name) {
+  const std::size_t mark = is_path_claim(name) ? name.rfind(kListMark) : std::string_view::npos;
+  if (mark == std::string_view::npos) return false;
+  const std::string_view suffix = name.substr(mark + kListMark.size());
+  return suffix.size() > kListHashDigits &&
+         suffix.find_first_not_of("0123456789abcdef-") == std::string_view::npos;
+}
+
+Status set_claimed_paths(ClaimRequest& request, const std::vector<std::string>& given) {
+  if (Status named = name_paths(request, given); !named || request.verb != ClaimVerb::kTake)
+    return named;
+  for (const std::string& path : given)
+    if (has_alternatives(path) && (!path.starts_with(kFileMark) || path.contains('*')))
+      return failed(Code::kRejected,
+                    fmt::format("the path '{}' has alternatives, which are not expanded; give a "
+                                "path for each, or put a backslash before a literal '{{' or '('",
+                                printable(path, 128)));
+  return {};
+}
+
 Status set_claimed_name(ClaimRequest& request, std::string_view name) {
   if (is_path_claim(name) && !is_path_list(name))
     return set_claimed_paths(request, {std::string(name.substr(kPathClaims.size()))});
@@ -78,7 +105,7 @@ Status check_claimed_paths(const ClaimRequest& request) {
   for (const std::string& path : request.paths)
     if (is_path_claim(path)) given.push_back(path.substr(kPathClaims.size()));
   ClaimRequest expected;
-  if (set_claimed_paths(expected, given) && expected.pattern == request.pattern &&
+  if (name_paths(expected, given) && expected.pattern == request.pattern &&
       expected.paths == request.paths)
     return {};
   return failed(Code::kRejected,

@@ -228,10 +228,13 @@ class FileClaims(program.Case):
         self.assertEqual(done.returncode, 1)
         self.assertIn("run `waggle guard install` again", done.stderr)
 
-    def test_a_claim_warns_that_braces_are_literal(self) -> None:
-        for path, warns in (("lib/{a,b}.c", True), ("lib/{a}.c", False)):
+    def test_alternatives_are_refused_unless_a_file_has_that_name(self) -> None:
+        (self.main / "{a,b}").touch()
+        for path in "lib/{a,b}.c", "v{1..3}", "*.@(c|h)", ":(file)*.{c,h}":
             done = self.run_in(self.main, "claim", "take", "--path", path)
-            self.assertEqual((done.returncode, "literal" in done.stderr), (0, warns))
+            self.assertEqual((done.returncode, "alternatives" in done.stderr), (2, True))
+        for path in "{a,b}", "lib/\\{a,b}.c", "{{app.name}}/a.c", "(shop)/{...rest}":
+            self.must(self.main, "claim", "run", "--path", path, "--", "true")
 
     def test_the_documented_rules_allow_claiming_and_checking(self) -> None:
         rules = self.directory / "rules.toml"
