@@ -35,6 +35,7 @@
 #include "runtime/request_client.h"
 #include "runtime/sealing.h"
 #include "runtime/store_key_file.h"
+#include "runtime/worktree_paths.h"
 
 namespace waggle {
 
@@ -111,6 +112,7 @@ struct AgentRuntime::Parts {
   std::optional<StateResponder> responder;
   std::optional<AgentValues> values;  // after all that its thread uses
   bool in_server = false;
+  bool sees_worktree = false;
   bool stopped_responding = false;
   bool hands_over_changes = false;
 
@@ -309,6 +311,7 @@ Result<std::unique_ptr<AgentRuntime>> AgentRuntime::open(const AgentRuntimeOptio
   core.assigned_name = options.assigned_name;
   core.lost_claims = options.lost_claims;
   core.remote_application = options.remote_application;
+  parts->sees_worktree = !options.remote_application;
   core.explicit_tokens = options.explicit_tokens;
   core.resumes = options.resumes;
   core.process = options.process;
@@ -385,6 +388,8 @@ AgentRuntime::~AgentRuntime() {
 }
 
 bool AgentRuntime::post(Command command, std::size_t captured_bytes) {
+  if (auto* claim = get_if<ClaimCommand>(&command); claim != nullptr && parts_->sees_worktree)
+    mark_directories(*claim);
   return parts_->post(parts_->store_large_values(std::move(command)), captured_bytes);
 }
 

@@ -96,7 +96,9 @@ NamePattern::NamePattern(std::string_view text) : text_(text) {
       text.remove_prefix(1);
     } else if (const auto set = text.front() == '[' ? take_brackets(text) : std::nullopt) {
       step.bytes = *set;
-      has_word_ = has_word_ || holds_word(before.substr(0, before.size() - text.size()));
+      const bool is_extension = text_.substr(0, text_.size() - before.size()).ends_with('.');
+      if (!is_extension && holds_word(before.substr(0, before.size() - text.size())))
+        has_word_ = true;
     } else {
       step.bytes.set(static_cast<unsigned char>(take_byte(text)));
     }

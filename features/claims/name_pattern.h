@@ -18,8 +18,11 @@ class NamePattern {
   // It matches only its own text.
   [[nodiscard]] bool is_plain() const { return steps_.empty(); }
   [[nodiscard]] bool matches(std::string_view name) const;
-  // True if some name matches both. Names of route parameters, such as "[id]" and "[userId]", are
-  // taken to differ, although both match "d".
+  // True for a name such as "[id].tsx", which covers only its own text although it matches "d.tsx".
+  [[nodiscard]] bool is_route() const {
+    return has_word_ && text_.find_first_of("*?") == std::string_view::npos;
+  }
+  // False if no name is covered by both.
   [[nodiscard]] bool overlaps(const NamePattern& other) const;
 
  private:

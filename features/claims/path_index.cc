@@ -51,12 +51,12 @@ const Claim* PathIndex::find_overlapping(std::string_view pattern,
 
 const Claim* PathIndex::find_covering(std::string_view path) const {
   const Claim* oldest = nullptr;
-  (void)find_from_top(std::string(path) + '/', [&](const Entry& entry) {
-    if (entry.pattern.covers(path) && (oldest == nullptr || entry.claim->token < oldest->token))
-      oldest = entry.claim;
-    return false;
+  const Claim* const covering = find_from_top(std::string(path) + '/', [&](const Entry& entry) {
+    if (!entry.pattern.matches(path)) return false;
+    if (oldest == nullptr || entry.claim->token < oldest->token) oldest = entry.claim;
+    return entry.pattern.covers(path);
   });
-  return oldest;
+  return covering != nullptr ? covering : oldest;
 }
 
 }  // namespace waggle

@@ -24,7 +24,7 @@ class PathIndex {
   [[nodiscard]] const Claim* find_overlapping(
       std::string_view pattern, const std::function<bool(const Claim&)>& accepts) const;
   // `path` is normalized, and is not a pattern.
-  // If several do, the oldest; see PathPattern::overlaps().
+  // If no claim covers it, the oldest that matches it, since its holder may have meant the file.
   [[nodiscard]] const Claim* find_covering(std::string_view path) const;
 
  private:

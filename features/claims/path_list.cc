@@ -59,7 +59,9 @@ Status name_paths(ClaimRequest& request, const std::vector<std::string>& given) 
                     fmt::format("the path '{}' is not UTF-8", printable(path, 128)));
     const Result<std::string> name = path_claim(path);
     if (!name) return std::unexpected(name.error());
-    paths.try_emplace(*name, true).first->second &= path.starts_with(kFileMark);
+    // The name of "src/*" is that of the directory, which must not get the mark.
+    paths.try_emplace(*name, true).first->second &=
+        path.starts_with(kFileMark) && !path.ends_with("/*") && !path.ends_with("/**");
   }
   request.pattern = paths.size() == 1 ? paths.begin()->first : path_list_name(paths);
   request.paths.clear();

@@ -163,7 +163,7 @@ std::string PathPattern::root() const {
   return root;
 }
 
-bool PathPattern::covers(std::string_view path) const {
+bool PathPattern::match(std::string_view path, bool strict) const {
   for (const std::string_view literal : literals_)
     if (!path.contains(literal)) return false;
   const std::size_t count = names_.size();
@@ -174,11 +174,13 @@ bool PathPattern::covers(std::string_view path) const {
     path.remove_prefix(std::min(name.size() + 1, path.size()));
     for (std::size_t i = 0; i < count; ++i)
       if (matched[i] && spans(i)) matched[i + 1] = true;
-    if (matched[count]) return true;
+    if (matched[count] && (!strict || !file_ || spans(count - 1))) return true;
+    matched[count] = false;
     for (std::size_t i = count; i-- > 0;) {
       if (!matched[i] || spans(i)) continue;
       matched[i] = false;
-      if (names_[i].matches(name)) matched[i + 1] = true;
+      if (strict && names_[i].is_route() ? names_[i].text() == name : names_[i].matches(name))
+        matched[i + 1] = true;
     }
   }
   return matched[count] && !directory_;

@@ -43,16 +43,18 @@ class PathPattern {
 
   // Its leading names without wildcards, each followed by '/'. It covers nothing outside of these.
   [[nodiscard]] std::string root() const;
-  // `path` is normalized, and is not a pattern.
-  [[nodiscard]] bool covers(std::string_view path) const;
-  // True if some file is covered by both. A last name with the mark or an extension is taken for a
-  // file, unless it ends with '/' or the other pattern names it as a directory. Otherwise "**/*.md"
-  // and "**/*.c" would overlap in "a.md/b.c".
+  // `path` is normalized, and is not a pattern. A last name with the mark or an extension covers
+  // only files, unless it ends with '/'. Otherwise "**/*.md" and "**/*.c" would share "a.md/b.c".
+  [[nodiscard]] bool covers(std::string_view path) const { return match(path, true); }
+  // True if git matches the path. That includes all that the pattern covers.
+  [[nodiscard]] bool matches(std::string_view path) const { return match(path, false); }
+  // True if some file is covered by both, or one names a file of the other as a directory.
   [[nodiscard]] bool overlaps(const PathPattern& other) const;
 
  private:
   class OverlapSearch;
 
+  [[nodiscard]] bool match(std::string_view path, bool strict) const;
   [[nodiscard]] bool spans(std::size_t at) const;
   [[nodiscard]] bool is_file(std::size_t at) const { return file_ && at + 1 == names_.size(); }
 

@@ -73,44 +73,33 @@ CallerIdentity identify_caller(const ClientOptions& options, const Request& requ
   return caller;
 }
 
-struct FileClaims {
-  std::vector<Claim> own;
-  std::vector<Claim> of_others;
-};
-
-Result<FileClaims> read_file_claims(ClientExecutor& executor, const Request& request) {
+Result<std::vector<Claim>> read_file_claims(ClientExecutor& executor) {
   const Key every_claim = claim_key(fmt::format("{}*", kPathClaims));
   // A listing leaves out what the access rules hide, which would pass for "not claimed".
   if (const auto probe = executor.query(GetQuery{{every_claim}, {}});
       !probe && probe.error().code != Code::kNotFound)
     return std::unexpected(probe.error());
-  const CallerIdentity caller = identify_caller(executor.options(), request);
-  FileClaims claims;
+  std::vector<Claim> claims;
   const Status read = each_record(
       executor.client(), every_claim.value(), executor.options(), [&](const Change& change) {
         std::optional<Claim> claim = claim_of(change.key, *change.record);
-        if (!claim) return;
-        std::vector<Claim>& list = caller.holds(*claim) ? claims.own : claims.of_others;
-        list.push_back(*std::move(claim));
+        if (claim) claims.push_back(*std::move(claim));
       });
   if (!read) return std::unexpected(read.error());
   return claims;
 }
 
 Result<Reply> call_guard_check(ClientExecutor& executor, const Request& request) {
-  const Result<FileClaims> claims = read_file_claims(executor, request);
+  const Result<std::vector<Claim>> claims = read_file_claims(executor);
   if (!claims) return std::unexpected(claims.error());
-  PathIndex own;
-  PathIndex of_others;
-  for (const Claim& claim : claims->own) own.add(claim);
-  for (const Claim& claim : claims->of_others) of_others.add(claim);
+  const CallerIdentity caller = identify_caller(executor.options(), request);
+  PathIndex index;
+  for (const Claim& claim : *claims) index.add(claim);
   Json::Array blocked;
   std::string text;
   for (const std::string& path : request.arguments.texts("paths")) {
-    const Claim* const claim = of_others.find_covering(path);
-    if (claim == nullptr) continue;
-    if (const Claim* mine = own.find_covering(path); mine != nullptr && mine->token < claim->token)
-      continue;
+    const Claim* const claim = index.find_covering(path);
+    if (claim == nullptr || caller.holds(*claim)) continue;
     Json& item = blocked.emplace_back();
     add_holder(item.set("path", path).set("pattern", claim->pattern), *claim);
     if (blocked.size() <= kNamedPathsMax)

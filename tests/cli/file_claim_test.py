@@ -176,12 +176,22 @@ class FileClaims(program.Case):
         self.must(self.other, "claim", "release", "--path", "conf.d", "--token", token)
         self.assertTrue(ada.ask(id="free", op="claim", path="conf.d")["ok"])
 
-    def test_a_file_that_two_claims_cover_belongs_to_the_older(self) -> None:
+    def test_a_file_belongs_to_the_claim_that_covers_it(self) -> None:
         self.must(self.main, "claim", "take", "--path", "packages/chart.js", "--as", "ada")
         self.must(self.main, "claim", "take", "--path", "**/*.md", "--as", "bob")
-        check = ("guard", "check", "packages/chart.js/README.md", "--as")
-        self.assertEqual([self.run_in(self.main, *check, name).returncode
-                          for name in ("ada", "bob", "eve")], [0, 4, 4])
+        for file, codes in ("README.md", [4, 0, 4]), ("index.js", [0, 4, 4]):
+            check = ("guard", "check", f"packages/chart.js/{file}", "--as")
+            self.assertEqual([self.run_in(self.main, *check, name).returncode
+                              for name in ("ada", "bob", "eve")], codes)
+
+    def test_an_agent_sees_that_a_dotted_path_is_a_directory(self) -> None:
+        (self.main / "chart.js").mkdir()
+        self.must(self.other, "claim", "take", "--path", "**/*.md")
+        for path, code in (('"chart.js"', "conflict"), ('["a.c","chart.js"]', "conflict"),
+                           ('"new.js"', "committed")):
+            done = self.run_in(self.main / "src", "agent", "run", "--id", "ada", "--drain", "1m",
+                               input=f'{{"op":"claim","path":{path}}}\n')
+            self.assertIn(f'"code":"{code}"', done.stdout)
 
     def test_a_key_counts_before_the_worktree_and_the_name(self) -> None:
         def key(name: str) -> list[str]:

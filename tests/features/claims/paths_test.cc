@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -38,6 +39,7 @@ BOOST_AUTO_TEST_CASE(a_marked_file_has_nothing_below_it) {
   }
   for (const char* other : {"Makefile", ":(file)Makefile", "**", "**/Make*", "Makefile/a"})
     BOOST_TEST(overlap(":(file)Makefile", other), other);
+  BOOST_TEST(overlap(":(file)src/*", "**/*.md"));
 }
 
 BOOST_AUTO_TEST_CASE(route_parameters_differ_but_sets_of_letters_overlap) {
@@ -46,6 +48,7 @@ BOOST_AUTO_TEST_CASE(route_parameters_differ_but_sets_of_letters_overlap) {
   for (const char* other : {"app/[id]", "app/*/page.tsx", "app/?", "app/d", "app/\\[id\\]"})
     BOOST_TEST(overlap("app/[id]/page.tsx", other), other);
   BOOST_TEST(overlap("[ab].c", "[bc].c"));
+  BOOST_TEST(overlap("a.[hc]", "a.[ch]"));
   BOOST_TEST(overlap("[a-zA-Z].c", "[[:lower:]].c"));
 }
 
@@ -113,6 +116,38 @@ BOOST_AUTO_TEST_CASE(the_index_finds_what_comparing_with_every_claim_finds) {
   }
   claims.check_invariants();
   BOOST_TEST(granted > 100U);
+}
+
+BOOST_AUTO_TEST_CASE(two_held_claims_never_cover_the_same_file) {
+  constexpr std::size_t kFileNames = 6;
+  constexpr std::array kNames = {"a",   "d",    "a.c", "b.md", "[id]",  "d.c",    "*",      "**",
+                                 "*.c", "*.md", "?",   "[ad]", "[uid]", "[id].c", "a.[hc]", "\\a"};
+  std::vector<std::string> files(kNames.begin(), kNames.begin() + kFileNames);
+  for (std::size_t parent = 0; parent < kFileNames * (1 + kFileNames); ++parent)
+    for (std::size_t i = 0; i < kFileNames; ++i)
+      files.push_back(files[parent] + '/' + kNames.at(i));
+  Prng random(2);
+  for (int round = 0; round < 200; ++round) {
+    Claims claims;
+    std::map<std::string, std::string> owners;
+    for (std::uint64_t token = 1; token <= 30; ++token) {
+      std::string path = random.chance(1, 4) ? ":(file)." : ".";
+      for (auto depth = 1 + random.below(3); depth > 0; --depth)
+        path.append("/").append(kNames.at(random.below(kNames.size())));
+      if (random.chance(1, 5)) path += '/';
+      const Claim wanted = on_paths({path}, token);
+      if (claims.overlapping(wanted) != nullptr) continue;
+      claims.hold(wanted, Instant{1});
+      const PathPattern pattern(wanted.extent().front());
+      for (const std::string& file : files) {
+        if (!pattern.covers(file)) continue;
+        const auto [owner, is_first] = owners.emplace(file, path);
+        BOOST_TEST_REQUIRE(is_first, path << " and " << owner->second << " cover " << file);
+        BOOST_TEST_REQUIRE(pattern.matches(file));
+      }
+    }
+    BOOST_TEST(!owners.empty());
+  }
 }
 
 BOOST_AUTO_TEST_SUITE_END()
