@@ -21,13 +21,13 @@
 namespace waggle::cli {
 namespace {
 
-// A relative path keeps its meaning, and only learns whether it is a file.
+// A relative path keeps its meaning, and only learns whether it is a file or a directory.
 std::optional<std::string> path_from_root(const std::string& path) {
   if (path.starts_with('/')) return path_to_claim(path);
   const Result<std::string> plain = normalize_path(path);
   if (!plain) return std::nullopt;
-  const std::string marked = std::string(kFileMark) + *plain;
-  return path_to_claim(*plain) == marked ? marked : path;
+  const std::string found = path_to_claim(*plain).value_or(path);
+  return found == std::string(kFileMark) + *plain || found == *plain + '/' ? found : path;
 }
 
 class McpProgram {

@@ -226,6 +226,10 @@ Result<ToolCall> make_tool_call(const Tool& tool, Arguments arguments, const Cli
     return std::unexpected(valid.error());
   const auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr;
   call.takes_claim = claim != nullptr && claim->verb == ClaimVerb::kTake;
+  if (call.takes_claim && client.resolve_path && !claim->pattern.starts_with('~')) {
+    const std::string top = claim->pattern.substr(0, claim->pattern.find('/'));
+    call.pattern_in_worktree = client.resolve_path(top).value_or(top) != top;
+  }
   if (client.sessionless_ttl)
     if (const Status valid = make_sessionless(call, *request, client); !valid)
       return std::unexpected(valid.error());

@@ -16,7 +16,8 @@ inline constexpr std::uint64_t kPageSize = 100;
 // Clients commonly give up after 30 s.
 inline constexpr auto kCallTime = std::chrono::milliseconds(24'500);
 
-// Converts an absolute path to one from its repository's root if it can, and marks known files.
+// Converts an absolute path to one from its repository's root if it can, and marks known files
+// and directories.
 using PathResolver = std::function<std::optional<std::string>(const std::string&)>;
 
 // Whom a request comes from.
@@ -49,6 +50,7 @@ struct ToolCall {
   bool describe = false;  // return the operation's schema instead of running it
   std::optional<KeyPosition> resumed{};
   bool takes_claim = false;
+  bool pattern_in_worktree = false;  // its first component is a file or a directory there
   bool is_sessionless = false;
 };
 

@@ -9,7 +9,8 @@
 namespace waggle::gateway::mcp {
 namespace {
 
-std::string key_claim_warning(const std::string& pattern, const Json& file_claims) {
+std::string key_claim_warning(const ToolCall& call, const Json& file_claims) {
+  const std::string pattern = call.arguments.text("pattern");
   constexpr std::string_view kAdvice =
       R"("pattern" locks state keys, not files; to lock files, claim them with "path")";
   const Result<std::string> as_path = path_claim(pattern);
@@ -24,6 +25,7 @@ std::string key_claim_warning(const std::string& pattern, const Json& file_claim
   }
   if (pattern.ends_with('/'))
     return fmt::format("this claims one key; '{}*' covers those below it. {}", pattern, kAdvice);
+  if (call.pattern_in_worktree || pattern.contains("**")) return std::string(kAdvice);
   const std::size_t last = pattern.find_last_of("./");
   const bool has_extension = last != std::string::npos && pattern[last] == '.';
   return has_extension || pattern.starts_with('/') ? std::string(kAdvice) : std::string();
@@ -57,7 +59,7 @@ Json file_claims_call() {
 }
 
 std::string warning_for(const ToolCall& call, const Json& result, const Json& file_claims) {
-  if (claims_keys(call)) return key_claim_warning(call.arguments.text("pattern"), file_claims);
+  if (claims_keys(call)) return key_claim_warning(call, file_claims);
   const Json* const path = call.arguments.find("path");
   if (call.takes_claim && path != nullptr && path->text() != nullptr && path->text()->contains(','))
     return R"(this claims one path with a comma in it; for several, pass a list as "path")";

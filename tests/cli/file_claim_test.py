@@ -1,6 +1,7 @@
 """Claims on files and the guard, in real git repositories."""
 
 import itertools
+import json
 import os
 import pathlib
 import random
@@ -192,6 +193,13 @@ class FileClaims(program.Case):
             done = self.run_in(self.main / "src", "agent", "run", "--id", "ada", "--drain", "1m",
                                input=f'{{"op":"claim","path":{path}}}\n')
             self.assertIn(f'"code":"{code}"', done.stdout)
+
+    def test_mcp_warns_of_a_key_pattern_that_names_a_directory(self) -> None:
+        for pattern, warns in ("src/parser/*", True), ("plan/*", False):
+            call = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {
+                "name": "claim", "arguments": {"action": "claim", "pattern": pattern}}}
+            reply = self.run_in(self.main, "mcp", input=json.dumps(call) + "\n").stdout
+            self.assertEqual("not files" in reply, warns, reply)
 
     def test_a_key_counts_before_the_worktree_and_the_name(self) -> None:
         def key(name: str) -> list[str]:

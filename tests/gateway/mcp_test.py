@@ -279,6 +279,7 @@ class McpTest(McpCase):
         self.out("claim", "take", "~path/src", "--as", "bob")
         self.assertIn("'src' is claimed by bob", warning("src/limit.ts"))
         self.assertIn('"path"', warning("lib/free.ts"))
+        self.assertIn('"path"', warning("api/**"))
         self.assertIn("'spec/*'", warning("spec/"))
         self.assertIsNone(warning("plan/*"))
 
