@@ -380,7 +380,7 @@ std::string stage_text(const Diagnosis& diagnosis, std::string_view id) {
   if (slot.waits()) {
     Things others;
     for (const std::string& other : slot.waits_for)
-      if ((!slot.task.always || !slots.at(other).stuck()) &&
+      if ((!slot.task.always || !slots.at(other).settled()) &&
           diagnosis.may(Act::kRead, task_key(other).value()))
         others.add("task", other);
     return "waits for " + (others.count > 0 ? others.listed() : "tasks that you may not read");

@@ -392,7 +392,7 @@ class WaitSurvey {
     if (slot.waits()) {
       for (const std::string& other : slot.waits_for) {
         if (++task_edges_ > kMaxTaskEdges) break;
-        if (!slot.task.always || !slots_.at(other).stuck()) link_task(node, other);
+        if (!slot.task.always || !slots_.at(other).settled()) link_task(node, other);
       }
     } else if (const Millis delay = slot.not_before - context_.step.now(); delay.count > 0) {
       node.kind = last_failure_text(diagnosis_, slot.task.id).empty() ? kDelay : kRetry;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <deque>
 #include <functional>
 
 #include <fmt/format.h>
@@ -50,8 +51,6 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
     if (auto denied = check_may_cancel(session, entry.key, active_.at(other)))
       return *std::move(denied);
 
-  delay_clean_ups(active_.at(id),
-                  [this](const std::string& one) { return queue_.slots().at(one).waited_for_by; });
   std::vector<Change> changes;
   std::size_t bytes = 0;
   for (const std::string& other : dependents) {
@@ -102,19 +101,18 @@ std::vector<std::string> TaskService::dependents_of(const std::string& id) const
   return ids;
 }
 
-void TaskService::delay_clean_ups(const Task& cancelled, const DirectDependents& dependents) {
-  const Instant stopped_at = ready_at(step_.now(), stop_millis_left(cancelled));
-  std::set<std::string> seen;
-  for (std::vector<std::string> stack{cancelled.id}; !stack.empty();) {
-    const std::set<std::string> next = dependents(stack.back());
-    stack.pop_back();
-    for (const std::string& id : next) {
-      if (!seen.insert(id).second) continue;
-      if (const auto task = active_.find(id); task != active_.end() && task->second.always)
-        queue_.wait_for_stop(id, cancelled.id, stopped_at);
-      else
-        stack.push_back(id);
-    }
+void TaskService::note_cancelled(const Task& task) {
+  ended_.note_cancelled(task.id, {task.after, ready_at(step_.now(), stop_millis_left(task))});
+}
+
+void TaskService::delay_clean_up(const std::string& waiter, std::set<std::string> after) {
+  for (std::deque<std::string> ids(after.begin(), after.end()); !ids.empty(); ids.pop_front()) {
+    const EndedTasks::Cancelled* const cancelled = ended_.find_cancelled(ids.front());
+    queue_.wait_for_stop(waiter, ids.front(),
+                         cancelled != nullptr ? cancelled->stopped_at : Instant{0});
+    if (cancelled == nullptr) continue;
+    for (const std::string& id : cancelled->after)
+      if (after.insert(id).second) ids.push_back(id);
   }
 }
 
@@ -139,6 +137,9 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
       deadline != deadlines_.end()
           ? std::optional(deadline->second + Millis{limits::kTaskStopMillis})
           : std::nullopt;
+  note_cancelled(found->second);
+  for (const std::string& waiter : queue_.slots().at(id).waited_for_by)
+    delay_clean_up(waiter, {id});
   finish(found, TaskState::kCancelled, by, changes);
   if (!keeps_place) return queue_.finish(id, false);
   await_stop(id);

@@ -186,16 +186,13 @@ void TaskService::restore() {
   wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
   std::vector<std::pair<Revision, EndedTasks::Ended>> ended;
   std::vector<Task> open;
-  std::vector<Task> unstopped;                          // cancelled, but their work may still run
-  std::map<std::string, std::set<std::string>> behind;  // the cancelled and "always" dependents
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     const std::optional<Register> document = register_of(record.get());
     if (!document) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
     if (task) by_age_.emplace(task->added, task->id);
-    if (task && task->state == (task->always ? TaskState::kOpen : TaskState::kCancelled))
-      for (const std::string& dependency : task->after) behind[dependency].insert(task->id);
+    if (task && task->state == TaskState::kCancelled) note_cancelled(*task);
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
@@ -211,9 +208,6 @@ void TaskService::restore() {
           set_deadline(task->id,
                        step_.now() + Millis{task->deadline_millis + limits::kTaskStopMillis});
       }
-      if (task->state == TaskState::kCancelled &&
-          (stopping_.contains(task->id) || stop_millis_left(*task) > 0))
-        unstopped.push_back(*std::move(task));
     } else {
       open.push_back(*std::move(task));
     }
@@ -241,8 +235,6 @@ void TaskService::restore() {
     if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
     remember(std::move(task));
   }
-  for (const Task& task : unstopped)
-    delay_clean_ups(task, [&](const std::string& id) { return behind[id]; });
 }
 
 Instant TaskService::next_wake() const {
@@ -317,6 +309,7 @@ void TaskService::enqueue(const Task& task, Instant not_before) {
   queue_.add({task.id, task.needs, task.priority, task.added, task.after, task.group,
               task.concurrency, task.always},
              not_before);
+  if (task.always) delay_clean_up(task.id, task.after);
 }
 
 // A parsed body takes many times the memory of its text, so it stays only in the record.

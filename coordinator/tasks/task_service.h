@@ -98,9 +98,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // The search stops beyond limits::kCancelledDependents.
   [[nodiscard]] std::vector<std::string> dependents_of(const std::string& id) const;
   void cancel_one(const std::string& id, const AgentId& by, std::vector<Change>& changes);
-  // Makes the "always" tasks behind it, directly or not, wait until its work has stopped.
-  using DirectDependents = std::function<std::set<std::string>(const std::string&)>;
-  void delay_clean_ups(const Task& cancelled, const DirectDependents& dependents);
+  void note_cancelled(const Task& task);
+  // Makes an "always" task wait for these tasks, and for the dependencies of the cancelled ones.
+  void delay_clean_up(const std::string& waiter, std::set<std::string> after);
   // How much longer an attempt that has missed its deadline may run.
   [[nodiscard]] std::int64_t stop_millis_left(const Task& task) const;
   [[nodiscard]] Outcome not_open(const Key& key, const std::string& id) const;

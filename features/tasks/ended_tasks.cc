@@ -9,12 +9,36 @@ void EndedTasks::add(Ended task) {
   kept_.push_back(std::move(task));
 }
 
+void EndedTasks::note_cancelled(const std::string& id, Cancelled task) {
+  if (pins_.contains(id))
+    for (const std::string& dependency : task.after) pin(dependency);
+  cancelled_.emplace(id, std::move(task));
+}
+
+const EndedTasks::Cancelled* EndedTasks::find_cancelled(const std::string& id) const {
+  const auto found = cancelled_.find(id);
+  return found != cancelled_.end() ? &found->second : nullptr;
+}
+
+void EndedTasks::push_dependencies(const std::string& id, std::deque<std::string>& ids) const {
+  if (const Cancelled* task = find_cancelled(id))
+    ids.insert(ids.end(), task->after.begin(), task->after.end());
+}
+
+void EndedTasks::pin(const std::string& id) {
+  for (std::deque ids{id}; !ids.empty(); ids.pop_front())
+    if (++pins_[ids.front()] == 1) push_dependencies(ids.front(), ids);
+}
+
 void EndedTasks::unpin(const std::string& id) {
-  if (--pins_.at(id) > 0) return;
-  pins_.erase(id);
-  if (auto overdue = overdue_.extract(id)) {
-    bytes_ += overdue.mapped().bytes;
-    kept_.push_front(std::move(overdue.mapped()));
+  for (std::deque ids{id}; !ids.empty(); ids.pop_front()) {
+    if (--pins_.at(ids.front()) > 0) continue;
+    pins_.erase(ids.front());
+    push_dependencies(ids.front(), ids);
+    if (auto overdue = overdue_.extract(ids.front())) {
+      bytes_ += overdue.mapped().bytes;
+      kept_.push_front(std::move(overdue.mapped()));
+    }
   }
 }
 
@@ -28,6 +52,7 @@ std::vector<std::string> EndedTasks::take_due(std::int64_t ended_by, std::uint64
     if (pins_.contains(oldest.id)) {
       overdue_.emplace(oldest.id, oldest);
     } else {
+      cancelled_.erase(oldest.id);
       due.push_back(std::move(oldest.id));
     }
   }

@@ -6,8 +6,11 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
+
+#include "base/time.h"
 
 namespace waggle {
 
@@ -19,11 +22,20 @@ class EndedTasks {
     std::size_t bytes = 0;
   };
 
+  // What an "always" task behind a cancelled one still waits for.
+  struct Cancelled {
+    std::set<std::string> after;
+    Instant stopped_at;  // until then, its last attempt may still run
+  };
+
   // Tasks are deleted in the order in which they were added.
   void add(Ended task);
   // A pinned task is not deleted. Pins are counted, and may be set before the task ends.
-  void pin(const std::string& id) { ++pins_[id]; }
+  void pin(const std::string& id);
   void unpin(const std::string& id);
+  // While a cancelled task is pinned, so are its dependencies.
+  void note_cancelled(const std::string& id, Cancelled task);
+  [[nodiscard]] const Cancelled* find_cancelled(const std::string& id) const;
 
   // Removes and returns up to `most` tasks that ended by `ended_by` or exceed `bytes_max`.
   [[nodiscard]] std::vector<std::string> take_due(std::int64_t ended_by, std::uint64_t bytes_max,
@@ -32,6 +44,9 @@ class EndedTasks {
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
  private:
+  void push_dependencies(const std::string& id, std::deque<std::string>& ids) const;
+
+  std::map<std::string, Cancelled> cancelled_;
   std::deque<Ended> kept_;  // oldest first
   std::uint64_t bytes_ = 0;
   std::map<std::string, std::size_t> pins_;

@@ -14,9 +14,21 @@ void note_stop(TaskQueue::Slot& slot, Instant stopped_at) {
   if (slot.task.always) slot.not_before = std::max(slot.not_before, stopped_at);
 }
 
-void add_blocker(TaskQueue::Slot& slot, const TaskQueue::Slot& blocker) {
-  ++slot.blockers;
-  note_stop(slot, blocker.stopped_at);
+void count_dependency(TaskQueue::Slot& slot, const TaskQueue::Slot& dependency) {
+  if (dependency.stuck()) ++slot.blockers;
+  if (!dependency.settled()) return;
+  ++slot.settled_blockers;
+  note_stop(slot, dependency.stopped_at);
+}
+
+void discount_dependency(TaskQueue::Slot& slot, const TaskQueue::Slot& dependency) {
+  if (dependency.counted_stuck) --slot.blockers;
+  if (dependency.counted_settled) --slot.settled_blockers;
+}
+
+void add_dependency(TaskQueue::Slot& slot, TaskQueue::Slot& dependency) {
+  if (slot.waits_for.insert(dependency.task.id).second) count_dependency(slot, dependency);
+  dependency.waited_for_by.insert(slot.task.id);
 }
 
 }  // namespace
@@ -75,11 +87,9 @@ void TaskQueue::add(QueuedTask task, Instant not_before) {
   WAGGLE_CHECK(!tasks_.contains(id));
   Slot slot{std::move(task), not_before, false, {}, {}};
   for (const std::string& other : slot.task.after)
-    if (const auto found = tasks_.find(other); found != tasks_.end()) {
-      slot.waits_for.insert(other);
-      if (found->second.stuck()) add_blocker(slot, found->second);
-      found->second.waited_for_by.insert(id);
-    }
+    if (const auto found = tasks_.find(other); found != tasks_.end())
+      add_dependency(slot, found->second);
+  spread_stuck(slot);
   join_group(slot);
   place(tasks_.emplace(id, std::move(slot)).first->second);
 }
@@ -93,26 +103,23 @@ void TaskQueue::hold(std::string_view id) {
   join_group(found->second);
 }
 
-std::vector<std::string> TaskQueue::spread_stuck(const Slot& from) {
-  const bool stuck = from.stuck();
+std::vector<std::string> TaskQueue::spread_stuck(Slot& from) {
   std::vector<std::string> changed;
-  for (std::vector<const Slot*> stack{&from}; !stack.empty();) {
-    const Slot* const slot = stack.back();
+  for (std::vector<Slot*> stack{&from}; !stack.empty();) {
+    Slot& slot = *stack.back();
     stack.pop_back();
-    for (const std::string& id : slot->waited_for_by) {
+    if (slot.stuck() == slot.counted_stuck && slot.settled() == slot.counted_settled) continue;
+    if (slot.stuck() != slot.counted_stuck && &slot != &from) changed.push_back(slot.task.id);
+    for (const std::string& id : slot.waited_for_by) {
       Slot& next = tasks_.find(id)->second;
-      const bool before = next.stuck();
       if (!next.waits()) displace(next);
-      if (stuck) {
-        add_blocker(next, *slot);
-      } else {
-        --next.blockers;
-      }
+      discount_dependency(next, slot);
+      count_dependency(next, slot);
       place(next);
-      if (next.stuck() == before) continue;
-      changed.push_back(id);
       stack.push_back(&next);
     }
+    slot.counted_stuck = slot.stuck();
+    slot.counted_settled = slot.settled();
   }
   return changed;
 }
@@ -122,10 +129,9 @@ std::vector<std::string> TaskQueue::set_aside(std::string_view id, Instant stopp
   WAGGLE_CHECK(found != tasks_.end());
   displace(found->second);
   leave_group(found->second);
-  const bool was_stuck = found->second.stuck();
   found->second.held = found->second.aside = true;
   found->second.stopped_at = stopped_at;
-  return was_stuck ? std::vector<std::string>() : spread_stuck(found->second);
+  return spread_stuck(found->second);
 }
 
 void TaskQueue::wait_for_stop(const std::string& waiter, const std::string& id,
@@ -133,11 +139,10 @@ void TaskQueue::wait_for_stop(const std::string& waiter, const std::string& id,
   Slot& slot = tasks_.at(waiter);
   displace(slot);
   note_stop(slot, stopped_at);
+  // A newer task has only reused the id.
   if (const auto work = tasks_.find(id);
-      work != tasks_.end() && work->second.held && !work->second.stuck()) {
-    slot.waits_for.insert(id);
-    work->second.waited_for_by.insert(waiter);
-  }
+      work != tasks_.end() && work->second.task.added < slot.task.added)
+    add_dependency(slot, work->second);
   place(slot);
 }
 
@@ -145,9 +150,8 @@ void TaskQueue::give_back(std::string_view id, Instant not_before) {
   const auto found = tasks_.find(id);
   WAGGLE_CHECK(found != tasks_.end() && found->second.held);
   leave_group(found->second);
-  const bool was_stuck = found->second.stuck();
   found->second.held = found->second.aside = false;
-  if (was_stuck && !found->second.stuck()) spread_stuck(found->second);
+  spread_stuck(found->second);
   join_group(found->second);
   found->second.not_before = not_before;
   place(found->second);
@@ -166,9 +170,10 @@ void TaskQueue::finish(std::string_view id, bool done) {
   for (const std::string& other : slot.waited_for_by) {
     Slot& next = tasks_.find(other)->second;
     WAGGLE_CHECK(done || next.task.always, "what comes after it would wait for ever");
-    if (slot.stuck()) --next.blockers;
+    discount_dependency(next, slot);
     next.waits_for.erase(slot.task.id);
     place(next);
+    spread_stuck(next);
   }
 }
 
@@ -263,6 +268,9 @@ void TaskQueue::check_invariants() const {
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waited_for_by.contains(id));
     const auto is_stuck = [&](const std::string& other) { return tasks_.at(other).stuck(); };
     WAGGLE_CHECK(std::cmp_equal(slot.blockers, std::ranges::count_if(slot.waits_for, is_stuck)));
+    const auto is_settled = [&](const std::string& other) { return tasks_.at(other).settled(); };
+    WAGGLE_CHECK(
+        std::cmp_equal(slot.settled_blockers, std::ranges::count_if(slot.waits_for, is_settled)));
     for (const std::string& other : slot.waited_for_by)
       WAGGLE_CHECK(tasks_.contains(other) && tasks_.find(other)->second.waits_for.contains(id));
   }

@@ -40,7 +40,7 @@ struct QueuedTask {
   std::set<std::string> after;  // ids; those that are not in the queue have ended
   std::string group{};
   std::uint32_t concurrency = 0;
-  bool always = false;  // it does not wait for stuck tasks
+  bool always = false;  // it does not wait for settled tasks
 };
 
 class TaskQueue {
@@ -54,10 +54,19 @@ class TaskQueue {
     bool aside = false;
     std::size_t blockers = 0;  // how many of `waits_for` are stuck
     Instant stopped_at{0};     // until then, the last attempt of it or of a blocker may still run
+    std::size_t settled_blockers = 0;
+    bool counted_stuck = false;  // in the counters of `waited_for_by`
+    bool counted_settled = false;
     // It is dead, or waits for a dead task, directly or not.
     [[nodiscard]] bool stuck() const { return aside || (blockers > 0 && !task.always); }
+    // It is stuck, and nothing that it waits for can still run.
+    [[nodiscard]] bool settled() const {
+      return aside || (stuck() && settled_blockers == waits_for.size());
+    }
     // A dependency keeps it from starting.
-    [[nodiscard]] bool waits() const { return waits_for.size() > (task.always ? blockers : 0); }
+    [[nodiscard]] bool waits() const {
+      return waits_for.size() > (task.always ? settled_blockers : 0);
+    }
   };
   // The lowest limit that one of its tasks states applies to the whole group.
   struct Group {
@@ -81,7 +90,7 @@ class TaskQueue {
   // It is dead, and no longer counts for its group. Returns the tasks that this makes stuck.
   // The "always" tasks behind it do not start before `stopped_at`. REQUIRES: it is in the queue.
   std::vector<std::string> set_aside(std::string_view id, Instant stopped_at = Instant{0});
-  // Keeps an "always" task from starting before `stopped_at`, or while the task `id` is held.
+  // Keeps an "always" task from starting before `stopped_at`, or while the older task `id` can run.
   void wait_for_stop(const std::string& waiter, const std::string& id, Instant stopped_at);
   // False if a task of this group would exceed limits::kTaskGroups.
   [[nodiscard]] bool has_room_for_group(const std::string& group) const;
@@ -118,8 +127,8 @@ class TaskQueue {
   [[nodiscard]] static Place place_of(const Slot& slot);
   void place(const Slot& slot);
   void displace(const Slot& slot);
-  // Passes on that a task became stuck, or no longer is. Returns the tasks that changed with it.
-  std::vector<std::string> spread_stuck(const Slot& from);
+  // Passes on whether a task is stuck or settled. Returns the others whose stuck() has changed.
+  std::vector<std::string> spread_stuck(Slot& from);
   [[nodiscard]] static Kind kind_of(const Slot& slot) { return {slot.task.needs, slot.task.group}; }
   void join_group(const Slot& slot);
   void leave_group(const Slot& slot);

@@ -136,6 +136,29 @@ BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_the_work_at_the_start_of_a_cancelled_c
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_the_other_dependencies_of_a_task_that_cannot_run) {
+  for (const bool cancelled : {false, true}) {
+    CoordinatorOptions options = CoreBench::defaults();
+    options.ended_task_bytes = 1;
+    TaskBench before(options);
+    before.add("broken");
+    before.add("slow");
+    before.add("join", R"(,"after":["broken","slow"])");
+    before.add("next", R"(,"after":["join"])");
+    before.add("tidy", R"(,"after":["next"],"always":true)");
+    const ClaimResult slow = before.take("b", "~task/slow");
+    before.kill("broken");
+    if (cancelled) BOOST_TEST(before.cancel("broken", true).changed);
+    before.add("late", R"(,"after":["next"],"always":true)");
+    TaskBench restarted(options, before.stored());
+    for (TaskBench* bench : {&before, &restarted}) {
+      BOOST_TEST((!bench->starts("tidy") && !bench->starts("late")));
+      BOOST_TEST(bench->report("b", slow, R"({"state":"done"})").changed);
+      BOOST_TEST((bench->starts("tidy") && bench->starts("late")));
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_running_clean_up_can_finish_after_its_dependency_is_retried) {
   TaskBench bench;
   bench.add("t");

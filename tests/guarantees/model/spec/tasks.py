@@ -36,12 +36,22 @@ class Queue:
         task = self.tasks[name]
         return "open" if task.holder else "blocked" if self.is_blocked(task) else task.state
 
+    def has_work(self, name: str) -> bool:
+        """Whether it can still run, or a task that it was to run after."""
+        if self.outcome(name) in ("blocked", "cancelled"):
+            return any(map(self.has_work, self.tasks[name].after))
+        return self.outcome(name) == "open"
+
+    def is_awaited(self, name: str) -> bool:
+        return any(self.is_awaited(other) if task.state == "cancelled" else task.state != "done"
+                   for other, task in self.tasks.items() if name in task.after)
+
     def stage(self, name: str) -> str:
         task = self.tasks[name]
         if task.state != "open":
             return task.state
         outcomes = set(map(self.outcome, task.after))
-        waits = "open" in outcomes if task.always else outcomes - {"done"}
+        waits = any(map(self.has_work, task.after)) if task.always else outcomes - {"done"}
         return "held" if task.holder else "waits" if waits else "ready"
 
     def dependents(self, name: str) -> list[str]:
@@ -118,7 +128,7 @@ class Queue:
         for name in doomed:
             self.task_cancel(actor, name, True)
         task.state = "cancelled"
-        if not task.group and not self.dependents(task_id):
+        if not task.group and not self.is_awaited(task_id):
             task.holder = ""
         return {}
 
