@@ -4,6 +4,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -83,19 +84,56 @@ Json convert_items(Json value, Conversion convert) {
   return converted;
 }
 
-Json as_attached_write(Json write) {
-  if (write.find("if_version") == nullptr) return write;
-  Json version = as_integer(*write.find("if_version"));
-  write.erase("if_version");
-  if (!version.is_null()) write.set("if_version", std::move(version));
-  return write;
+template <Conversion kConvert>
+Json as_items(Json value) {
+  return convert_items(as_container(std::move(value)), kConvert);
+}
+
+// Converts a task, a proposal, or one of their options, voters and writes.
+Json as_document(Json document) {
+  static const std::map<std::string_view, Conversion> kFields = {
+      {"priority", as_integer},
+      {"retries", as_integer},
+      {"concurrency", as_integer},
+      {"backoff_ms", as_integer},
+      {"deadline_ms", as_integer},
+      {"delay_ms", as_integer},
+      {"not_before", as_integer},
+      {"timeout_ms", as_integer},
+      {"groups", as_integer},
+      {"byzantine", as_integer},
+      {"if_version", as_integer},
+      {"threshold", as_number},
+      {"participation", as_number},
+      {"cap", as_number},
+      {"weight", as_number},
+      {"always", as_flag},
+      {"changes", as_flag},
+      {"needs", as_container},
+      {"after", as_container},
+      {"roles", as_container},
+      {"labels", as_container},
+      {"weights", as_items<as_number>},
+      {"depends_on", as_items<as_integer>},
+      {"writes", as_items<as_document>},
+      {"options", as_items<as_document>},
+      {"electorate", as_items<as_document>}};
+  if (document.object() == nullptr) return document;
+  Json converted = Json::Object{};
+  for (auto& [name, value] : *document.object()) {
+    if (value.is_null() && name != "body" && name != "value") continue;
+    const auto field = kFields.find(name);
+    converted.set(name,
+                  field != kFields.end() ? field->second(std::move(value)) : std::move(value));
+  }
+  return converted;
 }
 
 // These parameters are declared as any JSON value, but accept only some kinds.
 Json convert_untyped(const Operation& operation, std::string_view name, Json value,
                      bool compares_bytes) {
   if (name == "patch" || name == "metadata" || name == "privacy" || name == "coalesce" ||
-      name == "timetable")
+      name == "timetable" || name == "rules" || name == "during" || name == "zone")
     return as_container(std::move(value));
   if (name == "threshold") return as_number(std::move(value));
   if (name == "bandwidth") return as_integer(std::move(value));
@@ -127,16 +165,22 @@ Json convert_typed(const Parameter& parameter, Json value) {
       return convert_items(as_container(std::move(value)), as_number);
     case kWrites:
       value = as_container(std::move(value));
-      return parameter.name == "writes" ? convert_items(std::move(value), as_attached_write)
+      return parameter.name == "writes" ? convert_items(std::move(value), as_document)
                                         : std::move(value);
     case kNames:
       return parameter.name.ends_with("_id") || parameter.name == "paths"
                  ? unquoted(std::move(value),
                             [](const Json& inner) { return inner.array() != nullptr; })
                  : std::move(value);
+    case kDocument:
+      value = as_container(std::move(value));
+      if (parameter.name == "embeddings")
+        return convert_items(std::move(value), as_items<as_number>);
+      return parameter.name == "task" || parameter.name == "proposal"
+                 ? as_document(std::move(value))
+                 : std::move(value);
     case kStrings:
     case kKeys:
-    case kDocument:
     case kElements:
     case kStringMap:
     case kScalarMap:

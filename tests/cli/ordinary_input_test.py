@@ -1,6 +1,7 @@
 """Arguments as models and loosely typed clients send them."""
 
 import itertools
+import json
 import time
 
 import program
@@ -46,6 +47,23 @@ class OrdinaryInput(program.Case):
         self.do("claim_renew", pattern="c", checkpoint=None)
         self.assertEqual(self.json("claim", "ls")["claims"][0]["checkpoint"]["value"], "half")
         self.do("task_add", task={"title": "t"}, title=None, body=None)
+
+    def test_the_fields_of_a_document_are_converted(self):
+        task = {"priority": 5, "retries": 1, "always": True, "needs": ["go"], "backoff_ms": 7,
+                "deadline_ms": 900, "not_before": 1, "concurrency": 2}
+        kept = {"title": "5", "group": "6", "body": {"priority": "5", "after": None}}
+        (self.directory / "task").write_text(json.dumps(
+            {name: json.dumps(value) for name, value in task.items()} | kept | {"after": None}))
+        self.out("task", "add", "--id", "t", "--file", "task")
+        shown = self.json("task", "show", "t")
+        self.assertEqual(shown, shown | task | kept)
+        self.assertIn("whole", self.refusal("task_add", task={"title": "t", "priority": "1.5"}))
+        self.do("propose", proposal={
+            "title": "t", "participation": "0.5", "changes": "false", "timeout_ms": "60000",
+            "electorate": {"ada": {"weight": "2"}}, "depends_on": {"k": "0"}, "options": [
+                "1", {"name": "2", "writes": [{"key": "k", "value": None, "if_version": "0"}]}]})
+        self.do("node_create", tree="notes", node="a")
+        self.do("node_embed", tree="notes", embeddings={"a": ["1", "0.5"]})
 
     def test_numbers_and_flags_are_converted_only_without_loss(self):
         for amount in 2.0, "3", "4.0":
