@@ -119,8 +119,10 @@ class Placement(DatabaseCase):
                  "NEW.shard = 0; NEW.assigned = NEW.assigned + 1000; RETURN NEW; END $$",
                  "CREATE TRIGGER steal BEFORE UPDATE ON waggle.placement FOR EACH ROW "
                  "WHEN (NEW.state = 'live') EXECUTE FUNCTION steal()")
-        self.waggle("state", "put", "key", "first", "--timeout", program.BRIEF_TIMEOUT)
+        first = self.start("state", "put", "key", "first", "--coordinator", self.endpoint,
+                           "--timeout", program.REQUEST_TIMEOUT)
         node.wait_for_message("another shard took the name")
+        first.end()
         self.put("key", "second")
         swarms = {one["swarm"]: one["shard"] for one in self.json("status")["swarms"]}
         self.assertEqual(swarms, {"default": 0, "other": 0})
