@@ -9,7 +9,6 @@
 #include "crdt/extensions.h"
 #include "features/claims/claim_record.h"
 #include "protocol/shape.h"
-#include "protocol/tree_keys.h"
 #include "resolver/apply.h"
 #include "resolver/own_view.h"
 
@@ -41,7 +40,15 @@ void note_session(Pending& pending, SessionId session, const Follower& follower)
 
 }  // namespace
 
+void WriteClient::start() {
+  first_.start();
+  outbox_.for_each([this](const Pending& pending) {
+    if (!pending.has_context) first_.note_stored_write(pending.mutation.hlc);
+  });
+}
+
 void WriteClient::capture(WriteStart& start) {
+  if (!follower_.replica().holds_state()) first_.note_write();
   WriteStart::Captured captured;
   for (const Entry& entry : start.entries) {
     if (follower_.replica().holds_state())
@@ -70,7 +77,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
                               outbox_.size(), outbox_.bytes()));
   for (const Entry& entry : command.entries)
     if (std::holds_alternative<ExpectUnchanged>(entry.expect) && !options.derived &&
-        !command.as_of && received_.is_ambiguous(entry.key))
+        !command.as_of && received_.is_ambiguous(entry))
       return failed(Code::kConflict,
                     fmt::format(R"('{}' has changed since it was read, and that event may have )"
                                 R"(crossed this write; read it again, or use "if_version")",
@@ -99,6 +106,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
       entry.base.after_offer = offers_.supersede(entry.key);
   mutation.hlc = start != nullptr ? start->captured->timestamp : step_.timestamp();
   mutation.kind = options.kind;
+  if (!has_state) first_.note_write();
   Intent intent = options.intent;
   if (intent.patch.size() > limits::kValueBytes) intent.patch.clear();
   if (mutation.kind != MutationKind::kAppend &&
@@ -114,7 +122,10 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   pending.derived = options.derived;
   pending.awaits_claim = awaits_claim;
   pending.stale_token = given && claims_.has_stale_token(pending.mutation);
-  if (link_.attached() && has_state) note_session(pending, link_.session(), follower_);
+  const bool began_offline =
+      start != nullptr && start->captured->bases.empty() && first_.was_offline();
+  if (link_.attached() && has_state && !began_offline)
+    note_session(pending, link_.session(), follower_);
   any_awaits_claim_ = any_awaits_claim_ || awaits_claim;
   note_write(pending, options.fetched);
   step_.require_sync();
@@ -225,10 +236,10 @@ Basis WriteClient::captured_basis(const WriteStart& start, const std::vector<Ent
   const WriteStart::Captured& captured = *start.captured;
   if (start.keeps_order && received_.known_version(entry.key).received)
     return received_.received_basis(entry);
-  if (captured.bases.empty())  // as in set_first_context()
-    return std::holds_alternative<ExpectUnchanged>(entry.expect) && replica.find(entry.key)
-               ? Basis{.seen = {replica.cursor().epoch, {}}, .behind = true}
-               : received_.received_basis(entry);
+  if (captured.bases.empty())
+    return {.seen = {replica.cursor().epoch, first_.base_of(entry, MutationKind::kPlain)},
+            .absent = follower_.check_held(entry.key) && !replica.find(entry.key),
+            .behind = true};
   Basis basis = captured.bases.at(static_cast<std::size_t>(&entry - entries.data()));
   basis.behind = true;
   if (basis.seen.epoch != replica.cursor().epoch &&
@@ -369,6 +380,7 @@ void WriteClient::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
 
 // Writes made before the first state get their context now, and can then count as received.
 void WriteClient::on_state_loaded() {
+  first_.on_state_loaded();
   std::vector<OwnThrough> earlier;
   outbox_.for_each([&](Pending& pending) {
     Mutation& mutation = pending.mutation;
@@ -376,7 +388,7 @@ void WriteClient::on_state_loaded() {
       pending.has_context = true;
       set_first_context(mutation, earlier);
       note_write(pending, nullptr);
-      note_session(pending, link_.session(), follower_);
+      if (!first_.was_offline()) note_session(pending, link_.session(), follower_);
       outbox_.store_again(pending, step_.rows());
       step_.require_sync();
     }
@@ -389,26 +401,20 @@ void WriteClient::on_state_loaded() {
   });
 }
 
-// Such a write acts on the first state, as a command would. Its condition, however, refers to the
-// empty view in which it was made, and so does an edit of a tree node's text or metadata.
 void WriteClient::set_first_context(Mutation& mutation,
                                     const std::vector<OwnThrough>& earlier) const {
   const Replica& replica = follower_.replica();
   const Cursor& cursor = replica.cursor();
-  const auto missed_value = [&](const Entry& entry) {
-    return (std::holds_alternative<ExpectUnchanged>(entry.expect) ||
-            tree::is_mergeable(entry.key)) &&
-           replica.find(entry.key);
-  };
-  mutation.context = {cursor.epoch, cursor.revision, earlier};
-  if (std::ranges::any_of(mutation.entries, missed_value)) {
-    mutation.context.heard = std::exchange(mutation.context.seen, {});
-    for (Entry& entry : mutation.entries)
-      if (!missed_value(entry)) entry.seen = cursor.revision;
-  }
-  for (Entry& entry : mutation.entries)
+  Context& context = mutation.context = {cursor.epoch, cursor.revision, earlier};
+  for (Entry& entry : mutation.entries) {
+    entry.seen = first_.base_of(entry, mutation.kind);
+    context.seen = std::min(context.seen, entry.seen);
     entry.saw_absent =
         (follower_.check_held(entry.key) && !replica.find(entry.key)) || creates_blindly(entry);
+  }
+  if (context.seen < cursor.revision) context.heard = cursor.revision;
+  for (Entry& entry : mutation.entries)
+    if (entry.seen == context.seen) entry.seen = {};
 }
 
 }  // namespace waggle::agent_core

@@ -11,6 +11,7 @@
 #include "agent/following/follower.h"
 #include "agent/reading/received_versions.h"
 #include "agent/rounds/standing_offers.h"
+#include "agent/writing/first_context.h"
 #include "agent/writing/outbox.h"
 #include "agent/writing/submitter.h"
 #include "agent/writing/write_start.h"
@@ -39,7 +40,8 @@ class WriteClient final : public Component {
         claims_(claims),
         outbox_(outbox),
         submitter_(submitter),
-        offers_(offers) {
+        offers_(offers),
+        first_(step, follower) {
     submitter.connect(received);
     received.on_write_start = [this](WriteStart& start) { capture(start); };
   }
@@ -59,6 +61,8 @@ class WriteClient final : public Component {
   // Lets the writes go whose earlier claim requests have been answered. False if there were none.
   bool release_writes();
 
+  void start() override;
+  void on_welcome(const Welcome& welcome) override { first_.on_welcome(welcome); }
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
   void on_state_loaded() override;
 
@@ -87,6 +91,7 @@ class WriteClient final : public Component {
   Outbox& outbox_;
   Submitter& submitter_;
   StandingOffers& offers_;
+  FirstContext first_;
   bool any_awaits_claim_ = false;
 };
 
