@@ -109,7 +109,7 @@ Agent::Parts::Parts(AgentOptions options, AgentState& stored)
       follower(make_follower({step, link, replica, ephemeral_keys, outbox}, stored)),
       replies(step, *follower),
       view(step.options().agent, *follower, outbox, ephemeral_keys),
-      received(step, link, *follower, view),
+      received(step, link, *follower, view, stored.aux),
       values(step, link, *follower, outbox, stored.aux),
       reader(step, link, *follower, view, received, values),
       claims(step, link, *follower, replies, outbox),

@@ -50,7 +50,7 @@ std::optional<Listed> shown_range(const Observed& observed, const ShownKeys& sho
 
 }  // namespace
 
-void Observed::add_read(const Change& change, const Cursor& at) {
+void Observed::add_read(const Change& change, const Cursor& at, std::vector<std::string> field) {
   const RecordPtr& record = change.record;
   if (record && record->ephemeral) return;
   read.push_back({change.key,
@@ -59,6 +59,7 @@ void Observed::add_read(const Change& change, const Cursor& at) {
                   record,
                   {},
                   counted ? Revision() : at.revision});
+  read.back().field = std::move(field);
 }
 
 void Observed::add_written(std::vector<Write> writes, const Outcome& outcome) {

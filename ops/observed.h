@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "protocol/calls/reads.h"
@@ -31,7 +32,7 @@ struct Observed {
   Epoch written_in{};            // set for a direct call
 
   // `at` matters only if the key has no record. Ephemeral keys have no versions, and are skipped.
-  void add_read(const Change& change, const Cursor& at);
+  void add_read(const Change& change, const Cursor& at, std::vector<std::string> field = {});
   // Adds the writes if the outcome says that they took effect.
   void add_written(std::vector<Write> writes, const Outcome& outcome);
 };

@@ -32,6 +32,7 @@ enum class AuxTable : char {
   kDeliveries = 'd',
   kReports = 'r',
   kRefusedWork = 'f',
+  kReceivedVersions = 'k',
   kUploads = 'u',
   kCachedValues = 'v',
   kSpentOffers = 'o',

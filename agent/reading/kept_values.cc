@@ -14,12 +14,12 @@ constexpr std::size_t kSweepBytesPerValue = 128;
 
 }  // namespace
 
-void KeptValues::keep(const Key& key, const RecordPtr& record, Instant now) {
+void KeptValues::keep(const Key& key, const RecordPtr& record, Instant now, bool of_field) {
   if (!record) {
-    values_.erase(key);
+    if (!values_.empty()) values_.erase({key, of_field});
     return;
   }
-  Kept& kept = values_[key];
+  Kept& kept = values_[{key, of_field}];
   kept.current_at = now;
   if (kept.record == record) return;
   kept.record = record;
@@ -30,15 +30,16 @@ void KeptValues::keep(const Key& key, const RecordPtr& record, Instant now) {
 
 void KeptValues::sweep(Instant now) {
   added_bytes_ = 0;
-  std::vector<std::map<Key, Kept>::iterator> replaced;
+  std::vector<decltype(values_)::iterator> replaced;
   std::size_t bytes = 0;
   for (auto next = values_.begin(); next != values_.end();) {
     const auto value = next++;
     Kept& kept = value->second;
-    const RecordPtr held = replica_.find(value->first);
+    const Key& key = value->first.first;
+    const RecordPtr held = replica_.find(key);
     if (held && held->version == kept.record->version) {
       kept.current_at = now;
-    } else if ((!held && covers_(value->first)) || now - kept.current_at > kReplacedKeptFor) {
+    } else if ((!held && covers_(key)) || now - kept.current_at > kReplacedKeptFor) {
       values_.erase(value);
     } else {
       bytes += kept.bytes;

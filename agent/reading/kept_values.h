@@ -26,8 +26,8 @@ class KeptValues {
   KeptValues(const Replica& replica, Covers covers)
       : replica_(replica), covers_(std::move(covers)) {}
 
-  // Replaces the key's value; null drops it.
-  void keep(const Key& key, const RecordPtr& record, Instant now);
+  // Replaces the key's value; null drops it. The last read of a field has a value of its own.
+  void keep(const Key& key, const RecordPtr& record, Instant now, bool of_field = false);
   // Enforces the limits. It also runs whenever enough has been added.
   void sweep(Instant now);
 
@@ -40,7 +40,7 @@ class KeptValues {
 
   const Replica& replica_;
   const Covers covers_;
-  std::map<Key, Kept> values_;
+  std::map<std::pair<Key, bool>, Kept> values_;
   std::size_t added_bytes_ = 0;  // since the last sweep
 };
 

@@ -19,9 +19,9 @@ constexpr Millis kAbsenceKeptFor{86'400'000};
 constexpr std::size_t kListingsKept = 128;  // the last two of each range
 constexpr std::size_t kListingBytesKept = std::size_t{1} << 20;
 constexpr Millis kSweepEvery{60'000};
+constexpr Millis kFlushVersionsEvery{1'000};
 constexpr std::size_t kOwnCommitsKept = 4'096;
 constexpr std::size_t kFieldsKept = 256;
-constexpr std::size_t kEarlierStatesKept = 4;  // of a key, for reads that overlap
 
 bool removes_a_part(const Op& op) {
   const Op& inner = op_at_path(op);
@@ -44,31 +44,42 @@ bool may_have_units(const Record& record) {
                            nonempty_sequence(&*record.value) != nullptr);
 }
 
-bool is_within(const std::vector<std::string>& path, const std::vector<std::string>& top) {
-  return std::ranges::mismatch(top, path).in1 == top.end();
+bool is_condition(const Entry& entry) {
+  return std::holds_alternative<ExpectUnchanged>(entry.expect);
+}
+
+void set_last_put(ReceivedState& received, const OwnThrough& put) {
+  for (ReceivedState* state = &received; state != nullptr; state = state->before.get())
+    state->last_put = put;
 }
 
 }  // namespace
 
 bool depends_on_version(const Entry& entry) {
   const Op& op = op_at_path(entry.op);
-  return std::holds_alternative<ExpectUnchanged>(entry.expect) ||
+  return is_condition(entry) ||
          is_one_of<PutOp, DeleteOp, EditOp, SetRemoveOp, FlagOp, ResetOp>(op);
 }
 
-// The application's pending puts of an earlier process still hide what has arrived since.
 ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower,
-                                   const View& view)
+                                   const View& view, const std::vector<AuxRow>& stored)
     : step_(step),
       link_(link),
       follower_(follower),
       view_(view),
       values_(view.replica(), [&follower](const Key& key) { return follower.covers(key); }),
+      earlier_(step, view.replica().cursor(), stored),
       prune_at_(kAbsentKeysKept) {
   step.add_filter(*this);
+}
+
+// The application's pending puts of an earlier process still hide what has arrived since.
+void ReceivedVersions::start() {
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
-      if (write->is_chosen() && !write->answered)
+      if (!write->is_chosen())
+        note_derived(write->mutation, *write->entry_of(key), view_.replica().find(key).get());
+      else if (!write->answered)
         note_write(write->mutation, *write->entry_of(key));
 }
 
@@ -78,7 +89,7 @@ bool ReceivedVersions::tracks(const Key& key) const {
 
 ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cursor& seen,
                                                        bool absent, const RecordPtr& record,
-                                                       Revision read_as) {
+                                                       Revision read_as, const Path& field) {
   const RecordPtr collection =
       record && record->live() && is_collection(type_of(*record->value)) ? record : nullptr;
   Received now{.seen = seen,
@@ -87,30 +98,69 @@ ReceivedVersions::Received& ReceivedVersions::remember(const Key& key, const Cur
                .collection = collection,
                .generation = generation_,
                .absent = absent,
+               .field = field,
                .reads = 1,
                .read_as = std::max(read_as, Revision(1))};
   if (record ? may_have_units(*record) : !absent) now.units_at = record ? record->version : read_as;
-  values_.keep(key, collection, step_.now());
+  values_.keep(key, collection, step_.now(), !field.empty());
+  add_recalled(key);
+  if (!field.empty()) (void)state_of(key);
   const auto found = keys_.find(key);
   if (found == keys_.end()) return add(key) = std::move(now);
   Received& known = found->second;
   now.last_put = known.last_put;
   const bool same = known.version == now.version && known.absent == absent &&
                     (now.version || absent) && known.version <= known.seen.revision &&
-                    known.reads > 0 && !known.undone;
+                    known.reads > 0 && !known.undone && known.field == field;
   if (same) {
     now.before = std::move(known.before);
     now.reads = std::max(known.reads, known.reads + 1);  // it must not wrap around
     now.read_as = std::min(known.read_as, now.read_as);
     return known = std::move(now);
   }
-  now.before = std::make_shared<Received>(std::move(known));
-  // The oldest state stays, because without any the view would count.
-  Received* state = &now;
-  for (std::size_t kept = 1; kept < kEarlierStatesKept && state->before; ++kept)
-    state = state->before.get();
-  if (state->before && state->before->before) state->before = state->before->before;
-  return known = std::move(now);
+  known.push(std::move(now));
+  return known;
+}
+
+// For a key that this process knows nothing of.
+std::optional<ReceivedState> ReceivedVersions::recall(const Key& key) const {
+  const EarlierVersion* const earlier = earlier_.find(key);
+  if (earlier == nullptr || !tracks(key) || !follower_.covers(key) ||
+      find({key, ExpectUnchanged{}, DeleteOp{}, {}}) != nullptr)
+    return std::nullopt;
+  Received state{.seen = {view_.replica().cursor().epoch, earlier->seen.revision},
+                 .generation = generation_,
+                 .absent = earlier->absent,
+                 .recalled = true,
+                 .field = earlier->field};
+  if (earlier->seen.epoch != state.seen.epoch &&
+      state.seen.revision > link_.end_of(earlier->seen.epoch))
+    state.seen.revision = {};
+  // An own patch may have taken in others' changes.
+  if (const RecordPtr held = view_.replica().find(key); register_in(held.get()) != nullptr &&
+                                                        held->version > state.seen.revision &&
+                                                        held->writer.agent == step_.options().agent)
+    mark_derived(state, {held->writer.incarnation, held->writer.seq});
+  return state;
+}
+
+void ReceivedVersions::add_recalled(const Key& key) {
+  if (keys_.contains(key)) return;
+  if (std::optional<Received> recalled = recall(key)) add(key) = *std::move(recalled);
+}
+
+// `own_commit`: it has changed the key, and has added nothing that the application does not know.
+void ReceivedVersions::save(const Key& key, Revision own_commit) {
+  const auto found = step_.options().stored ? keys_.find(key) : keys_.end();
+  if (found == keys_.end()) return;
+  const Received& whole = *found->second.base_of({}, true);
+  EarlierVersion version{whole.undone ? Cursor() : whole.seen, whole.absent};
+  if (&whole == &found->second) {
+    version.field = whole.field;
+    if (own_commit > version.seen.revision && !whole.undone)
+      version = {{link_.epoch(), own_commit}, false, whole.field};
+  }
+  earlier_.save(key, std::move(version));
 }
 
 ReceivedVersions::Received& ReceivedVersions::add(const Key& key) {
@@ -132,7 +182,10 @@ ReceivedVersions::Received* ReceivedVersions::state_of(const Key& key) {
 // Keys that are absent and have not been used since the previous pruning are forgotten.
 void ReceivedVersions::prune() {
   std::erase_if(keys_, [this](const auto& one) {
-    return one.second.generation != generation_ && !view_.replica().find(one.first);
+    if (one.second.generation == generation_ || view_.replica().find(one.first)) return false;
+    const Received& whole = *one.second.base_of({}, true);
+    earlier_.forget(one.first, {whole.undone ? Cursor() : whole.seen, whole.absent});
+    return true;
   });
   ++generation_;
   prune_at_ = keys_.size() + std::max<std::size_t>(kAbsentKeysKept, keys_.size() / 4);
@@ -143,19 +196,27 @@ void ReceivedVersions::prune() {
 // Needs no wake-up of its own, since the heartbeats cause ticks.
 void ReceivedVersions::tick() {
   const Instant now = step_.now();
+  if (now >= flush_at_) {
+    flush_at_ = now + kFlushVersionsEvery;
+    earlier_.flush();
+  }
   if (now < sweep_at_) return;
   sweep_at_ = now + kSweepEvery;
   values_.sweep(now);
   view_.drop_unused_cache();
   prune_by_ = std::min(prune_by_, now + kAbsenceKeptFor);
   if (now >= prune_by_) prune();
-  while (!listings_.empty() && now - listings_.back().made > kAbsenceKeptFor) listings_.pop_back();
+  while (!listings_.empty() && now - listings_.back().made > kAbsenceKeptFor) {
+    forget(listings_.back());
+    listings_.pop_back();
+  }
   if (!listings_.empty() && now - listings_.front().made > kSweepEvery)
     listings_.front().replaced = decltype(Listing::replaced)();
 }
 
 void ReceivedVersions::note_listing(const Listed& range) {
   on_listed(range);
+  earlier_.save_floor({range.at, true});
   Listing listing{
       range, {.seen = range.at, .absent = true, .read_as = kSeenEverything}, step_.now()};
   std::erase_if(keys_, [&](const auto& one) {
@@ -175,12 +236,13 @@ void ReceivedVersions::note_listing(const Listed& range) {
     const bool outdated = one->range.scan == range.scan && ++of_range > 2;
     if (!outdated) bytes += one->range.scan.glob.size() + one->range.scan.after.value().size();
     const bool keep = !outdated && ++kept <= kListingsKept && bytes <= kListingBytesKept;
+    if (!keep && !outdated) forget(*one);
     one = keep ? std::next(one) : listings_.erase(one);
   }
 }
 
 void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
-  listener_(note.key, Reception::kTakenBack, read_as);
+  listener_(note.key, Reception::kTakenBack, read_as, {});
   const auto found = keys_.find(note.key);
   if (found == keys_.end()) return;
   Received* newer = nullptr;
@@ -188,7 +250,7 @@ void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
     if (state->reads > 0 && state->read_as <= read_as && read_as <= state->seen.revision) {
       const std::shared_ptr<Received> before = state->before;
       // After a preview, the view would be too lenient.
-      if (state->reads == 1 && !before && note.previewed) return;
+      if (state->reads == 1 && (!before || before->recalled) && note.previewed) return;
       if (--state->reads > 0) return;
       if (newer != nullptr) {
         newer->before = before;
@@ -199,7 +261,7 @@ void ReceivedVersions::take_back(const UnreceivedKey& note, Revision read_as) {
       } else {
         keys_.erase(found);
       }
-      return;
+      return save(note.key);
     }
     newer = state;
   }
@@ -223,8 +285,9 @@ void ReceivedVersions::note_read(const ReadCommand& command, const ReadDone& don
     note_listing({command.scan(), done.more ? std::optional(done.changes.back().key) : std::nullopt,
                   done.at});
   for (const Change& change : done.changes) {
-    listener_(change.key, Reception::kView, {});
-    remember_view(change.key, change.record ? change.record->version : done.at.revision);
+    listener_(change.key, Reception::kView, {}, command.field);
+    remember_view(change.key, change.record ? change.record->version : done.at.revision,
+                  command.field);
   }
 }
 
@@ -235,27 +298,32 @@ void ReceivedVersions::take_back(const ReadDone& done, const std::optional<KeySc
 }
 
 void ReceivedVersions::note_read(const Key& key) {
-  listener_(key, Reception::kHopedFor, {});
-  remember_view(key, kSeenEverything);
+  listener_(key, Reception::kHopedFor, {}, {});
+  remember_view(key, kSeenEverything, {});
 }
 
-void ReceivedVersions::remember_view(const Key& key, Revision read_as) {
+void ReceivedVersions::remember_view(const Key& key, Revision read_as, const Path& field) {
   on_read(key);
   // Until the first state arrives, a read shows the own writes on top of an absent key.
   if (!view_.replica().holds_state() && !is_own_key(key.value()) &&
       !view_.outbox().overlay(key).empty()) {
-    remember(key, {}, true, nullptr, read_as);
+    remember(key, {}, true, nullptr, read_as, {});
+    save(key);
     read_without_state_ = true;
   }
   if (!tracks(key)) return;
   const Basis basis = view_basis(key);
   // The application got its own pending value, and nothing that it did not know.
-  if (const auto found = keys_.find(key); basis.behind && found != keys_.end()) {
+  if (const auto found = keys_.find(key);
+      basis.behind && found != keys_.end() && found->second.base_of({}, false) != nullptr) {
     // The view must not count if that write is refused.
     if (!found->second.read_as) found->second.read_as = kSeenEverything;
+    save(key);
     return note_overlay(key, found->second);
   }
-  note_overlay(key, remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as));
+  note_overlay(key,
+               remember(key, basis.seen, basis.absent, view_.replica().find(key), read_as, field));
+  save(key);
 }
 
 // A restore can undo the own writes that a read has shown, and keep the record underneath them.
@@ -310,7 +378,8 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
       known->second.seen.revision > seen.revision)
     return;
   // A direct read follows the outcomes of the writes before it, even if those made no revision.
-  listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision);
+  listener_(key, Reception::kVersion, item.read_at ? item.read_at.next() : item.at.revision,
+            item.field);
   // A remote application edits trees by direct calls, which show it no other changes.
   const bool edits_tree =
       is_own_write && step_.options().remote_application && tree::is_tree_key(key);
@@ -328,7 +397,7 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   if (!is_own_write && (item.read_at || (is_new && !is_echo))) on_read(key);
   const Received* const before = item.in_transit ? find({key, {}, DeleteOp{}, {}}) : nullptr;
   const bool ambiguous = before != nullptr && (before->ambiguous || (is_new && !is_echo));
-  Received& received = remember(key, seen, item.absent, record, item.at.revision);
+  Received& received = remember(key, seen, item.absent, record, item.at.revision, item.field);
   received.ambiguous = ambiguous;
   if (edits_tree && read_before) received.read_at = read_before;
   if (!record && !item.absent && (is_own_write || item.read_at))
@@ -336,6 +405,7 @@ void ReceivedVersions::note(const ReceivedCommand::Item& item, bool is_own_write
   if (is_own_write) received.reads = 0;
   received.undone = item.edited;
   if (item.at.epoch && item.at.epoch != seen.epoch) go_back(received, link_.end_of(item.at.epoch));
+  save(key);
 }
 
 bool ReceivedVersions::is_undone(const ReceivedCommand::Item& item) const {
@@ -371,12 +441,23 @@ bool ReceivedVersions::filter(Delivery& delivery) {
     Received& received = found->second;
     if (write->committed && (outcome.changed || outcome.code == Code::kDuplicate))
       note_commit(entry, outcome.revision, received);
-    if (!write->is_chosen() && received.first_derived.seq) settled->takes_in_unseen = true;
-    if (!overwrites(entry.op) || !write->is_chosen()) continue;
-    if (!lost) note_overwrite(entry, outcome, received);
+    if (const Received* whole = received.base_of({}, false);
+        whole != nullptr && whole->first_derived.seq && !write->is_chosen())
+      settled->takes_in_unseen = true;
+    if (!overwrites(entry.op) || !write->is_chosen()) {
+      const bool missed_nothing = (is_condition(entry) && write->is_chosen()) ||
+                                  overwrites(entry.op) || entry.base.of_document;
+      if (missed_nothing && outcome.changed && outcome.key.empty() && !received.first_derived.seq)
+        save(entry.key, outcome.revision);
+      continue;
+    }
+    if (!lost) {
+      note_overwrite(entry, outcome, received);
+      save(entry.key);
+    }
     if (received.last_put != OwnThrough{settled->incarnation, settled->seq}) continue;
-    received.last_put = {};
-    if (!received.read_as) keys_.erase(found);
+    set_last_put(received, {});
+    if (!received.read_as && !received.recalled) keys_.erase(found);
   }
   return true;
 }
@@ -389,7 +470,8 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   if (committed && received.seen.revision >= outcome.revision && received.reads > 0 &&
       outcome.changed)
     return;
-  received.before = nullptr;
+  received.keep_whole();
+  received.recalled = false;
   received.reads = 0;
   received.read_as = kSeenEverything;
   if (!committed) return;
@@ -432,21 +514,25 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
       (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
     (void)state_of(entry.key);
   if (!overwrites(entry.op)) return;
-  const bool is_new = !keys_.contains(entry.key);
-  Received& received = is_new ? add(entry.key) : keys_.at(entry.key);
+  if (is_condition(entry)) add_recalled(entry.key);
+  const auto found = keys_.find(entry.key);
+  const bool is_new =
+      found == keys_.end() || found->second.base_of({}, is_condition(entry)) == nullptr;
+  Received& received = is_new ? add(entry.key) = {} : found->second;
   if (is_new) {
     // The write hides whatever arrives after it, so later writes share its base.
     const bool blind = !follower_.covers(entry.key) && !entry.base.online;
     received.seen = {mutation.context.epoch, blind ? Revision() : revision_seen(mutation, entry)};
     received.absent = entry.saw_absent && !blind;
   }
-  received.last_put = {mutation.incarnation, mutation.seq};
+  set_last_put(received, {mutation.incarnation, mutation.seq});
   received.generation = generation_;
 }
 
 void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
                                     const Record* base) {
   if (!mutation.context.epoch || !tracks(entry.key)) return;
+  add_recalled(entry.key);
   if (!keys_.contains(entry.key))
     if (const Received* listed = find({entry.key, {}, DeleteOp{}, {}});
         listed == nullptr || is_current(*listed, base))
@@ -468,11 +554,12 @@ Revision ReceivedVersions::counted_at(const Entry& entry) const {
           is_removal(op) && is_within(path, field_path(op)))
         return {};
   const auto found = keys_.find(entry.key);
-  if (found == keys_.end() || !found->second.read_as) {
+  const Received* const base = found != keys_.end() ? found->second.base_of(path, false) : nullptr;
+  if (base == nullptr || !base->read_as) {
     const RecordPtr held = view_.replica().find(entry.key);
     return held && has_units(*held, entry.op) ? held->version : Revision();
   }
-  const Received& received = found->second;
+  const Received& received = *base;
   const RecordPtr collection = received.collection.lock();
   for (const auto& [field, at] : received.field_units_at | std::views::reverse)
     if (at ? field == path : is_within(path, field)) return at;
@@ -528,8 +615,7 @@ bool ReceivedVersions::refers_to_received(const Entry& entry, const Received& re
   const bool covered = follower_.covers(entry.key);
   if (!covered && !step_.options().remote_application) return false;
   // A key may have been created and deleted again, which only the coordinator knows.
-  if (std::holds_alternative<ExpectUnchanged>(entry.expect))
-    return held == nullptr || !is_current(received, held);
+  if (is_condition(entry)) return held == nullptr || !is_current(received, held);
   if (covered ? is_current(received, held)
               : step_.options().explicit_tokens || !(received.seen.revision || received.absent))
     return false;
@@ -565,17 +651,17 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
 
 // Positions and removals cannot refer to a key that a listing has omitted.
 const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) const {
-  if (const auto found = keys_.find(entry.key); found != keys_.end()) return &found->second;
-  if (!overwrites(entry.op) && !std::holds_alternative<ExpectUnchanged>(entry.expect))
-    return nullptr;
+  if (const auto found = keys_.find(entry.key); found != keys_.end())
+    return found->second.base_of(field_path(entry.op), is_condition(entry));
+  if (!overwrites(entry.op) && !is_condition(entry)) return nullptr;
   const auto listing = std::ranges::find_if(
       listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
   return listing != listings_.end() ? &listing->absence : nullptr;
 }
 
-bool ReceivedVersions::is_ambiguous(const Key& key) const {
-  const auto found = keys_.find(key);
-  return found != keys_.end() && found->second.ambiguous;
+bool ReceivedVersions::is_ambiguous(const Entry& entry) const {
+  const Received* const received = find(entry);
+  return received != nullptr && received->ambiguous;
 }
 
 std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
@@ -587,7 +673,10 @@ std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
 Basis ReceivedVersions::received_basis(const Entry& entry) const {
   const RecordPtr held = view_.replica().find(entry.key);
   const Basis current = replica_basis(entry.key, held.get());
-  const Received* const received = tracks(entry.key) ? find(entry) : nullptr;
+  const Received* received = tracks(entry.key) ? find(entry) : nullptr;
+  const std::optional<Received> recalled =
+      received == nullptr && is_condition(entry) ? recall(entry.key) : std::nullopt;
+  if (recalled) received = &*recalled;
   if (received == nullptr || !refers_to_received(entry, *received, held.get())) return current;
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   Basis basis{
@@ -640,6 +729,7 @@ void ReceivedVersions::go_back(Received& received, Revision end) const {
 }
 
 void ReceivedVersions::on_rolled_back(Revision head) {
+  earlier_.roll_back(head);
   for (auto& [key, received] : keys_) go_back(received, head);
   for (Listing& listing : listings_) {
     go_back(listing.absence, head);

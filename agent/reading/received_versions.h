@@ -4,7 +4,9 @@
 // against that version and not against a replica that has moved on since.
 //
 // A key is received by a read, by a change that was handed over, or by the application's own put or
-// delete if that takes effect. For any other key, the view counts.
+// delete if that takes effect. For any other key, the view counts, except that `if_unchanged`
+// also refers to what the agent has forgotten; see EarlierVersions. A read of one field counts only
+// for that field.
 //
 // Keys outside the subscriptions are remembered too. Offers refer to them, and so do the writes of
 // a remote application, which reads them from the coordinator.
@@ -22,7 +24,9 @@
 #include <vector>
 
 #include "agent/following/follower.h"
+#include "agent/reading/earlier_versions.h"
 #include "agent/reading/kept_values.h"
+#include "agent/reading/received_state.h"
 #include "agent/reading/view.h"
 #include "agent/step.h"
 
@@ -60,10 +64,12 @@ enum class Reception : std::uint8_t {
 
 class ReceivedVersions final : public Component, public DeliveryFilter {
  public:
-  ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view);
+  ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower, const View& view,
+                   const std::vector<AuxRow>& stored);
 
   // The revision is given for kVersion and kTakenBack.
-  using Listener = std::function<void(const Key&, Reception, Revision)>;
+  using Listener =
+      std::function<void(const Key&, Reception, Revision, const std::vector<std::string>& field)>;
   void set_listener(Listener listener) { listener_ = std::move(listener); }
   // Is called when the application reads a key, or is handed a version that is new to it.
   std::function<void(const Key&)> on_read = [](const Key&) {};
@@ -90,7 +96,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // For a value that is computed from the view.
   [[nodiscard]] Basis view_basis(const Key& key) const;
   // True if the application may have made its call with either of two versions of the key.
-  [[nodiscard]] bool is_ambiguous(const Key& key) const;
+  [[nodiscard]] bool is_ambiguous(const Entry& entry) const;
   // For an offer.
   [[nodiscard]] KnownVersion known_version(const Key& key) const;
   // When the application last read this key of a tree, or was handed a change of any tree.
@@ -98,7 +104,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   // The recent commits that were made for the application, but have another writer.
   [[nodiscard]] const std::set<Revision>& own_commits() const { return own_commits_; }
 
+  void start() override;
   void tick() override;
+  void on_ended(const Error& /*error*/) override { earlier_.flush(); }
   // Notes the outcomes of own writes.
   bool filter(Delivery& delivery) override;
   void on_state_loaded() override;
@@ -107,30 +115,8 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   void on_epoch_changed(const std::vector<OwnThrough>& applied) override;
 
  private:
-  struct Received {
-    Cursor seen;
-    Revision version = {};  // of the newest commit that it knows; 0: absent or unknown
-    std::optional<Revision> read_at = {};  // unlike `seen`, own writes do not move it
-    // Set if the value was a map, or a text or list that is not empty, or may have been.
-    Revision units_at = {};
-    // The value, if the effect of a removal depends on it. It expires; see KeptValues.
-    std::weak_ptr<const Record> collection = {};
-    // Replaces `units_at` for the fields that own writes have edited or removed since.
-    std::vector<std::pair<std::vector<std::string>, Revision>> field_units_at = {};
-    OwnThrough first_derived = {};
-    OwnThrough last_derived = {};
-    OwnThrough last_put = {};      // or deletion, until it is answered
-    std::uint32_t generation = 0;  // of the last use; see prune()
-    bool absent = false;
-    bool undone = false;
-    bool ambiguous = false;  // see is_ambiguous()
-    // For take_back(): the earlier states, newest first.
-    std::shared_ptr<Received> before = {};
-    std::uint32_t reads = 0;  // without those that were taken back; 0 if an own write came last
-    // The lowest revision by which one of them is identified. 0 if the application knows the key
-    // only from an unanswered put or deletion.
-    Revision read_as = {};
-  };
+  using Received = ReceivedState;
+  using Path = std::vector<std::string>;
   // A listing shows that the keys which it omits are absent.
   struct Listing {
     Listed range;
@@ -151,8 +137,12 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   [[nodiscard]] const Received* find(const Entry& entry) const;
   [[nodiscard]] bool tracks(const Key& key) const;
   Received& remember(const Key& key, const Cursor& seen, bool absent, const RecordPtr& record,
-                     Revision read_as);
-  void remember_view(const Key& key, Revision read_as);
+                     Revision read_as, const Path& field);
+  void remember_view(const Key& key, Revision read_as, const Path& field);
+  [[nodiscard]] std::optional<Received> recall(const Key& key) const;
+  void add_recalled(const Key& key);
+  void save(const Key& key, Revision own_commit = {});
+  void forget(const Listing& listing) { earlier_.forget({}, {listing.absence.seen, true}); }
   void note(const ReceivedCommand::Item& item, bool is_own_write);
   [[nodiscard]] bool is_undone(const ReceivedCommand::Item& item) const;
   void note_overlay(const Key& key, Received& received) const;
@@ -173,16 +163,18 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   const SessionLink& link_;
   const Follower& follower_;
   const View& view_;
-  Listener listener_ = [](const Key&, Reception, Revision) {};
+  Listener listener_ = [](const Key&, Reception, Revision, const Path&) {};
   std::unordered_map<Key, Received, KeyHash> keys_;
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent
   Revision tree_changes_received_;
   KeptValues values_;
+  EarlierVersions earlier_;
   std::size_t prune_at_;
   std::size_t added_key_bytes_ = 0;  // since the last pruning
   Instant prune_by_ = Instant::never();
   Instant sweep_at_;
+  Instant flush_at_;
   std::uint32_t generation_ = 0;
   bool read_without_state_ = false;
 };

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "agent/reading/received_state.h"
 #include "crdt/sequence/alignment.h"
 
 namespace waggle::agent_core {
@@ -20,10 +21,6 @@ std::optional<std::uint64_t> prefix_after(const EditOp& op, std::uint64_t units)
     units += inserted_units(edit, unit_of(op)) - edit.removed;
   }
   return units;
-}
-
-bool is_at_or_below(const std::vector<std::string>& path, const std::vector<std::string>& top) {
-  return std::ranges::mismatch(top, path).in1 == top.end();
 }
 
 }  // namespace
@@ -51,11 +48,18 @@ void CommonPrefix::exclude(const CommonPrefix& other) {
   for (const Limit& limit : other.limits_) add(limit);
 }
 
+CommonPrefix CommonPrefix::take(const std::vector<std::string>& field) {
+  CommonPrefix taken;
+  for (Limit& limit : std::exchange(limits_, {}))
+    (is_within(limit.path, field) ? taken.limits_ : limits_).push_back(std::move(limit));
+  return taken;
+}
+
 bool CommonPrefix::contains(const Op& op) const {
   const auto* edit = std::get_if<EditOp>(&op_at_path(op));
   return edit == nullptr || std::ranges::all_of(limits_, [&](const Limit& limit) {
-           const bool applies = limit.removed ? is_at_or_below(field_path(op), limit.path)
-                                              : field_path(op) == limit.path;
+           const bool applies =
+               limit.removed ? is_within(field_path(op), limit.path) : field_path(op) == limit.path;
            return !applies || prefix_after(*edit, limit.units);
          });
 }
@@ -74,7 +78,7 @@ void CommonPrefix::include(const Op& op) {
     const auto limit = std::ranges::find(limits_, path, &Limit::path);
     if (limit != limits_.end()) limit->units = prefix_after(*edit, limit->units).value_or(0);
   } else if (moves_positions(op)) {
-    std::erase_if(limits_, [&](const Limit& limit) { return is_at_or_below(limit.path, path); });
+    std::erase_if(limits_, [&](const Limit& limit) { return is_within(limit.path, path); });
   }
 }
 

@@ -22,6 +22,8 @@ class CommonPrefix {
   [[nodiscard]] bool contains(const Op& op) const;
   // Accounts for an operation that is applied.
   void include(const Op& op);
+  // Removes and returns the limits at or below this field.
+  [[nodiscard]] CommonPrefix take(const std::vector<std::string>& field);
 
   [[nodiscard]] bool unlimited() const { return limits_.empty(); }
   [[nodiscard]] std::size_t bytes() const;

@@ -66,7 +66,8 @@ void PositionDoubts::add_hidden(const Key& key, bool was_read) {
     doubt->second.omitted = hidden.writes.front();
 }
 
-void PositionDoubts::on_reception(const Key& key, Reception reception, Revision at) {
+void PositionDoubts::on_reception(const Key& key, Reception reception, Revision at,
+                                  const std::vector<std::string>& field) {
   if (const auto slot = doubts_.find(key); slot != doubts_.end()) {
     Doubt& doubt = slot->second;
     doubt.omitted.reset();
@@ -78,7 +79,7 @@ void PositionDoubts::on_reception(const Key& key, Reception reception, Revision 
       if (doubt.receptions == 0) doubt.prefix.exclude(std::exchange(doubt.lifted, {}));
     } else if (reception != Reception::kVersion ||
                ((at > doubt.since || at == doubt.withheld) && hidden_writes(key).writes.empty())) {
-      doubt.lifted.exclude(std::exchange(doubt.prefix, {}));
+      doubt.lifted.exclude(doubt.prefix.take(field));
       ++doubt.receptions;
     }
     count_bytes(*slot);

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "agent/following/follower.h"
@@ -30,7 +31,8 @@ class PositionDoubts {
   void start();
   // Beyond `prefix`, the key differs because of writes that were refused at `since`.
   void add(const Key& key, Revision since, const CommonPrefix& prefix);
-  void on_reception(const Key& key, Reception reception, Revision at);
+  void on_reception(const Key& key, Reception reception, Revision at,
+                    const std::vector<std::string>& field);
   // Fails for a new write whose positions are in doubt, unless its context can say what they mean.
   [[nodiscard]] Status check(Mutation& mutation);
   // Drops the oldest doubts that exceed the limits of bytes and age.

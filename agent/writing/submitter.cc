@@ -61,9 +61,10 @@ Submitter::Submitter(Step& step, SessionLink& link, Follower& follower, ClaimCli
 
 void Submitter::connect(ReceivedVersions& received) {
   received_ = &received;
-  received.set_listener([this](const Key& key, Reception reception, Revision at) {
-    rebuilder_.doubts().on_reception(key, reception, at);
-  });
+  received.set_listener(
+      [this](const Key& key, Reception reception, Revision at, const auto& field) {
+        rebuilder_.doubts().on_reception(key, reception, at, field);
+      });
 }
 
 void Submitter::start() {

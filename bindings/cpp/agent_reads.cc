@@ -14,8 +14,16 @@ namespace waggle {
 
 Expected<StateItem> SwarmAgent::get(std::string_view key, std::uint64_t at_least,
                                     std::chrono::milliseconds timeout) {
+  return get_for_field(key, {}, at_least, timeout);
+}
+
+// Returns the whole value, but only the field counts as received.
+Expected<StateItem> SwarmAgent::get_for_field(std::string_view key, std::vector<std::string> field,
+                                              std::uint64_t at_least,
+                                              std::chrono::milliseconds timeout) {
   if (const Status shape = check_key(key); !shape) return failure_of(shape);
   ReadCommand read;
+  read.field = std::move(field);
   read.keys = {Key(key)};
   read.at_least = Revision(at_least);
   read.timeout_millis = bounded(timeout).count();

@@ -61,7 +61,7 @@ Expected<WriteTicket> AgentHandle::append(std::vector<std::string> inserted, Ite
 }
 
 Expected<std::optional<StateItem>> AgentHandle::find(ItemType type) const {
-  Expected<StateItem> item = agent_.get(key_);
+  Expected<StateItem> item = agent_.get_for_field(key_, field_);
   if (!item) return std::unexpected(std::move(item.error()));
   if (!item->exists) return std::nullopt;
   if (item->content == ContentKind::kSealed)

@@ -479,6 +479,9 @@ class SwarmAgent {
   friend class Realtime;
   friend class TaskBoard;
   struct Parts;
+  Expected<StateItem> get_for_field(std::string_view key, std::vector<std::string> field,
+                                    std::uint64_t at_least = 0,
+                                    std::chrono::milliseconds timeout = std::chrono::seconds(10));
   Expected<WriteTicket> append(const std::string& key, std::vector<std::string> field,
                                std::vector<std::string> inserted, ItemType type);
   Expected<std::shared_ptr<const QueryResult>> await(const AwaitQuery& query);

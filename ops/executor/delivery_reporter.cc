@@ -28,7 +28,8 @@ ObservedPtr observed_read(const Arguments& arguments, const ReadDone& done) {
   if (arguments.flag("keys_only")) return nullptr;
   auto observed = std::make_shared<Observed>();
   observed->counted = true;
-  for (const Change& change : done.changes) observed->add_read(change, done.at);
+  for (const Change& change : done.changes)
+    observed->add_read(change, done.at, arguments.texts("field"));
   if (!arguments.has("key") && !arguments.has("keys"))
     observed->listing = {requested_scan(arguments),
                          done.more ? std::optional(done.changes.back().key) : std::nullopt,

@@ -27,6 +27,7 @@ Status build_read(Request& request) {
   if (!listing) return std::unexpected(std::move(listing.error()));
   ReadCommand& read = *listing;
   read.keys = requested_keys(arguments);
+  read.field = arguments.texts("field");
   read.keys_only = arguments.flag("keys_only");
   read.at_least = Revision(arguments.natural("at_least"));
   read.limit = arguments.natural("limit");
@@ -74,7 +75,8 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
             : get_records(executor.client(), query, read_timeout(executor, arguments));
     if (!found) return std::unexpected(found.error());
     if (!arguments.has("at"))
-      for (const Change& change : found->changes) executor.observed().add_read(change, found->at);
+      for (const Change& change : found->changes)
+        executor.observed().add_read(change, found->at, arguments.texts("field"));
     if (request.take_records) request.take_records(found->changes);
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);

@@ -28,6 +28,7 @@ struct ReadCommand {
   bool reverse = false;        // with `glob`: in descending order, so `after` leaves smaller keys
   bool keys_only = false;      // with `glob`: every record is null, and no key counts as received
   std::string escaped_glob{};  // if set, it selects the keys, and `glob` is its bounding_glob()
+  std::vector<std::string> field{};  // with one key: the application gets only this field
 
   [[nodiscard]] KeyScan scan() const {
     return {escaped_glob.empty() ? glob : escaped_glob, after, reverse, !escaped_glob.empty()};
@@ -46,6 +47,7 @@ struct ReceivedCommand {
     bool edited = false;  // by writes of an earlier membership, which this agent does not know
     bool own = false;     // an earlier membership put or deleted this version
     bool in_transit = false;  // the application may have made its next calls before it got this
+    std::vector<std::string> field{};  // it has got only this field
   };
   std::vector<Item> items;
   Cursor committed{};  // the last commit of a call that bypassed the outbox; a restore can lose it

@@ -14,6 +14,7 @@ import { ShownVersions } from "./shown_versions.js";
 
 const KEYS_MAX = 100_000;
 const LISTINGS_MAX = 64;
+const FIELDS_MAX = 64;
 const REGISTERS = new Set(["text", "json", "bytes"]);
 // Their effect depends on the version that the application has received.
 const POSITIONAL = ["insert", "erase"];
@@ -32,6 +33,8 @@ interface Version {
   unsent?: boolean;
   /** Of a read: what counts again if its download fails. */
   before?: Version | undefined;
+  /** Of a read of one field: the versions that still count for the other fields, oldest first. */
+  others?: Version[];
 }
 
 /** What the application had received of a call's keys when it made the call. */
@@ -64,6 +67,7 @@ export class ReceivedVersions {
   private listings: readonly JsonObject[] = [];
   private calls = 0;
   private membership = 0;
+  private forgotAtRejoin = false;
 
   constructor(
     private readonly currentEpoch: () => string | undefined,
@@ -101,6 +105,8 @@ export class ReceivedVersions {
       if (before?.before) before.before.before = undefined;
       if (record.exists === false && args.field === undefined)
         this.add({ key: key!, version: revision, read_at: revision, deleted: true });
+      else if (version !== undefined && !record.ephemeral && record.field !== undefined)
+        this.addField({ key, version, read_at: version, field: record.field } as JsonObject);
       else if (version !== undefined && !record.ephemeral)
         this.add({ key, version, read_at: version, type } as JsonObject).before = before;
     }
@@ -197,9 +203,9 @@ export class ReceivedVersions {
     const due = [...basis.versions.keys()].flatMap((key) => {
       const now = this.versions.get(key);
       let base = overtaken ? this.baseOf(basis, key) : this.versionOf(basis, key);
-      // The key was first received after the call, so the condition must fail.
-      if (overtaken && now && basis.conditional.includes(key))
-        base ??= { item: { key, version: 0 }, written: undefined };
+      // If the key was first received after the call, or may be forgotten, the condition must fail.
+      if ((now ? overtaken : this.forgotAtRejoin) && basis.conditional.includes(key))
+        base ??= { item: { key, version: 0 }, written: undefined, unsent: true };
       const differs = overtaken && now && base?.item.version !== now.item.version;
       return base && (base.unsent || differs) ? [{ base, now }] : [];
     });
@@ -211,14 +217,15 @@ export class ReceivedVersions {
         base.unsent = false;
       }
     };
-    return { line: { seen: due.map(({ base }) => this.itemOf(base)) }, onSent };
+    return { line: { seen: due.flatMap(({ base }) => this.itemsOf(base)) }, onSent };
   }
 
   /** A new membership has begun. Returns the lines that tell it the versions. */
   restore(): JsonObject[] {
     this.membership++;
+    this.forgotAtRejoin = this.versions.size >= KEYS_MAX;
     const items = [...this.versions.values()].flatMap((version) =>
-      [version.read ?? [], this.itemOf(version)].flat(),
+      [version.read ?? [], this.itemsOf(version)].flat(),
     );
     return [...inGroups(items)].map((seen) => ({ seen }));
   }
@@ -236,8 +243,21 @@ export class ReceivedVersions {
     return now.item === written.item ? now : { item: written.item, written };
   }
 
-  private itemOf({ item, editedIn = Infinity }: Version): JsonObject {
-    return editedIn < this.membership ? { ...item, edited: true } : item;
+  private itemsOf(version: Version): JsonObject[] {
+    return [...(version.others ?? []), version].map(({ item, editedIn = Infinity }) =>
+      editedIn < this.membership ? { ...item, edited: true } : item,
+    );
+  }
+
+  private addField(item: JsonObject): void {
+    const known = this.versions.get(String(item.key));
+    const others = (known ? [...(known.others ?? []), { ...known, others: [] }] : []).filter(
+      (one) => toJson(one.item.field ?? []) !== toJson(item.field),
+    );
+    // The oldest version then stands for the dropped field too, and fails calls that depend on it.
+    if (others.length > FIELDS_MAX)
+      others.splice(0, 2, { ...others[0]!, item: { ...others[0]!.item, field: [], edited: true } });
+    Object.assign(this.add(item), { others, unsent: known?.unsent ?? false });
   }
 
   private add(given: JsonObject, writtenBy?: number): Version {
@@ -270,7 +290,8 @@ export class ReceivedVersions {
     if (known?.item.epoch === this.currentEpoch() && Number(known?.item.version) > Number(version))
       return;
     if (reply.merged || !(isWhole || REGISTERS.has(String(known?.item.type)))) {
-      if (known && known.item.version !== version) known.editedIn ??= this.membership;
+      for (const one of known ? [known, ...(known.others ?? [])] : [])
+        if (one.item.version !== version) one.editedIn ??= this.membership;
     } else if (isWhole && op === "delete") {
       this.add({ key, version, deleted: true, own: true }, number);
     } else {
@@ -284,7 +305,8 @@ export class ReceivedVersions {
     if (!shown || !known) return shown;
     if (known.epoch && shown.epoch !== known.epoch)
       return shown.epoch === this.currentEpoch() ? shown : undefined;
-    return Number(shown.version) > Number(known.version) ? shown : undefined;
+    const ahead = Number(shown.version) - Number(known.version);
+    return ahead > 0 || (ahead === 0 && known.field) ? shown : undefined;
   }
 
   private warnIfIgnored({ op, key, if_version, if_absent, base }: JsonObject): void {

@@ -58,6 +58,13 @@ std::optional<Revision> revision_field(const Json& object, std::string_view name
   return Revision(number);
 }
 
+std::vector<std::string> seen_field(const Json& item) {
+  std::vector<std::string> path;
+  if (const Json* field = item.find("field"); field != nullptr && field->array() != nullptr)
+    for (const Json& name : *field->array()) path.push_back(name.text() ? *name.text() : "");
+  return path;
+}
+
 std::optional<ReceivedCommand::Item> version_in(const Json& change) {
   const auto has = [&](const char* name) { return change.find(name) != nullptr; };
   const std::optional<Revision> version = revision_field(change, "version");
@@ -83,7 +90,8 @@ std::optional<ReceivedCommand::Item> version_in(const Json& change) {
                                .absent = has("deleted"),
                                .read_at = revision_field(change, "read_at").value_or(Revision()),
                                .edited = has("edited"),
-                               .own = has("own")};
+                               .own = has("own"),
+                               .field = seen_field(change)};
 }
 
 }  // namespace

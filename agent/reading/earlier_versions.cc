@@ -1,0 +1,146 @@
+#include "agent/reading/earlier_versions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/bytes.h"
+#include "base/limits.h"
+
+namespace waggle::agent_core {
+namespace {
+
+constexpr std::size_t kSavedVersionBytesMax = std::size_t{4} << 20;
+constexpr std::size_t kSavedVersionOverhead = 160;
+
+std::size_t saved_bytes(const Key& key, const EarlierVersion& version) {
+  std::size_t bytes = kSavedVersionOverhead + key.value().size();
+  for (const std::string& name : version.field) bytes += sizeof(std::string) + name.size();
+  return bytes;
+}
+
+bool is_at_most(const Cursor& bound, const Cursor& seen) {
+  return !bound.revision || (bound.epoch == seen.epoch && bound.revision <= seen.revision);
+}
+
+// Returns true if the floor has changed.
+bool lower_floor(std::optional<EarlierVersion>& floor, const EarlierVersion& version) {
+  EarlierVersion lowered = floor.value_or(EarlierVersion{version.seen, true});
+  lowered.absent = lowered.absent && version.absent;
+  if (!is_at_most(lowered.seen, version.seen))
+    lowered.seen = is_at_most(version.seen, lowered.seen) ? version.seen : Cursor();
+  return std::exchange(floor, lowered) != lowered;
+}
+
+}  // namespace
+
+std::string encode_earlier_version(const EarlierVersion& version) {
+  ByteWriter out;
+  out.fixed64(version.seen.epoch.value());
+  out.number(version.seen.revision.value());
+  out.u8(version.absent ? 1 : 0);
+  for (const std::string& name : version.field) out.string(name);
+  return out.take();
+}
+
+EarlierVersion decode_earlier_version(std::string_view bytes) {
+  ByteReader in("received version", bytes);
+  EarlierVersion version;
+  version.seen.epoch = Epoch(in.fixed64());
+  version.seen.revision = Revision(in.number(limits::kNumberMax));
+  version.absent = in.u8() != 0;
+  while (!in.failed() && in.remaining() > 0) version.field.emplace_back(in.string(in.remaining()));
+  return in.failed() ? EarlierVersion() : version;
+}
+
+EarlierVersions::EarlierVersions(Step& step, const Cursor& replica,
+                                 const std::vector<AuxRow>& stored)
+    : step_(step) {
+  for (const AuxRow& row : stored) {
+    if (row.table != AuxTable::kReceivedVersions) continue;
+    const EarlierVersion version = decode_earlier_version(row.value);
+    if (row.key.empty()) {
+      floor_ = stored_floor_ = version;
+      continue;
+    }
+    bytes_ += saved_bytes(Key(row.key), version);
+    saved_.emplace(Key(row.key), Saved{version, version.seen});
+  }
+  // The directory may be from a release that stored no versions.
+  if (replica.epoch && !floor_ && saved_.empty()) floor_ = {replica, true};
+}
+
+const EarlierVersion* EarlierVersions::find(const Key& key) const {
+  if (const auto found = saved_.find(key); found != saved_.end()) return &found->second.version;
+  return floor_ ? &*floor_ : nullptr;
+}
+
+void EarlierVersions::save(const Key& key, EarlierVersion version) {
+  const auto [slot, is_new] = saved_.try_emplace(key);
+  Saved& saved = slot->second;
+  if (!is_new && saved.version == version) return;
+  // The update can wait if the disk already has a version that allows no more than this one.
+  const bool can_wait = saved.stored
+                            ? is_at_most(*saved.stored, version.seen) &&
+                                  saved.version.field == version.field && !saved.version.absent
+                            : stored_floor_ && is_at_most(stored_floor_->seen, version.seen) &&
+                                  !stored_floor_->absent;
+  bytes_ += saved_bytes(key, version);
+  if (!is_new) bytes_ -= saved_bytes(key, saved.version);
+  saved.version = std::move(version);
+  if (can_wait)
+    any_dirty_ = saved.dirty = true;
+  else
+    store(key, saved);
+  if (bytes_ > kSavedVersionBytesMax) forget_older_half();
+}
+
+void EarlierVersions::save_floor(const EarlierVersion& version) {
+  if (step_.options().stored && lower_floor(stored_floor_, version))
+    write_row({}, encode_earlier_version(stored_floor_.value_or(version)));
+}
+
+void EarlierVersions::forget(const Key& key, const EarlierVersion& version) {
+  if (saved_.contains(key)) return;
+  lower_floor(floor_, version);
+  save_floor(version);
+}
+
+void EarlierVersions::forget_older_half() {
+  std::vector<std::map<Key, Saved>::iterator> by_age;
+  for (auto one = saved_.begin(); one != saved_.end(); ++one) by_age.push_back(one);
+  std::ranges::stable_sort(by_age, {}, [](auto one) { return one->second.version.seen.revision; });
+  for (auto oldest = by_age.begin(); bytes_ > kSavedVersionBytesMax / 2; ++oldest) {
+    const auto gone = saved_.extract(*oldest);
+    bytes_ -= saved_bytes(gone.key(), gone.mapped().version);
+    forget(gone.key(), gone.mapped().version);
+    if (gone.mapped().stored) write_row(gone.key(), {});
+  }
+}
+
+void EarlierVersions::roll_back(Revision head) {
+  if (floor_ || stored_floor_) forget({}, {.seen = {}, .absent = true});
+  for (auto& [key, saved] : saved_) {
+    if (saved.version.seen.revision <= head) continue;
+    saved.version.seen = {};
+    store(key, saved);
+  }
+}
+
+void EarlierVersions::flush() {
+  if (!std::exchange(any_dirty_, false)) return;
+  for (auto& [key, saved] : saved_)
+    if (saved.dirty) store(key, saved);
+}
+
+void EarlierVersions::store(const Key& key, Saved& saved) {
+  saved.stored = saved.version.seen;
+  saved.dirty = false;
+  write_row(key, encode_earlier_version(saved.version));
+}
+
+void EarlierVersions::write_row(const Key& key, std::string value) {
+  step_.rows().emplace_back(
+      AuxRow{step_.options().swarm, AuxTable::kReceivedVersions, key.value(), std::move(value)});
+}
+
+}  // namespace waggle::agent_core

@@ -1,0 +1,71 @@
+#pragma once
+
+// What the application may have received of the keys that ReceivedVersions no longer has, because
+// the agent has restarted or has reached a limit. `if_unchanged` refers to these versions.
+//
+// Safety: no version here is newer than the one that the application received, so a lost update
+// causes at worst a needless conflict. With a data directory, the most recent keys have a row each.
+// One version, the floor, stands for all that are forgotten.
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "agent/step.h"
+#include "protocol/row.h"
+
+namespace waggle::agent_core {
+
+struct EarlierVersion {
+  Cursor seen;
+  bool absent = false;
+  std::vector<std::string> field = {};  // if only this field was read
+  friend bool operator==(const EarlierVersion&, const EarlierVersion&) = default;
+};
+
+[[nodiscard]] std::string encode_earlier_version(const EarlierVersion& version);
+// Invalid bytes give revision 0, which no existing key satisfies.
+[[nodiscard]] EarlierVersion decode_earlier_version(std::string_view bytes);
+
+class EarlierVersions {
+ public:
+  // `replica`: the cursor of the stored replica.
+  EarlierVersions(Step& step, const Cursor& replica, const std::vector<AuxRow>& stored);
+
+  // Null if the application cannot have received the key.
+  [[nodiscard]] const EarlierVersion* find(const Key& key) const;
+
+  // Keeps the version for the next process. REQUIRES: the agent has a data directory.
+  void save(const Key& key, EarlierVersion version);
+  // Lowers only the next process's floor, for a version that this process still knows.
+  void save_floor(const EarlierVersion& version);
+  // Lowers the floor, unless the key is saved. The empty key stands for a listing.
+  void forget(const Key& key, const EarlierVersion& version);
+  // The coordinator will use the revisions after `head` again.
+  void roll_back(Revision head);
+  // Stores the updates that could wait.
+  void flush();
+
+ private:
+  struct Saved {
+    EarlierVersion version;
+    std::optional<Cursor> stored = {};  // what its row says
+    bool dirty = false;
+  };
+
+  void store(const Key& key, Saved& saved);
+  void write_row(const Key& key, std::string value);
+  void forget_older_half();
+
+  Step& step_;
+  std::map<Key, Saved> saved_;
+  std::size_t bytes_ = 0;
+  bool any_dirty_ = false;
+  std::optional<EarlierVersion> floor_;
+  std::optional<EarlierVersion> stored_floor_;
+};
+
+}  // namespace waggle::agent_core
