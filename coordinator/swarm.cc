@@ -14,7 +14,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       filter(ledger, access),
       older_agents(ledger),
       publisher(step, ledger, filter),
-      presence(step, ledger, access),
+      presence(step, ledger, deferred_rows, access),
       claims(step, ledger, access, presence),
       realtime(step, access, claims.table()),
       gate(step, ledger, claims.table(), jobs),

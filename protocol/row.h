@@ -37,7 +37,9 @@ enum class AuxTable : char {
   kCachedValues = 'v',
   kSpentOffers = 'o',
   kEarlyDecisions = 'e',
-  kRoundReports = 's'
+  kRoundReports = 's',
+  kPresenceMarkers = 'p',
+  kBlockedEntities = 'b'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.

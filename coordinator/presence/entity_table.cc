@@ -34,9 +34,14 @@ Key marker_of(const std::string& space, const presence::Move& move,
   return privacy_marker(space, move.entity, owner_name(profile.owner.agent));
 }
 
-// Bounds the set of blocked owners. A collision only makes another owner give `privacy` too.
-std::uint16_t owner_bucket(const AgentId& owner) {
-  return static_cast<std::uint16_t>(hash128(owner.value()).low);
+bool has_privacy(const presence::Profile& profile) {
+  return profile.settings->privacy && *profile.settings->privacy != presence::Privacy{};
+}
+
+// Stands for an owner with a block that did not fit. All its new entities need privacy settings.
+// The hash bounds their number, and a collision only makes another owner give `privacy` too.
+std::string owner_bucket(const AgentId& owner) {
+  return std::to_string(static_cast<std::uint16_t>(hash128(owner.value()).low));
 }
 
 // A durable entity is stored as the call that creates it.
@@ -77,10 +82,11 @@ presence::Viewer viewer_of(const Session& session) {
           sees_predictions};
 }
 
-EntityTable::EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
-                         std::function<void()> before_overwrite)
+EntityTable::EntityTable(StepContext& step, Ledger& ledger, DeferredRows& rows,
+                         AccessControl& access, std::function<void()> before_overwrite)
     : step_(step),
       ledger_(ledger),
+      rows_(rows),
       access_(access),
       before_overwrite_(std::move(before_overwrite)),
       profiles_(catalog_of(step.options())) {}
@@ -131,20 +137,10 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
       stored.insert(one.move->entity);
   if (const Status storable = check_commit(stored.size(), step_.writable()); !storable)
     return std::unexpected(storable.error());
-  Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call, *planned);
-  if (!markers) return std::unexpected(markers.error());
-  if (session.role == Role::kMember) markers_.trim_to_spare_room(*markers);
-  if (!markers->empty() && !step_.writable())
-    return failed(Code::kUnavailable, step_.read_only_reason());
-  if ((!stored.empty() || !markers->empty()) && ledger_.full())
+  if (!stored.empty() && ledger_.full())
     return failed(Code::kOverloaded, ledger_.state_full_text());
-  // A full store does not stop moves. A later one marks the space.
-  const bool geographic = *system == presence::System::kWgs84;
-  if ((geographic || existing == nullptr) && step_.writable() && !ledger_.full())
-    markers->push_back({geographic_marker(call.space), geographic});
-  if (const Status room = markers_.check_room(*markers); !room)
-    return std::unexpected(room.error());
-  markers_.commit(*markers);
+  if (const Status marked = commit_markers(session, call, *planned, *system); !marked)
+    return std::unexpected(marked.error());
 
   presence::Space& space = find_or_add(call.space, *system);
   presence::Response response{
@@ -162,6 +158,26 @@ Result<presence::Response> EntityTable::set(const Session& session, presence::Se
   return response;
 }
 
+// A full state stops neither the private entities of agents nor new spaces: their markers overflow.
+Status EntityTable::commit_markers(const Session& session, const presence::SetCall& call,
+                                   const std::vector<Planned>& planned, presence::System system) {
+  Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call, planned);
+  if (!markers) return std::unexpected(markers.error());
+  if (session.role == Role::kMember) markers_.plan_overflow(*markers);
+  const bool full = !step_.writable() || ledger_.full();
+  if (full && !std::ranges::all_of(*markers, &Markers::Edit::overflows))
+    return step_.writable() ? failed(Code::kOverloaded, ledger_.state_full_text())
+                            : failed(Code::kUnavailable, step_.read_only_reason());
+  const bool geographic = system == presence::System::kWgs84;
+  if (geographic || (find(call.space) == nullptr && step_.may_delete()))
+    if (Markers::Edit edit{geographic_marker(call.space), geographic, geographic && full};
+        markers_.is_due(edit))
+      markers->push_back(std::move(edit));
+  const Status room = markers_.check_room(*markers);
+  if (room) markers_.commit(*markers);
+  return room;
+}
+
 Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
                                                    const presence::Space* space) const {
   using presence::System;
@@ -176,7 +192,7 @@ Result<presence::System> EntityTable::adopt_system(presence::SetCall& call,
 }
 
 // A privacy marker covers the time when the entity does not exist.
-bool EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_store) {
+bool EntityTable::block(const Session& session, const presence::BlockCall& call, bool may_commit) {
   if (session.role == Role::kObserver) return true;
   const AgentId agent = owner_name(owner_of(session).agent);
   presence::Space* const space = find_mutable(call.space);
@@ -189,39 +205,42 @@ bool EntityTable::block(const Session& session, const presence::BlockCall& call,
     const bool may_write =
         session.rights->allows(Act::kWrite, presence::entity_key(call.space, name));
     markers.emplace_back(privacy_marker(call.space, name, agent), may_write);
-    if (may_store && may_write) edits.push_back({markers.back().first, true});
+    if (may_commit && may_write) edits.push_back({markers.back().first, true});
   }
-  markers_.trim_to_spare_room(edits);
+  markers_.plan_overflow(edits);
+  std::erase_if(edits, std::mem_fn(&Markers::Edit::overflows));
   markers_.commit(edits);
+  StoredNames& blocks = markers_.blocks();
   bool complete = true;
-  for (auto& [marker, may_write] : markers) {
-    if (markers_.has(marker) || unstored_blocks_.contains(marker)) continue;
+  for (const auto& [marker, may_write] : markers) {
+    if (markers_.has(marker) || blocks.find(marker.value()) != nullptr) continue;
     // A reader must not be able to take the room that protects writers.
-    const bool fits = unstored_blocks_.size() < limits::kBlockedEntities / (may_write ? 1 : 10);
-    if (fits) unstored_blocks_.insert(std::move(marker));
+    const bool fits = blocks.size() < limits::kBlockedEntities / (may_write ? 1 : 10);
     complete = complete && fits;
+    if (!fits && blocks.find(owner_bucket(agent)) != nullptr) continue;
+    blocks.put(fits ? marker.value() : owner_bucket(agent), {step_.wall_millis()});
+    rows_.force();
   }
-  if (!complete) blocked_owners_.insert(owner_bucket(agent));
-  return complete;
+  return complete && step_.may_delete();
 }
 
 Status EntityTable::check_unblocked(const presence::SetCall& call,
                                     const std::vector<Planned>& planned) const {
   if (presence::gives_privacy(call)) return {};
+  const StoredNames& blocks = markers_.blocks();
   for (const Planned& one : planned) {
-    const bool blocked =
-        one.entity != nullptr
-            ? one.entity->blocked()
-            : !(unstored_blocks_.empty() && blocked_owners_.empty()) &&
-                  (unstored_blocks_.contains(marker_of(call.space, *one.move, *one.profile)) ||
-                   blocked_owners_.contains(owner_bucket(owner_name(one.profile->owner.agent))));
+    const bool is_new = one.entity == nullptr;
+    bool blocked = !is_new && one.entity->blocked();
+    // A restart loads a durable entity without its flag.
+    if (!blocked && blocks.size() > 0 && (is_new || one.entity->profile->durable()))
+      blocked =
+          blocks.find(marker_of(call.space, *one.move, *one.profile).value()) != nullptr ||
+          (is_new && blocks.find(owner_bucket(owner_name(one.profile->owner.agent))) != nullptr);
     if (blocked) return presence::update_blocked(call.space, one.move->entity);
   }
   return {};
 }
 
-// An agent remembers its settings until its process ends. Its entities are marked only while there
-// is spare room, so that a large private fleet can still be set.
 Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
     const Session& session, const presence::SetCall& call,
     const std::vector<Planned>& planned) const {
@@ -238,8 +257,7 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
   const bool member = session.role == Role::kMember;
   const bool any_marked = std::ranges::any_of(planned, may_change_marker) && markers_.any_private();
   for (const Planned& one : planned) {
-    const std::optional<presence::Privacy>& privacy = one.profile->settings->privacy;
-    const bool is_private = privacy && *privacy != presence::Privacy{};
+    const bool is_private = has_privacy(*one.profile);
     if (is_private ? member && !may_change_marker(one) && updated_today(*one.entity)
                    : !any_marked || !may_change_marker(one))
       continue;
@@ -280,8 +298,9 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
     entity.generation = generation_;
     if (presence::gives_privacy(call)) {
       presence::Space::set_blocked(entity, false);
-      if (!unstored_blocks_.empty())
-        unstored_blocks_.erase(marker_of(call.space, *one.move, *one.profile));
+      if (markers_.blocks().size() > 0 &&
+          markers_.blocks().erase(marker_of(call.space, *one.move, *one.profile).value()))
+        rows_.force();
     }
     if (one.had_trail) space.trails().mark_incomplete(*entity.name, first_use_ - 1);
     if (!entity.position) withheld.insert(*entity.name);
@@ -408,7 +427,7 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   std::set<std::string> stored;
   std::vector<Markers::Edit> markers;
   // After a forced removal, the owner's next update must still not make the entity public.
-  const bool unmark = !call.force && step_.writable() && markers_.any_private();
+  const bool unmark = !call.force && step_.may_delete() && markers_.any_private();
   for (const std::string& name : call.entities) {
     if (const Status allowed =
             check_write(session, call.force ? Act::kAdminister : Act::kWrite, call.space, name);
@@ -425,9 +444,9 @@ Result<presence::Response> EntityTable::remove(const Session& session,
   if (const Status storable = check_commit(stored.size(), step_.may_delete()); !storable)
     return std::unexpected(storable.error());
   markers_.commit(markers);
-  if (!call.force && !unstored_blocks_.empty())
+  if (!call.force && markers_.blocks().size() > 0)
     for (const std::string& name : call.entities)
-      unstored_blocks_.erase(privacy_marker(call.space, name, agent));
+      if (markers_.blocks().erase(privacy_marker(call.space, name, agent).value())) rows_.force();
   if (space == nullptr) return presence::Response{};
   if (std::ranges::any_of(present,
                           [&](const auto& name) { return is_unreported(space->find(name)); }))
@@ -498,6 +517,7 @@ Change EntityTable::stored_change(const std::string& space, const std::string& n
 }
 
 void EntityTable::load_durable() {
+  markers_.restore();
   for (const Key& key : ledger_.state().keys_after(presence::kEntityKeys, {}, SIZE_MAX))
     if (const RecordPtr record = ledger_.find(key);
         record->live() && !key.value().starts_with(presence::kMarkerKeys) && !load(*record))
@@ -538,11 +558,16 @@ Status EntityTable::load(const Record& record) {
 
 void EntityTable::on_clear() {
   markers_.on_clear();
-  unstored_blocks_.clear();
-  blocked_owners_.clear();
   for (auto& [name, space] : spaces_) {
     space.erase_if(&presence::Profile::durable);
     space.trails().shorten(0);
+    // The other entities outlive the keys, so their markers become rows.
+    for (const auto* entry : space.entries())
+      if (const presence::Profile& profile = *entry->second.profile;
+          has_privacy(profile) || entry->second.blocked())
+        markers_.commit({{marker_of(name, {entry->first}, profile), true, true}});
+    if (space.size() > 0 && space.system() == presence::System::kWgs84)
+      markers_.commit({{geographic_marker(name), true, true}});
   }
 }
 

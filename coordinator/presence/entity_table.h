@@ -23,7 +23,7 @@ class EntityTable {
  public:
   // `before_overwrite` is called before a change replaces a state that watches have not reported
   // yet. It may call report_changes(), but must not change the table otherwise.
-  EntityTable(StepContext& step, Ledger& ledger, AccessControl& access,
+  EntityTable(StepContext& step, Ledger& ledger, DeferredRows& rows, AccessControl& access,
               std::function<void()> before_overwrite);
 
   // REQUIRES: the call passed check_call(). An error changes nothing.
@@ -31,9 +31,9 @@ class EntityTable {
   [[nodiscard]] Result<presence::Response> remove(const Session& session,
                                                   const presence::RemoveCall& call);
   // Refuses the owner's updates of these entities until one gives privacy settings. With
-  // `may_store`, that outlasts a restart if the session may write them and the store has room.
+  // `may_commit`, they get privacy markers if the session may write them and the state has room.
   // False if there was no room to remember them all.
-  bool block(const Session& session, const presence::BlockCall& call, bool may_store);
+  bool block(const Session& session, const presence::BlockCall& call, bool may_commit);
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
   // with a version condition. Only an administrator may do that for another owner.
   [[nodiscard]] Outcome replace(const Session& session, const Entry& entry, const Author& author);
@@ -92,6 +92,9 @@ class EntityTable {
   // Converts the call's positions to the coordinate system of its space, and returns that system.
   [[nodiscard]] Result<presence::System> adopt_system(presence::SetCall& call,
                                                       const presence::Space* space) const;
+  // Fails if the markers that the call needs cannot be stored.
+  [[nodiscard]] Status commit_markers(const Session& session, const presence::SetCall& call,
+                                      const std::vector<Planned>& planned, presence::System system);
   [[nodiscard]] Status check_unblocked(const presence::SetCall& call,
                                        const std::vector<Planned>& planned) const;
   // Fails if the call would bring back a private entity without its privacy settings.
@@ -127,12 +130,10 @@ class EntityTable {
 
   StepContext& step_;
   Ledger& ledger_;
+  DeferredRows& rows_;
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
-  Markers markers_{step_, ledger_};
-  std::set<Key> unstored_blocks_;  // the privacy markers that block() could not commit
-  // Owners with a block that did not fit there. All their new entities need privacy settings.
-  std::set<std::uint16_t> blocked_owners_;
+  Markers markers_{step_, ledger_, rows_};
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

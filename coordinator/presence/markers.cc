@@ -25,6 +25,7 @@ static_assert(kGeographicMarkers.starts_with(presence::kMarkerKeys) &&
 
 constexpr std::int64_t kKeepMillis = 32 * Markers::kRenewMillis;
 constexpr std::size_t kMaxMarkers = 100'000;
+constexpr std::size_t kMaxOverflow = 2'000'000;
 
 // DO NOT CHANGE: the result is stored.
 Key marker_key(std::string_view prefix, std::initializer_list<std::string_view> names) {
@@ -45,12 +46,30 @@ Key privacy_marker(std::string_view space, std::string_view entity, const AgentI
   return marker_key(kPrivacyMarkers, {space, entity, owner.value()});
 }
 
+void Markers::restore() {
+  overflow_.restore();
+  blocks_.restore();
+}
+
+void Markers::on_clear() {
+  count_.reset();
+  for (StoredNames* names : {&overflow_, &blocks_})
+    names->erase_if([](const auto&) { return true; });
+}
+
 bool Markers::has(const Key& marker) const {
+  return has_key(marker) || overflow_.find(marker.value()) != nullptr;
+}
+
+bool Markers::has_key(const Key& marker) const {
   const RecordPtr record = ledger_.find(marker);
   return record && record->live();
 }
 
 bool Markers::is_due(const Edit& edit) const {
+  if (const auto* row = overflow_.find(edit.marker.value()))
+    return !edit.present || (step_.wall_millis() - row->wall_millis >= kRenewMillis &&
+                             step_.writable() && !ledger_.full());
   const RecordPtr record = ledger_.find(edit.marker);
   if (!record || !record->live()) return edit.present;
   // A renewal can wait, so it never makes an update fail.
@@ -61,47 +80,75 @@ bool Markers::is_due(const Edit& edit) const {
 std::size_t Markers::count() {
   if (!count_)
     count_ = std::ranges::count_if(ledger_.state().keys_after(presence::kMarkerKeys, {}, SIZE_MAX),
-                                   [this](const Key& marker) { return has(marker); });
+                                   [this](const Key& marker) { return has_key(marker); });
   return *count_;
 }
 
-void Markers::trim_to_spare_room(std::vector<Edit>& edits) {
+void Markers::plan_overflow(std::vector<Edit>& edits) {
   std::size_t added = 0;
-  std::erase_if(edits, [&](const Edit& edit) {
-    return edit.present && !has(edit.marker) &&
-           (!step_.writable() || ledger_.full() || count() + ++added > kMaxMarkers / 2);
-  });
+  for (Edit& edit : edits)
+    edit.overflows =
+        !has_key(edit.marker) && (!edit.present || has(edit.marker) || !step_.writable() ||
+                                  ledger_.full() || count() + ++added > kMaxMarkers / 2);
 }
 
 Status Markers::check_room(const std::vector<Edit>& edits) {
-  const auto added = static_cast<std::size_t>(std::ranges::count_if(
-      edits, [this](const Edit& edit) { return edit.present && !has(edit.marker); }));
-  if (added == 0 || count() + added <= kMaxMarkers) return {};
+  std::size_t added = 0;
+  std::size_t rows = 0;
+  for (const Edit& edit : edits)
+    if (edit.present && !has(edit.marker)) ++(edit.overflows ? rows : added);
+  // Most of the disk reserve must remain for deletions.
+  if (rows > 0 && !step_.writable() &&
+      (!step_.may_delete() || overflow_.size() + rows > kMaxMarkers))
+    return failed(Code::kUnavailable, "a private entity or WGS84 space cannot be recorded: " +
+                                          step_.read_only_reason());
+  if ((added == 0 || count() + added <= kMaxMarkers) &&
+      (rows == 0 ||
+       overflow_.size() + rows <= (step_.memory_is_short() ? kMaxMarkers : kMaxOverflow)))
+    return {};
   return failed(Code::kOverloaded,
                 fmt::format("the swarm remembers {} WGS84 spaces and private entities, "
                             "which is the limit; reuse their names, or remove private entities",
-                            *count_));
+                            count() + overflow_.size()));
 }
 
 void Markers::sweep() {
-  if (!step_.writable()) return;
+  // Markers that cannot be renewed must not expire.
+  if (!step_.writable() || ledger_.full()) return;
+  if (const std::int64_t day = step_.wall_millis() / kRenewMillis;
+      std::exchange(swept_day_, day) != day)
+    for (StoredNames* names : {&overflow_, &blocks_})
+      names->erase_if(
+          [this](const auto& row) { return row.wall_millis <= step_.wall_millis() - kKeepMillis; });
   const std::vector<Key> keys =
       ledger_.state().keys_after(presence::kMarkerKeys, swept_through_, limits::kGroupEntries);
   swept_through_ = keys.size() == limits::kGroupEntries ? keys.back() : Key();
   std::vector<Edit> expired;
   for (const Key& marker : keys)
-    if (step_.wall_millis() - ledger_.find(marker)->commit_wall_millis >= kKeepMillis)
+    if (has_key(marker) &&
+        step_.wall_millis() - ledger_.find(marker)->commit_wall_millis >= kKeepMillis)
       expired.push_back({marker, false});
   commit(expired);
 }
 
 bool Markers::any_private() const {
-  return !ledger_.state().keys_after(kPrivacyMarkers, {}, 1).empty();
+  return overflow_.size() > 0 || !ledger_.state().keys_after(kPrivacyMarkers, {}, 1).empty();
 }
 
 void Markers::commit(const std::vector<Edit>& edits) {
   std::map<Key, bool> wanted;  // a call may name an entity twice
-  for (const auto& [marker, present] : edits) wanted[marker] = present;
+  for (const Edit& edit : edits) {
+    const auto& [marker, present, overflows] = edit;
+    const bool has_row = overflow_.find(marker.value()) != nullptr;
+    // An older release may have added the key beside the row.
+    if (!overflows && (!has_row || has_key(marker))) wanted[marker] = present;
+    if (has_row ? !is_due(edit) : !(overflows && present)) continue;
+    if (present)
+      overflow_.put(marker.value(), {step_.wall_millis()});
+    else
+      overflow_.erase(marker.value());
+    rows_.force();
+  }
   std::vector<Change> changes;
   for (const auto& [marker, present] : wanted) {
     if (!is_due({marker, present})) continue;

@@ -4,6 +4,7 @@
 // geographic, and that an entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
 // A marker in use is renewed every day or two. It is kept for at least 30 days after its last use.
+// A marker for which the state has no room overflows into an auxiliary row.
 
 #include <cstddef>
 #include <cstdint>
@@ -13,6 +14,7 @@
 
 #include "coordinator/state/ledger.h"
 #include "coordinator/state/step_context.h"
+#include "coordinator/state/stored_names.h"
 
 namespace waggle::coord {
 
@@ -25,33 +27,44 @@ class Markers {
   struct Edit {
     Key marker;
     bool present;
+    bool overflows = false;  // a new marker becomes a row instead of a key
   };
 
   static constexpr std::int64_t kRenewMillis = std::int64_t{24} * 3600 * 1000;
 
-  Markers(StepContext& step, Ledger& ledger) : step_(step), ledger_(ledger) {}
+  Markers(StepContext& step, Ledger& ledger, DeferredRows& rows)
+      : step_(step), ledger_(ledger), rows_(rows) {}
 
+  void restore();
   [[nodiscard]] bool has(const Key& marker) const;
   // True if the edit would change or renew its marker.
   [[nodiscard]] bool is_due(const Edit& edit) const;
   // False if no entity has a privacy marker. Much cheaper than looking for one per entity.
   [[nodiscard]] bool any_private() const;
-  // Fails with kOverloaded if the edits would add more markers than a swarm can have.
+  // Fails if the edits would add more markers than the swarm or the disk can take.
   [[nodiscard]] Status check_room(const std::vector<Edit>& edits);
-  // Removes the additions that the store cannot take, or that would use more than half of the
-  // limit.
-  void trim_to_spare_room(std::vector<Edit>& edits);
-  // Commits the edits that are due. REQUIRES: the store is writable.
+  // Lets the additions overflow that the state cannot take, or that would use more than half of the
+  // limit on keys.
+  void plan_overflow(std::vector<Edit>& edits);
+  // Commits the edits that are due. REQUIRES: the store is writable, or all edits overflow.
   void commit(const std::vector<Edit>& edits);
   // Looks at the next few markers, and deletes those that have expired.
   void sweep();
-  void on_clear() { count_.reset(); }
+  void on_clear();
+  // The failed calls that got no marker. They expire like markers.
+  [[nodiscard]] StoredNames& blocks() { return blocks_; }
+  [[nodiscard]] const StoredNames& blocks() const { return blocks_; }
 
  private:
+  [[nodiscard]] bool has_key(const Key& marker) const;
   [[nodiscard]] std::size_t count();
 
   StepContext& step_;
   Ledger& ledger_;
+  DeferredRows& rows_;
+  StoredNames overflow_{rows_, AuxTable::kPresenceMarkers};
+  StoredNames blocks_{rows_, AuxTable::kBlockedEntities};
+  std::int64_t swept_day_ = 0;        // when the rows were last swept
   std::optional<std::size_t> count_;  // of live markers; counted when it is first needed
   Key swept_through_;
 };

@@ -40,11 +40,11 @@ Result<std::vector<presence::Call>> calls_of(const PresenceRequest& request) {
 struct PresenceService::Parts {
   using CallResult = Result<presence::Response>;
 
-  Parts(StepContext& context, Ledger& swarm_ledger, AccessControl& rules)
+  Parts(StepContext& context, Ledger& swarm_ledger, DeferredRows& rows, AccessControl& rules)
       : step(context),
         ledger(swarm_ledger),
         access(rules),
-        entities(context, swarm_ledger, rules, [this] { collect_events(); }) {}
+        entities(context, swarm_ledger, rows, rules, [this] { collect_events(); }) {}
 
   CallResult run(const Session& session, presence::SetCall& call) {
     return entities.set(session, call);
@@ -53,8 +53,8 @@ struct PresenceService::Parts {
     return entities.remove(session, call);
   }
   CallResult run(const Session& session, const presence::BlockCall& call) {
-    if (entities.block(session, call, /*may_store=*/true)) return presence::Response{};
-    return presence::Response{Code::kOverloaded, "too many entities are blocked"};
+    if (entities.block(session, call, /*may_commit=*/true)) return presence::Response{};
+    return presence::Response{Code::kOverloaded, "there is no room to block the entities"};
   }
   CallResult run(const Session& session, presence::QueryCall& call);
   CallResult run(const Session& session, const presence::TrailQuery& call);
@@ -97,7 +97,7 @@ presence::Response PresenceService::Parts::respond(const Session& session, prese
   if (outcome) return *std::move(outcome);
   step.count("presence_refused");
   if (const auto block = presence::block_on_failure(call);
-      block && !entities.block(session, *block, /*may_store=*/true))
+      block && !entities.block(session, *block, /*may_commit=*/true))
     outcome.error() = presence::with_unblocked_warning(outcome.error());
   return {outcome.error().code, outcome.error().text};
 }
@@ -213,8 +213,9 @@ void PresenceService::Parts::collect_events() {
   collected = true;
 }
 
-PresenceService::PresenceService(StepContext& step, Ledger& ledger, AccessControl& access)
-    : parts_(std::make_unique<Parts>(step, ledger, access)) {}
+PresenceService::PresenceService(StepContext& step, Ledger& ledger, DeferredRows& rows,
+                                 AccessControl& access)
+    : parts_(std::make_unique<Parts>(step, ledger, rows, access)) {}
 
 PresenceService::~PresenceService() = default;
 
@@ -258,7 +259,7 @@ void PresenceService::on_rate_limited(const Session& session, const PresenceRequ
     return;
   const Result<std::vector<presence::Call>> calls = calls_of(request);
   if (const auto block = calls ? presence::block_on_failure(calls->front()) : std::nullopt)
-    parts_->entities.block(session, *block, /*may_store=*/false);
+    parts_->entities.block(session, *block, /*may_commit=*/false);
 }
 
 void PresenceService::on_ack(const PresenceAck& ack) {

@@ -22,7 +22,9 @@ class DeferredRows {
   void put(AuxTable table, std::string key, std::string value);
   void erase(AuxTable table, std::string key);
   // The current group stores the rows even if it has no others, unless the disk is full.
-  void hasten() { is_due_ = step_.writable(); }
+  void hasten() { is_due_ = is_due_ || step_.writable(); }
+  // The same, also on a full disk, where it uses the reserve for deletions.
+  void force() { is_due_ = true; }
   // Call it at the end of each group. A deleted swarm loses all of its rows.
   void store();
 

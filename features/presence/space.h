@@ -45,6 +45,7 @@ class Space {
   [[nodiscard]] TrailLog& trails() { return trails_; }
   [[nodiscard]] const Entity* find(const std::string& name) const { return entities_.find(name); }
   [[nodiscard]] Entity* find(const std::string& name) { return entities_.find(name); }
+  [[nodiscard]] auto entries() const { return entities_.entries(); }
   void prefetch(const std::vector<Update>& updates) const {
     entities_.prefetch(updates, Update::name_of);
   }

@@ -48,6 +48,13 @@ class EntitiesOfCommands(PresenceCase):
         self.out(*"presence rm ada --space yard --force".split())
         self.assert_stays_private()
 
+    def test_a_clear_does_not_make_a_private_entity_public(self):
+        self.swarm()
+        self.out(*self.MOVE, *self.BLUR)
+        self.out("clear", "--yes")
+        self.restart_coordinator()
+        self.assert_stays_private()
+
     def test_the_owner_can_end_the_protection(self):
         self.swarm()
         for command in [*self.MOVE, "--privacy", "{}"], "presence rm ada --space yard".split():

@@ -18,7 +18,7 @@ namespace {
 // The agents "owner" and "reader", and "older", which knows only the original form of payloads.
 class PresenceBench : public CoreBench {
  public:
-  PresenceBench() {
+  explicit PresenceBench(CoordinatorState state = {}) : CoreBench(defaults(), std::move(state)) {
     for (const char* agent : {"owner", "reader"}) sessions_[agent] = join(agent).session;
     Hello older = hello("older");
     older.features &= ~kFeatureExtendedPresence;
@@ -40,6 +40,12 @@ class PresenceBench : public CoreBench {
                                   .updates = {{{entity, Position::xy(x, 0)}}},
                                   .settings = std::make_shared<const Settings>(settings),
                                   .prediction = std::move(prediction)}});
+  }
+  // The stored state, with the auxiliary rows of the last group.
+  [[nodiscard]] CoordinatorState stored_with_rows() const {
+    CoordinatorState state = stored();
+    for (const AuxRow* row : rows<AuxRow>()) state.aux.push_back(*row);
+    return state;
   }
   // Reloads the access rules. Agents that lose their session join again.
   void let_reader_read(const std::string& entities) {
@@ -273,6 +279,37 @@ BOOST_AUTO_TEST_CASE(privacy_that_a_rate_limit_refuses_blocks_the_updates_of_a_c
   }
   limited.wait(2'000);
   BOOST_TEST((send({}) == Code::kCommitted));
+}
+
+BOOST_AUTO_TEST_CASE(privacy_and_its_failure_outlast_a_restart_if_memory_or_disk_is_full) {
+  for (const Event& full : {Event(Measured{{}, -1}), Event(SpaceChanged{false, "full", true})})
+    for (const double noise : {9, -1}) {
+      PresenceBench before;
+      before.feed(full);
+      BOOST_TEST(before.set("e", 1, {.privacy = Privacy{.noise = noise}}).count ==
+                 (noise > 0 ? 1U : 0U));
+      PresenceBench after(before.stored_with_rows());
+      after.feed(full);
+      BOOST_TEST((after.set("e", 1, {}).code == Code::kRejected));
+      BOOST_TEST(after.set("other", 1, {}).count == 1U);
+      BOOST_TEST(after.set("e", 1, {.privacy = Privacy{}}).count == 1U);
+      BOOST_TEST(after.set("e", 1, {.ttl = Duration(9)}).count == 1U);
+    }
+}
+
+BOOST_AUTO_TEST_CASE(a_disk_without_any_room_refuses_only_new_private_entities) {
+  const Settings blurred{.privacy = Privacy{.noise = 9}};
+  set("old", 1, blurred);
+  feed(SpaceChanged{false, "full", false});
+  BOOST_TEST((set("new", 1, blurred).code == Code::kUnavailable));
+  BOOST_TEST(set("old", 2, blurred).count + set("public", 2, {}).count == 2U);
+}
+
+BOOST_AUTO_TEST_CASE(a_space_that_began_on_a_full_store_stays_geographic) {
+  feed(Measured{{}, -1});
+  call("owner", {SetCall{"s", {{{"e", Position::lat_lon(54, 11)}}}}});
+  const SetCall pair{"s", {{{"e", Position{System::kPair, {54, 11}}}}}};
+  BOOST_TEST((PresenceBench(stored_with_rows()).call("owner", {pair}).system == System::kWgs84));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
