@@ -39,7 +39,8 @@ enum class AuxTable : char {
   kEarlyDecisions = 'e',
   kRoundReports = 's',
   kPresenceMarkers = 'p',
-  kBlockedEntities = 'b'
+  kBlockedEntities = 'b',
+  kTrailGaps = 't'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.

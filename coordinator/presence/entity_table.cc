@@ -289,6 +289,8 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
     presence::Entity& entity =
         one.entity != nullptr ? *one.entity : space.find_or_add(one.move->entity);
     if (is_unreported(&entity)) before_overwrite_();
+    if (entity.profile != one.profile && one.profile->trail() != presence::Duration())
+      gaps_.on_kept(call.space, *entity.name, one.profile->trail());
     if (call.prediction) {
       space.predict(entity, *one.move, one.profile, predicted.at(one.profile), when,
                     presence::lifetime_of(one.profile->settings, *call.prediction));
@@ -518,6 +520,7 @@ Change EntityTable::stored_change(const std::string& space, const std::string& n
 
 void EntityTable::load_durable() {
   markers_.restore();
+  gaps_.restore();
   for (const Key& key : ledger_.state().keys_after(presence::kEntityKeys, {}, SIZE_MAX))
     if (const RecordPtr record = ledger_.find(key);
         record->live() && !key.value().starts_with(presence::kMarkerKeys) && !load(*record))
@@ -596,8 +599,9 @@ void EntityTable::settle(const Changed& changed) {
     auto& [name, space] = *next;
     space.advance(now());
     if (!departed_.empty()) space.erase_if(orphaned);
-    if (space.size() == 0 &&
-        (space.trails().tracks().empty() || spaces_.size() > limits::kSpaces)) {
+    if (space.size() == 0 && spaces_.size() > limits::kSpaces) space.trails().shorten(0);
+    gaps_.collect(name, space.trails());
+    if (space.size() == 0 && space.trails().tracks().empty()) {
       changed(name, nullptr);
       next = spaces_.erase(next);
       continue;
@@ -618,7 +622,10 @@ void EntityTable::limit_trails() {
   for (const auto& [name, space] : spaces_) space.trails().add_to(census);
   // Frees more than is needed, because this visits every trail.
   const std::size_t length = presence::length_that_fits(census, limits::kSwarmTrailPoints / 8 * 7);
-  for (auto& [name, space] : spaces_) space.trails().shorten(length);
+  for (auto& [name, space] : spaces_) {
+    space.trails().shorten(length);
+    gaps_.collect(name, space.trails());
+  }
 }
 
 }  // namespace waggle::coord

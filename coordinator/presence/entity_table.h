@@ -12,6 +12,7 @@
 
 #include "coordinator/admission/access_control.h"
 #include "coordinator/presence/markers.h"
+#include "coordinator/presence/trail_gaps.h"
 #include "coordinator/state/ledger.h"
 #include "features/presence/matcher.h"
 
@@ -47,12 +48,16 @@ class EntityTable {
   // kNone for an empty space, unless it was geographic.
   [[nodiscard]] presence::System system_of(const std::string& space) const;
   [[nodiscard]] const std::map<std::string, presence::Space>& spaces() const { return spaces_; }
+  [[nodiscard]] const TrailGaps& gaps() const { return gaps_; }
   [[nodiscard]] Instant next_expiry() const;
 
   void load_durable();
   // Removes the durable entities, and all earlier positions from trails.
   void on_clear();
-  void sweep() { markers_.sweep(); }
+  void sweep() {
+    markers_.sweep();
+    gaps_.sweep(spaces_);
+  }
   // The session's entities are removed by the next settle(), apart from durable ones.
   void on_owner_gone(const Session& session);
 
@@ -134,6 +139,7 @@ class EntityTable {
   AccessControl& access_;
   const std::function<void()> before_overwrite_;
   Markers markers_{step_, ledger_, rows_};
+  TrailGaps gaps_{step_, rows_};
   presence::ProfilePool profiles_;  // outlives the spaces
   std::map<std::string, presence::Space> spaces_;
   std::set<presence::Owner> owners_;  // members that have set an entity

@@ -35,6 +35,10 @@ Result<std::vector<presence::Call>> calls_of(const PresenceRequest& request) {
   return calls;
 }
 
+std::int64_t period_start(std::int64_t since, presence::Duration max_age, std::int64_t now) {
+  return max_age == presence::Duration() ? since : std::max(since, now - max_age.count());
+}
+
 }  // namespace
 
 struct PresenceService::Parts {
@@ -118,14 +122,19 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
   const presence::Space* space = entities.find(selector.space);
   if (space == nullptr && !selector.around.empty())
     return presence::no_such_entity(selector.space, selector.around);
-  if (space == nullptr) return presence::Response{.matches = {{}, false, step.wall_millis()}};
+  const std::int64_t now = step.wall_millis();
   const bool past = selector.past;
+  const bool has_gap =
+      past && entities.gaps().has_gap(selector.space, {},
+                                      period_start(selector.since, selector.max_age, now));
+  if (space == nullptr) return presence::Response{.matches = {{}, has_gap, now}};
   const auto matcher = presence::Matcher::make(*space, std::move(selector),
                                                past ? past_viewer_of(session) : viewer_of(session));
   if (!matcher) return std::unexpected(matcher.error());
-  const std::int64_t now = step.wall_millis();
-  return presence::Response{.matches = past ? matcher->visitors(call.nearest, now, scanned)
-                                            : matcher->nearest(call.nearest, now, scanned)};
+  presence::Response response{.matches = past ? matcher->visitors(call.nearest, now, scanned)
+                                              : matcher->nearest(call.nearest, now, scanned)};
+  response.matches.truncated = response.matches.truncated || has_gap;
+  return response;
 }
 
 Result<presence::Response> PresenceService::Parts::run(const Session& session,
@@ -143,6 +152,11 @@ Result<presence::Response> PresenceService::Parts::run(const Session& session,
   Result<presence::Trail> trail =
       matcher->trail(call.entity, call.limit, step.wall_millis(), scanned);
   if (!trail) return std::unexpected(trail.error());
+  std::int64_t since = period_start(call.since, call.max_age, step.wall_millis());
+  if (const auto track = space->trails().tracks().find(call.entity);
+      track != space->trails().tracks().end())
+    since = period_start(since, track->second.length, step.wall_millis());
+  trail->truncated = trail->truncated || entities.gaps().has_gap(call.space, call.entity, since);
   return presence::Response{.trail = *std::move(trail)};
 }
 

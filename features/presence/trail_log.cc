@@ -81,7 +81,11 @@ void TrailLog::on_profile(const std::string& name, const Profile& profile) {
   const auto entry = tracks_.find(name);
   if (entry == tracks_.end()) return;
   const Profile& earlier = *entry->second.profile;
-  if (profile.trail() == Duration() || !same_owner(earlier.owner.agent, profile.owner.agent) ||
+  const bool new_owner = !same_owner(earlier.owner.agent, profile.owner.agent);
+  // The owner did not ask to erase this trail, so queries about the past report the gap.
+  if ((new_owner || !profile.settings->trail) && !is_current(entry->second.points.back()))
+    return shorten(entry, 0);
+  if (profile.trail() == Duration() || new_owner ||
       earlier.settings->privacy != profile.settings->privacy)
     return erase(name);
   entry->second.length = trail_length(profile);
@@ -135,6 +139,7 @@ void TrailLog::shorten(Tracks::iterator entry, std::size_t past_points) {
   const std::size_t present = past_points_of(track);
   if (present <= past_points) return;
   if (present - past_points == track.points.size()) {
+    dropped_.push_back({entry->first, track.length, track.points.back().until});
     dropped_until_ = std::max(dropped_until_, track.points.back().until);
     dropped_expiry_ = std::max(dropped_expiry_, track.expiry_of(track.points.back()));
   }

@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "features/presence/entity.h"
 #include "features/presence/limits.h"
@@ -41,6 +42,12 @@ class TrailLog {
 
     // When the point must no longer be shown.
     [[nodiscard]] std::int64_t expiry_of(const Point& point) const;
+  };
+  // A trail that was dropped whole before its time.
+  struct Dropped {
+    std::string entity;
+    Duration length;
+    std::int64_t until;
   };
 
   // The number of trails by their number of points that are not current.
@@ -72,6 +79,7 @@ class TrailLog {
   void shorten(std::size_t past_points);
   // Leaves the trails of the selected entities only their current point.
   void drop_past(const std::function<bool(const std::string&)>& selected);
+  [[nodiscard]] std::vector<Dropped> take_dropped() { return std::exchange(dropped_, {}); }
 
  private:
   using Tracks = std::map<std::string, Track>;
@@ -85,6 +93,7 @@ class TrailLog {
   Tracks tracks_;
   std::set<std::pair<std::int64_t, std::string>> sweeps_;
   std::size_t past_points_ = 0;
+  std::vector<Dropped> dropped_;
   // The latest end and the latest expiry of the trails that were dropped whole.
   std::int64_t dropped_until_ = -1;
   std::int64_t dropped_expiry_ = -1;

@@ -242,7 +242,7 @@ struct Sighting {
 
 struct Matches {
   std::vector<Sighting> entities;  // nearest first, then by name
-  bool truncated = false;          // more matched than fit in one reply
+  bool truncated = false;          // more matched than fit in one reply, or trails were lost
   std::int64_t time = 0;           // when the query ran
 };
 
@@ -267,7 +267,7 @@ struct TrailPoint {
 struct Trail {
   std::vector<TrailPoint> points{};  // oldest first
   double accuracy = 0;               // as in Details
-  bool truncated = false;            // a limit cut off earlier positions of the period
+  bool truncated = false;            // a limit or a restart cut off positions of the period
 };
 
 enum class EventKind : std::uint8_t {

@@ -35,6 +35,7 @@ class Trails(PresenceCase):
         self.until(lambda: not self.near(bob), "it expires")
         self.put(bob, "cart", 2, 0, trail="1h")
         self.assertEqual([one["position"] for one in self.points(bob, "cart")], [[2, 0]])
+        self.assertTrue(self.succeed(bob, "presence_near", past=True)["truncated"])
 
     def test_clear_erases_the_trail_of_a_durable_entity(self):
         self.swarm()

@@ -26,16 +26,19 @@ class FailedPrivacy(MoveCase):
                            {"Waggle-Member": self.member} if self.member else {})
         return json.load(connection.getresponse())
 
-    def test_a_block_outlasts_a_move_and_a_takeover(self):
+    def test_a_block_and_a_gap_in_a_trail_outlast_a_move_and_a_takeover(self):
         first = self.node("a", "--cluster-shards", 2)
         command = "presence set van --space yard --at 12,34 --timeout 30s".split()
-        self.out(*command)
+        past = "presence near --space yard --past".split()
+        self.out(*command, "--trail", "1h")
         self.expect(2, *command, "--privacy", "blur")
         self.move(1 - self.shard_of())
         self.assertIn("privacy", self.expect(1, *command).stderr)
+        self.assertTrue(self.json(*past)["truncated"])
         self.node("b")
         self.stop(first)
         self.assertIn("privacy", self.expect(1, *command).stderr)
+        self.assertTrue(self.json(*past)["truncated"])
         self.out(*command, "--privacy", "{}")
 
     def test_calls_that_a_disconnected_member_drops_block_later_updates(self):

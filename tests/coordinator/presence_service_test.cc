@@ -209,6 +209,8 @@ BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_spa
   }
   BOOST_TEST((call("reader", {TrailQuery{"0", "e"}}).code == Code::kNotFound));
   BOOST_TEST(call("reader", {TrailQuery{"500", "e"}}).trail.points.size() == 1U);
+  BOOST_TEST(call("reader", {QueryCall{{.space = "0", .past = true}}}).matches.truncated);
+  BOOST_TEST(!call("reader", {QueryCall{{.space = "500", .past = true}}}).matches.truncated);
 }
 
 BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_attributes) {
@@ -221,6 +223,21 @@ BOOST_AUTO_TEST_CASE(the_trails_of_entities_that_are_gone_leave_room_for_new_att
   }
   BOOST_TEST((call("reader", {TrailQuery{"s", "0"}}).code == Code::kNotFound));
   BOOST_TEST(call("reader", {TrailQuery{"s", "1499"}}).trail.points.size() == 1U);
+  set("0", 1, large);
+  BOOST_TEST(call("reader", {TrailQuery{"s", "0"}}).trail.truncated);
+}
+
+BOOST_AUTO_TEST_CASE(a_restart_truncates_a_trail_until_its_lost_points_would_have_expired) {
+  const Settings keeps_trail{.trail = Duration(500)};
+  const Call past{QueryCall{{.space = "s", .past = true}}};
+  set("e", 1, keeps_trail);
+  PresenceBench after(stored_with_rows());
+  BOOST_TEST(after.call("reader", past).matches.truncated);
+  for (const char* name : {"e", "new"}) after.set(name, 2, keeps_trail);
+  BOOST_TEST(after.call("reader", {TrailQuery{"s", "e"}}).trail.truncated);
+  BOOST_TEST(!after.call("reader", {TrailQuery{"s", "new"}}).trail.truncated);
+  after.wait(500);
+  BOOST_TEST(!after.call("reader", past).matches.truncated);
 }
 
 BOOST_AUTO_TEST_CASE(a_clock_that_steps_back_does_not_disclose_points_from_before_access) {
