@@ -16,7 +16,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       publisher(step, ledger, filter),
       presence(step, ledger, deferred_rows, access),
       claims(step, ledger, access, presence),
-      realtime(step, access, claims.table()),
+      realtime(step, ledger, access, claims.table()),
       gate(step, ledger, claims.table(), jobs),
       rules(step, ledger, access, filter, claims.table(), gate),
       tasks(step, ledger, rules, claims),

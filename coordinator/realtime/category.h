@@ -31,7 +31,7 @@ class Category {
   // True if it has never accepted an update.
   [[nodiscard]] bool unused() const { return store_.unused() && jobs_.empty(); }
   [[nodiscard]] Instant last_packet() const { return last_packet_; }
-  [[nodiscard]] std::uint64_t version() const { return store_.version(); }
+  [[nodiscard]] std::uint64_t last_number() const { return store_.last_number(); }
   [[nodiscard]] const std::map<SessionId, PeerStream>& streams() const { return streams_; }
 
  private:

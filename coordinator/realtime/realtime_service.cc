@@ -10,10 +10,20 @@
 
 namespace waggle::coord {
 
-RealtimeService::RealtimeService(StepContext& step, AccessControl& access, const Claims& claims)
-    : step_(step), access_(access), claims_(claims) {}
+RealtimeService::RealtimeService(StepContext& step, const Ledger& ledger, AccessControl& access,
+                                 const Claims& claims)
+    : step_(step), ledger_(ledger), access_(access), claims_(claims) {}
 
 RealtimeService::~RealtimeService() = default;
+
+// Versions are not stored. If an earlier coordinator or a deleted swarm may have issued some, they
+// continue from the wall clock in microseconds, like revisions in protocol/revision_bump.h.
+void RealtimeService::restore() {
+  if (!step_.has_predecessor() && !ledger_.head() && step_.options().level != Level::kMemory)
+    return;
+  const auto millis = static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 1));
+  closed_version_ = millis * 1'000 + step_.start_id().value() % 1'000;
+}
 
 Instant RealtimeService::since_start(Instant instant) const {
   return Instant{} + step_.uptime() + (instant - step_.now());
@@ -76,7 +86,7 @@ bool RealtimeService::close_vacant() {
 }
 
 RealtimeService::Categories::iterator RealtimeService::close(Categories::iterator category) {
-  closed_version_ = std::max(closed_version_, category->second->version());
+  closed_version_ = std::max(closed_version_, category->second->last_number());
   return categories_.erase(category);
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
 #include "coordinator/state/swarm_service.h"
 #include "features/claims/claims.h"
 #include "protocol/messages/realtime.h"
@@ -22,7 +23,8 @@ namespace waggle::coord {
 
 class RealtimeService final : public SwarmService {
  public:
-  RealtimeService(StepContext& step, AccessControl& access, const Claims& claims);
+  RealtimeService(StepContext& step, const Ledger& ledger, AccessControl& access,
+                  const Claims& claims);
   ~RealtimeService() override;
 
   void on_packet(const Session& session, const RealtimePacket& message);
@@ -31,6 +33,7 @@ class RealtimeService final : public SwarmService {
   // True if no open category has accepted an update.
   [[nodiscard]] bool unused() const;
 
+  void restore() override;
   void sweep() override;
   void on_clear() override;
 
@@ -44,6 +47,7 @@ class RealtimeService final : public SwarmService {
   [[nodiscard]] Instant since_start(Instant instant) const;
 
   StepContext& step_;
+  const Ledger& ledger_;
   AccessControl& access_;
   const Claims& claims_;
   Categories categories_;

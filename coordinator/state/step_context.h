@@ -58,6 +58,8 @@ class StepContext {
   void store_schedules(std::vector<StoredSchedule> schedules);
   // True until the first group has stored a newly started epoch.
   [[nodiscard]] bool epoch_is_new() const { return store_dirty_; }
+  // False if this coordinator is the first to use its store.
+  [[nodiscard]] bool has_predecessor() const { return has_predecessor_; }
   [[nodiscard]] StartId start_id() const { return start_; }
   // The author of records that the coordinator writes itself.
   [[nodiscard]] Writer system_writer(Seq seq = {}) const {
@@ -137,6 +139,7 @@ class StepContext {
   Prng random_;
   StartId start_;
   StoreRow store_;
+  const bool has_predecessor_ = static_cast<bool>(store_.epoch);
   bool store_dirty_;
   bool schedules_dirty_ = false;
   HlcClock hlc_;

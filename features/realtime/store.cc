@@ -61,7 +61,12 @@ Answer Store::apply(const Update& update, const std::string& agent, std::uint64_
       predictions_.table().find(update.key) == nullptr)
     return {StatusCode::kNotFound, fmt::format("there is no real-time key '{}'", update.key)};
   const Entity& current = found != nullptr ? *found : absent;
-  const std::optional<ConflictKind> kind = detect_conflict(update, current, agent);
+  // The agent's own entry counts only if another agent has removed the key.
+  const auto remover = removers_.find(update.key);
+  const bool in_order =
+      found != nullptr || remover == removers_.end() || remover->second == stamp.writer;
+  const std::optional<ConflictKind> kind =
+      detect_conflict(update, current, in_order ? agent : std::string());
   if (!kind) return set(update.key, new_state_of(update), std::move(stamp));
   return settle({++last_conflict_, *kind, update.strategy, update.key, {}, new_state_of(update)},
                 std::move(stamp), update.tick >= current.client_tick);
@@ -135,9 +140,16 @@ Answer Store::park(const Conflict& conflict) {
 Answer Store::set(const std::string& key, const std::optional<std::string>& state, Entity stamp) {
   VectorClock& clock = stamp.clock;
   if (const Entity* current = table_.find(key)) clock = current->clock;
-  if (clock.size() == kClockWriters && !clock.contains(stamp.writer))
-    clock.erase(std::ranges::min_element(clock, {}, &VectorClock::value_type::second));
-  ++clock[stamp.writer];
+  if (clock.size() == kClockWriters && !clock.contains(stamp.writer)) {
+    const auto least = std::ranges::min_element(clock, {}, &VectorClock::value_type::second);
+    clock_floor_ = std::max(clock_floor_, clock.extract(least).mapped());
+  }
+  if (!state) {
+    for (const auto& [writer, count] : clock) clock_floor_ = std::max(clock_floor_, count);
+    if (removers_.size() >= kKeys) removers_.erase(removers_.begin());
+    removers_[key] = stamp.writer;
+  }
+  ++clock.try_emplace(stamp.writer, clock_floor_).first->second;
   return write({{key, state}}, std::move(stamp));
 }
 
@@ -173,6 +185,8 @@ void Store::clear() {
   table_ = {};
   predictions_ = {};
   parked_.clear();
+  removers_.clear();
+  clock_floor_ = version_;
   ++version_;
 }
 

@@ -2,6 +2,7 @@
 
 // The authoritative state of a category: versions, vector clocks, conflicts and frames.
 
+#include <algorithm>
 #include <map>
 
 #include "features/realtime/predicted_table.h"
@@ -12,7 +13,7 @@ namespace waggle::realtime {
 class Store {
  public:
   Store() = default;
-  // The first write gets the version after `version`.
+  // Versions, clock entries and conflict ids start after `version`.
   explicit Store(std::uint64_t version)
       : initial_version_(version), version_(version), sealed_version_(version) {}
 
@@ -22,6 +23,8 @@ class Store {
   // Has the same ticks as history().
   [[nodiscard]] const Timeline& prediction_history() const { return prediction_history_; }
   [[nodiscard]] std::uint64_t version() const { return version_; }
+  // No version, clock entry or conflict id so far is greater.
+  [[nodiscard]] std::uint64_t last_number() const { return std::max(version_, last_conflict_); }
   [[nodiscard]] bool has_unsealed_changes() const { return sealed_version_ != version_; }
   [[nodiscard]] bool unused() const { return version_ == initial_version_ && parked_.empty(); }
   [[nodiscard]] bool empty() const {
@@ -58,7 +61,10 @@ class Store {
   std::uint64_t initial_version_ = 0;
   std::uint64_t version_ = 0;
   std::uint64_t sealed_version_ = 0;
-  std::uint64_t last_conflict_ = 0;
+  std::uint64_t last_conflict_ = initial_version_;
+  // New clock entries start above all discarded ones, so an old clock never matches.
+  std::uint64_t clock_floor_ = initial_version_;
+  std::map<std::string, std::string> removers_;  // the last writer of recently removed keys
   std::map<std::uint64_t, Conflict> parked_;
 };
 

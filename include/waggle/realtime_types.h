@@ -21,7 +21,7 @@ namespace waggle::realtime {
 inline constexpr std::uint64_t kTicksPerSecond = 60;
 
 using Duration = std::chrono::milliseconds;
-// How often each agent has set a key.
+// For each agent, a counter that rises by one when it sets the key. It need not start at 1.
 using VectorClock = std::map<std::string, std::uint64_t>;
 
 // Marks a state as a guess. It hides the key's real state until it expires or the key is written.

@@ -6,7 +6,9 @@ import program
 from reply_case import ReplyCase
 
 POLICY = '[[policy]]\nprefix = "manual/"\nstrategy = "manual"\n'
-NEEDS_LOG = ("log", "diff", "restore", "revert", "key_history", "agent_history")
+# They read the log, or name a real-time conflict, whose ids start at 1 only in a new store.
+NEEDS_STORE = ("log", "diff", "restore", "revert", "key_history", "agent_history",
+               "realtime_resolve")
 SWARMS_PER_SERVER = 50
 STATE = [
     {"op": "put", "key": "plan", "value": {"go": "south"}},
@@ -82,7 +84,7 @@ class Operations(ReplyCase):
 
     def prepare(self, name):
         """Starts a fresh swarm. Returns its agent and the fencing token, if there is one."""
-        self.serve(*([] if name in NEEDS_LOG else ["--memory"]), config=POLICY)
+        self.serve(*([] if name in NEEDS_STORE else ["--memory"]), config=POLICY)
         partial = ("--subscribe", "plan/*", "--subscribe", "*") if "subscri" in name else ()
         agent = self.lines_agent("tester", "staging", *partial)
         return agent, self.fill(name, agent, lambda: self.lines_agent("scout", "staging"))
@@ -134,7 +136,7 @@ class Operations(ReplyCase):
         runs = [(row, row["needs_agent"]) for row in self.rows]
         runs += [(row, True) for row in writes.values()]
         for store in ([], ["--memory"]):
-            chosen = [run for run in runs if (run[0]["name"] in NEEDS_LOG) != bool(store)]
+            chosen = [run for run in runs if (run[0]["name"] in NEEDS_STORE) != bool(store)]
             for number, (row, as_member) in enumerate(chosen):
                 if number % SWARMS_PER_SERVER == 0:
                     self.restart()

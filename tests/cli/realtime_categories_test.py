@@ -12,7 +12,7 @@ class Categories(program.Case):
 
     def setUp(self):
         super().setUp()
-        self.serve("--memory", heartbeat=program.LONG_HEARTBEAT)
+        self.serve(heartbeat=program.LONG_HEARTBEAT)
         self.host = self.attached_agent("host")
 
     def ask(self, verb, category, **fields):

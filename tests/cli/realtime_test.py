@@ -99,6 +99,25 @@ class Realtime(program.Case):
         reply = self.put(ada, 7, key="merge", expected_version=0, strategy="merge")
         self.assertEqual((reply["ok"], reply["conflict"]["kind"]), (False, "data_inconsistency"))
 
+    def test_a_restart_or_a_new_swarm_repeats_no_version_clock_or_conflict_id(self):
+        def numbers():
+            self.out(*"realtime set c k 1".split())
+            self.waggle(*"realtime set c k 2 --expected-version 0 --strategy manual".split())
+            state = self.json("realtime", "snapshot", "c")
+            key, = state["entities"]
+            return key["version"], key["clock"]["~client"], state["conflicts"][0]["conflict"]
+
+        self.swarm()
+        first = numbers()
+        self.out("swarm", "rm", "default", "--yes")
+        second = numbers()
+        self.coordinator.end()
+        self.serve(listen=self.endpoint)
+        for one, two, three in zip(first, second, numbers()):
+            self.assertTrue(1 == one < two < three < 2**53, (one, two, three))
+        self.serve("--memory")
+        self.assertGreater(min(numbers()), max(second))
+
     def test_vector_clocks_detect_only_the_writes_of_others(self):
         ada, bob = self.swarm("ada", "bob")
         for value in 1, 2:

@@ -124,6 +124,22 @@ BOOST_AUTO_TEST_CASE(a_step_that_does_not_fit_changes_nothing) {
   BOOST_CHECK(apply_delta({}, encode_delta({}, store.table())));
 }
 
+BOOST_AUTO_TEST_CASE(a_clock_notices_that_another_agent_removed_the_key) {
+  Store store;
+  const Update set{.key = "k", .data = "new"};
+  const Update remove{UpdateKind::kRemove, "k"};
+  BOOST_REQUIRE(store.apply(set, "ada", 1).ok());
+  const Update stale{
+      .key = "k", .clock = store.table().find("k")->clock, .strategy = Strategy::kKeepOld};
+  BOOST_REQUIRE(store.apply(remove, "bob", 1).ok());
+  BOOST_CHECK(store.apply(stale, "ada", 1).conflict);
+  BOOST_REQUIRE(store.apply(set, "ada", 1).ok());
+  BOOST_CHECK(store.apply(stale, "bob", 1).conflict);
+  BOOST_REQUIRE(store.apply(remove, "ada", 1).ok());
+  BOOST_CHECK(!store.apply(stale, "ada", 1).conflict);
+  BOOST_CHECK(!store.apply({.key = "other", .clock = stale.clock}, "ada", 1).conflict);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
