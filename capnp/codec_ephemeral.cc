@@ -11,12 +11,18 @@ void write_entry(wire::EphemeralEntry::Builder to, const EphemeralEntry& entry) 
   to.setKey(text_of(entry.key));
   if (entry.value) write(to.initValue(), *entry.value);
   to.setAgeMillis(entry.age_millis);
+  to.setRepublished(entry.republished);
+  to.setResent(entry.resent);
   write_list(entry.metadata, [&](unsigned size) { return to.initMetadata(size); }, write);
 }
 
 EphemeralEntry read_entry(wire::EphemeralEntry::Reader from) {
-  EphemeralEntry entry{read_key(from.getKey()), std::nullopt, read_metadata(from.getMetadata()),
-                       read_duration(from.getAgeMillis(), "age")};
+  EphemeralEntry entry{read_key(from.getKey()),
+                       std::nullopt,
+                       read_metadata(from.getMetadata()),
+                       read_duration(from.getAgeMillis(), "age"),
+                       from.getRepublished(),
+                       from.getResent()};
   require(check_metadata(entry.metadata));
   if (from.hasValue()) entry.value = read(from.getValue());
   return entry;

@@ -474,6 +474,8 @@ struct EphemeralEntry {
   value @1 :RegisterValue;  # null: delete
   metadata @2 :List(Pair);  # rising by name
   ageMillis @3 :Int64;
+  republished @4 :Bool;  # an earlier session wrote it
+  resent @5 :Bool;  # an earlier session sent it, but got no result
 }
 
 struct EphemeralWrite {

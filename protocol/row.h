@@ -40,7 +40,8 @@ enum class AuxTable : char {
   kRoundReports = 's',
   kPresenceMarkers = 'p',
   kBlockedEntities = 'b',
-  kTrailGaps = 't'
+  kTrailGaps = 't',
+  kEphemeralWriters = 'w'
 };
 // Auxiliary state of a coordinator or an agent. Unlike a record, it has no revision or history and
 // is not sent to replicas. The component that owns the table encodes the value.

@@ -252,6 +252,7 @@ Status EphemeralCopy::write(EphemeralCommand command, const Now& now) {
                                                  asked_));
   Own& own = own_[command.key];
   own.written = now.monotonic;
+  own.sent = false;
   own.waits = true;
   own.asked.push_back(command.request);
   own.record = nullptr;
@@ -284,7 +285,9 @@ std::optional<EphemeralWrite> EphemeralCopy::next(Instant now) {
     bytes += size;
     sent_.entries.push_back({key, register_of(own.record.get()),
                              own.record ? own.record->metadata : Metadata(),
-                             std::max<std::int64_t>((now - own.written).count, 0)});
+                             std::max<std::int64_t>((now - own.written).count, 0),
+                             own.asked.empty(), own.sent && !own.asked.empty()});
+    own.sent = true;
     own.waits = false;
     own.on_its_way = true;
     own.asked_on_way = std::exchange(own.asked, {});

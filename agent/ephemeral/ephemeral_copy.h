@@ -90,6 +90,7 @@ class EphemeralCopy {
     Instant written;
     bool waits = true;
     bool on_its_way = false;
+    bool sent = false;                    // this value, in any session
     Revision at;                          // with neither: when it was applied
     std::vector<RequestId> asked;         // answered by the next write
     std::vector<RequestId> asked_on_way;  // answered by the one on its way

@@ -47,6 +47,8 @@ void EphemeralService::on_write(Session& session, const EphemeralWrite& write) {
   for (const EphemeralEntry& entry : write.entries)
     if (std::optional<EphemeralRefusal> refused = apply(session, entry))
       result.refused.push_back(*std::move(refused));
+    else
+      writers_.on_applied(session, entry);
   result.at = keys_.at();
   session.ephemeral_result = make_message(std::move(result));
   step_.send(session.peer, session.ephemeral_result);
@@ -60,6 +62,10 @@ std::optional<EphemeralRefusal> EphemeralService::apply(const Session& session,
   };
   if (std::optional<WriteRefusal> refusal = rules_.check_ephemeral(session, entry))
     return refused(refusal->code, refusal->reason, std::move(refusal->text));
+  if (writers_.is_superseded(session, entry))
+    return refused(Code::kStale, Reason::kNone,
+                   "the write was not repeated after the reconnect, because another writer may "
+                   "have deleted or replaced the key; write it again if it still applies");
   const Writer writer{session.writer(), session.process, {}};
   if (!entry.value) {
     keys_.erase(entry.key, writer, step_.wall_millis());
@@ -128,6 +134,7 @@ void EphemeralService::merge_into_listing(const ListQuery& list, QueryResult& re
 
 void EphemeralService::sweep() {
   keys_.expire(step_.now(), step_.wall_millis());
+  writers_.sweep(keys_);
 }
 
 // Ephemeral keys are broadcast, so those that have become private must go.

@@ -11,6 +11,7 @@
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/admission/write_rules.h"
 #include "coordinator/services/ephemeral_keys.h"
+#include "coordinator/services/ephemeral_writers.h"
 #include "coordinator/services/publisher.h"
 #include "coordinator/state/step_context.h"
 #include "protocol/messages/queries.h"
@@ -24,8 +25,8 @@ void for_each_frame(std::vector<Change> changes,
 class EphemeralService final : public SwarmService {
  public:
   EphemeralService(StepContext& step, const ReadFilter& filter, const WriteRules& rules,
-                   Publisher& publisher)
-      : step_(step), filter_(filter), rules_(rules), publisher_(publisher) {}
+                   Publisher& publisher, DeferredRows& rows)
+      : step_(step), filter_(filter), rules_(rules), publisher_(publisher), writers_(step, rows) {}
 
   [[nodiscard]] const EphemeralKeys& keys() const { return keys_; }
   void resume_after(Revision last) { keys_.resume_after(last); }
@@ -37,6 +38,7 @@ class EphemeralService final : public SwarmService {
   // Adds the matching ephemeral keys to a page of durable ones.
   void merge_into_listing(const ListQuery& list, QueryResult& result) const;
 
+  void restore() override { writers_.restore(); }
   void sweep() override;
   void on_access_changed() override;
   void on_session_ended(const Session& ended, const Session* successor) override;
@@ -52,6 +54,7 @@ class EphemeralService final : public SwarmService {
   const WriteRules& rules_;
   Publisher& publisher_;
   EphemeralKeys keys_;
+  EphemeralWriters writers_;
   std::function<void(const std::vector<Change>&)> observer_;
 };
 

@@ -24,6 +24,7 @@ class StoredNames {
 
   void restore();
   [[nodiscard]] std::size_t size() const { return notes_.size(); }
+  [[nodiscard]] const std::map<std::string, Note>& by_hash() const { return notes_; }
   // Null if the name is absent.
   [[nodiscard]] const Note* find(std::string_view name) const;
   void put(std::string_view name, Note note);

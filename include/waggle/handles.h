@@ -195,8 +195,9 @@ class AgentMulti : public AgentHandle {
 // agent leaves, dies, or has not written it for the rule's time to live. Of many writes in short
 // order the newest travels; the last writer has the key. Reads are those of SwarmAgent; changes
 // come by on_ephemeral. An agent that lost its coordinator states its own keys again when it is
-// back, but those that another one wrote meanwhile. Failures: kRejected above 64 KiB, kOverloaded.
-// The outcome of a write is kRejected, "wrong_class", where the key's rule says durable.
+// back, but those that another one wrote or deleted meanwhile. Failures: kRejected above 64 KiB,
+// kOverloaded. The outcome of a write is kRejected, "wrong_class", where the key's rule says
+// durable.
 class AgentEphemeral : public AgentHandle {
  public:
   using AgentHandle::AgentHandle;

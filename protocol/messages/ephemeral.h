@@ -25,6 +25,8 @@ struct EphemeralEntry {
   std::optional<Register> value;  // empty: delete
   Metadata metadata;
   std::int64_t age_millis = 0;  // since the application wrote it, counted against its time to live
+  bool republished = false;     // an earlier session wrote it
+  bool resent = false;          // an earlier session sent it, but got no result
 };
 struct EphemeralWrite {
   static constexpr MessageKind kKind{25, "ephemeral_write"};

@@ -193,6 +193,7 @@ BOOST_AUTO_TEST_CASE(an_own_value_that_stands_after_all_is_taken_up_again) {
   bench.lose_session();
   bench.come_back(2, 0);
   BOOST_REQUIRE(bench.up<EphemeralWrite>() != nullptr);
+  BOOST_TEST(bench.up<EphemeralWrite>()->entries.at(0).resent);
   bench.answer(1, 0, {{Key("here/a"), Code::kOverloaded, Reason::kNone, "too many keys"}}, 2);
   BOOST_TEST(bench.core.ephemeral_copy().own().empty());
   bench.hear_of(0, 1, {own});
@@ -202,6 +203,7 @@ BOOST_AUTO_TEST_CASE(an_own_value_that_stands_after_all_is_taken_up_again) {
   const auto* write = bench.up<EphemeralWrite>();
   BOOST_REQUIRE(write != nullptr);
   BOOST_TEST(write->entries.at(0).value->bytes == "mine");
+  BOOST_TEST(write->entries.at(0).republished);
 }
 
 // The answers came before the updates, and the link was lost before the deletion's update.

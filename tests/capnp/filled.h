@@ -126,7 +126,7 @@ inline constexpr int kFields<CompactResult> = 7;
 template <>
 inline constexpr int kFields<ErrorReply> = 5;
 template <>
-inline constexpr int kFields<EphemeralEntry> = 4;
+inline constexpr int kFields<EphemeralEntry> = 6;
 template <>
 inline constexpr int kFields<EphemeralWrite> = 3;
 template <>

@@ -104,6 +104,17 @@ class Ephemeral(program.Case):
         self.until(lambda: self.waggle("state", "get", "here/bee").stdout == "on",
                    "the new coordinator is told")
 
+    def test_a_deletion_that_the_writer_did_not_see_outlasts_a_crash(self):
+        bee = self.attached_agent("bee", "--partial")
+        for key in "here/deleted", "here/kept":
+            self.assertTrue(self.put(bee, key, "on")["ok"])
+        self.out("state", "rm", "here/deleted", "--ephemeral")
+        self.server.process.kill()
+        self.server.wait()
+        self.serve("--data", self.data, listen=self.endpoint, config=CONFIG)
+        bee.wait_for("settled", key="here/deleted", code="stale")
+        self.assertEqual(self.out("state", "ls"), "here/kept\n")
+
     def test_tail_shows_them_when_asked(self):
         bee = self.attached_agent("bee")
         self.assertTrue(self.put(bee, "here/bee", "one")["ok"])

@@ -354,6 +354,49 @@ BOOST_AUTO_TEST_CASE(an_observer_writes_none_and_a_beat_names_the_newest_change)
   BOOST_TEST(place.broadcasts<Heartbeat>()[0]->ephemeral.value() == 1u);
 }
 
+EphemeralEntry republished(const std::string& key) {
+  EphemeralEntry again = entry(key, "old");
+  again.republished = true;
+  return again;
+}
+
+BOOST_AUTO_TEST_CASE(only_the_last_writer_republishes_a_key) {
+  Place place;
+  Welcome bee = place.enter("bee");
+  const Welcome ada = place.enter("ada", 2, "ada");
+  (void)place.write("bee", bee, 1,
+                    {entry("here/a", "old"), entry("here/b", "old"), entry("here/c", "old")});
+  place.receive("bee", Bye{bee.session});
+  place.close();
+  (void)place.write("ada", ada, 1, {entry("here/a", std::nullopt), entry("here/b", "new")});
+  place.wait(100);
+  bee = place.enter("bee");
+  (void)place.write("bee", bee, 1,
+                    {republished("here/a"), republished("here/b"), republished("here/c")});
+  BOOST_TEST(place.told() == Texts{"here/c"}, boost::test_tools::per_element());
+  // A write without a result is repeated only if it is newer than the deletion.
+  EphemeralEntry unanswered = entry("here/a", "again");
+  unanswered.resent = true;
+  unanswered.age_millis = 101;
+  BOOST_TEST(place.refused("bee", bee, 2, unanswered).contains("deleted"));
+  unanswered.age_millis = 99;
+  BOOST_TEST(place.refused("bee", bee, 3, unanswered).empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_key_stays_deleted_when_its_deletion_is_forgotten) {
+  Place place;
+  const Welcome bee = place.enter("bee");
+  const Welcome ada = place.enter("ada", 2, "ada");
+  (void)place.write("bee", bee, 1, {entry("here/0", "old"), entry("here/kept", "old")});
+  std::vector<EphemeralEntry> deletions;
+  for (int n = 0; n <= 100'000; ++n) deletions.push_back(entry("here/" + std::to_string(n), {}));
+  (void)place.write("ada", ada, 1, std::move(deletions));
+  place.wait(1'000);
+  BOOST_TEST(place.rows<AuxRow>().size() > 50'000U);
+  BOOST_TEST(place.refused("bee", bee, 2, republished("here/0")).contains("deleted"));
+  BOOST_TEST(place.refused("bee", bee, 3, republished("here/kept")).empty());
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

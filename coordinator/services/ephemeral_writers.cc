@@ -1,0 +1,65 @@
+#include "coordinator/services/ephemeral_writers.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <vector>
+
+namespace waggle::coord {
+namespace {
+
+constexpr std::size_t kAbsentKeysKept = 50'000;
+// No key is empty. This note has the latest timestamp of a forgotten one.
+constexpr std::string_view kForgottenWriters = {};
+// An entry's age does not include its time in transit.
+constexpr std::int64_t kLongestTransitMillis = 10'000;
+
+// Commands never republish, so they count as one writer.
+std::uint64_t ephemeral_writer_of(const Session& session) {
+  return session.role == Role::kMember ? session.process.value() : 0;
+}
+
+}  // namespace
+
+bool EphemeralWriters::is_superseded(const Session& session, const EphemeralEntry& entry) const {
+  if (!entry.republished && !entry.resent) return false;
+  const std::int64_t written = step_.wall_millis() - entry.age_millis;
+  if (const auto* last = writers_.find(entry.key.value()))
+    return last->number != ephemeral_writer_of(session) &&
+           written - (entry.republished ? kLongestTransitMillis : 0) <= last->wall_millis;
+  const auto* forgotten = writers_.find(kForgottenWriters);
+  return forgotten != nullptr && written - kLongestTransitMillis <= forgotten->wall_millis;
+}
+
+void EphemeralWriters::on_applied(const Session& session, const EphemeralEntry& entry) {
+  const auto* last = writers_.find(entry.key.value());
+  if (last != nullptr && last->number == ephemeral_writer_of(session)) return;
+  if (last != nullptr || !entry.value) rows_.force();
+  writers_.put(entry.key.value(), {step_.wall_millis(), ephemeral_writer_of(session)});
+  unstored_ = true;
+}
+
+void EphemeralWriters::sweep(const EphemeralKeys& keys) {
+  if (!unstored_) return;
+  if (writers_.size() > keys.size() + 2 * kAbsentKeysKept) prune(keys);
+  rows_.hasten();
+  unstored_ = !step_.writable();
+}
+
+void EphemeralWriters::prune(const EphemeralKeys& keys) {
+  std::set<const StoredNames::Note*> kept{writers_.find(kForgottenWriters)};
+  std::int64_t horizon = *kept.begin() != nullptr ? (*kept.begin())->wall_millis : 0;
+  for (const Change& change : keys.list({}, std::nullopt, SIZE_MAX))
+    kept.insert(writers_.find(change.key.value()));
+  std::vector<std::int64_t> times;
+  for (const auto& [hash, note] : writers_.by_hash())
+    if (!kept.contains(&note)) times.push_back(note.wall_millis);
+  const auto newest = times.end() - kAbsentKeysKept - 1;
+  std::ranges::nth_element(times, newest);
+  horizon = std::max(horizon, *newest);
+  writers_.erase_if(
+      [&](const auto& note) { return note.wall_millis <= *newest && !kept.contains(&note); });
+  writers_.put(kForgottenWriters, {horizon});
+}
+
+}  // namespace waggle::coord

@@ -1,0 +1,33 @@
+#pragma once
+
+// Remembers which process wrote or deleted each ephemeral key last, also across restarts, so that
+// no other process republishes an older value. Only a change of writer waits for the disk.
+
+#include "coordinator/services/ephemeral_keys.h"
+#include "coordinator/state/stored_names.h"
+#include "protocol/messages/ephemeral.h"
+
+namespace waggle::coord {
+
+class EphemeralWriters {
+ public:
+  EphemeralWriters(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
+
+  void restore() { writers_.restore(); }
+  // True if the entry repeats a write that another process may have replaced since.
+  [[nodiscard]] bool is_superseded(const Session& session, const EphemeralEntry& entry) const;
+  void on_applied(const Session& session, const EphemeralEntry& entry);
+  // Stores new writers, and forgets the oldest ones of absent keys if there are too many.
+  void sweep(const EphemeralKeys& keys);
+
+ private:
+  void prune(const EphemeralKeys& keys);
+
+  StepContext& step_;
+  DeferredRows& rows_;
+  // The process, and when it became the key's writer.
+  StoredNames writers_{rows_, AuxTable::kEphemeralWriters};
+  bool unstored_ = false;
+};
+
+}  // namespace waggle::coord
