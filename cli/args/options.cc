@@ -94,7 +94,9 @@ class Parser {
       line_.needs_config = false;
       return line_;
     } catch (const CLI::ParseError& error) {
-      return std::unexpected(fail_usage(explain(words, error), line_.json));
+      const std::string text = explain(words, error);
+      if (dynamic_cast<const CLI::ExtrasError*>(&error) == nullptr || !take_failed_call(text))
+        return std::unexpected(fail_usage(text, line_.json));
     }
     if (const std::string wrong = contradiction(); !wrong.empty())
       return std::unexpected(fail_usage(wrong, line_.json));
@@ -145,6 +147,18 @@ class Parser {
       line_.swarm = line_.arguments.text("swarm");
     }
     return {};
+  }
+
+  // True if the command must run to report its failure; see Operation::on_failure.
+  bool take_failed_call(const std::string& error) {
+    const auto reports = [](const DeclaredCommand& one) {
+      return one.app->parsed() && one.operation != nullptr && one.operation->on_failure != nullptr;
+    };
+    if (std::ranges::none_of(commands_, reports) || !take_command()) return false;
+    for (const std::string& extra : app_.remaining(true))
+      if (extra.starts_with("--")) line_.arguments.set(extra.substr(2, extra.find('=') - 2), true);
+    line_.arguments.set(kConversionError, error);
+    return line_.operation->on_failure(line_.arguments.json()).has_value();
   }
 
   // CLI11 gives a meaning to some values: "++", "%%", "{}", "[a,b]", "" and the names of commands.

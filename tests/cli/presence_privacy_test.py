@@ -155,6 +155,14 @@ class FailedPrivacy(PresenceCase):
         self.assertFalse(self.ask(ada, "presence_set", entity="a", at=[1, 1]).get("ok"))
         self.put(ada, "b", 1, 1)
 
+    def test_a_command_with_an_unknown_option_blocks_its_private_entity(self):
+        self.swarm()
+        move = "presence set --space yard --at 12,34".split()
+        for name, code, *words in [("a", 1, "--privacy", '{"noise":9}', "--tll", "1m"),
+                                   ("b", 1, "--pirvacy", '{"noise":9}'), ("c", 0, "--tll", "1m")]:
+            self.assertIn("has no flag", self.expect(2, *move, name, *words).stderr)
+            self.expect(code, *move, name)
+
     def test_a_misspelled_privacy_blocks_too(self):
         ada, = self.swarm("ada")
         for name in "Privacy", "private", "pirvacy":
