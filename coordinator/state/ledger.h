@@ -108,6 +108,8 @@ class Ledger {
   void write_receipt(Receipt receipt, const Record* current, Record& next);
   // Records a decision that left `current` unchanged. Does nothing if it is null.
   void append_receipt(Receipt receipt, const RecordPtr& current);
+  // Replaces a record with one of the same version and value. Replicas are not notified.
+  void amend(const Key& key, RecordPtr record);
   void store_chunk(const Key& key, std::uint64_t value_id, std::uint32_t index, std::string bytes);
   // One reference to these detached values has gone. ValueService releases them unless it finds
   // another at the end of the group.
