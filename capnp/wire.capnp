@@ -305,6 +305,7 @@ struct Welcome {
   treeMerges @16 :List(Pair);
   revisionBase @17 :UInt64;
   publicThrough @18 :UInt64;
+  otherViewThrough @19 :UInt64;
 }
 
 struct Refused {

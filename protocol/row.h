@@ -28,6 +28,7 @@ namespace waggle {
 
 // DO NOT CHANGE the letters.
 enum class AuxTable : char {
+  kReadRules = 'g',
   kMembers = 'm',
   kDeliveries = 'd',
   kReports = 'r',
