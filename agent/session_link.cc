@@ -204,8 +204,10 @@ void SessionLink::handle(const Welcome& welcome) {
 bool SessionLink::accept_store(const Welcome& welcome) {
   const Epoch held = replica_.cursor().epoch;
   const Level source = replica_.source_level();
-  const bool related =
-      held == welcome.epoch || std::ranges::count(welcome.lineage, held, &EpochEnd::epoch) > 0;
+  // The last case is the return from a copy to the original.
+  const bool related = held == welcome.epoch ||
+                       std::ranges::count(welcome.lineage, held, &EpochEnd::epoch) > 0 ||
+                       std::ranges::count(welcome_.lineage, welcome.epoch, &EpochEnd::epoch) > 0;
   if (!held || related || source == Level::kMemory || (replica_.keys() == 0 && outbox_.empty()))
     return true;
   const bool was_durable = source != Level::kNone || welcome.level > Level::kMemory;

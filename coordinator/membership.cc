@@ -145,6 +145,9 @@ void Membership::join(const Received& received, const Hello& hello, bool may_pro
     if (waiting.size() < kMaxWaitingHellos) waiting.push_back(received);
     return;
   }
+  if (hello.role == Role::kMember && swarm->ledger.local_revision(hello.cursor) &&
+      swarm->ledger.was_undone(hello.cursor))
+    step_.count("members_beyond_head");
   warn_of_rollback(hello, swarm->ledger.head());
   if (acquire_id(received, hello, may_probe)) welcome(received, hello, swarm);
 }

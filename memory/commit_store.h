@@ -44,8 +44,19 @@ struct CoordinatorState {
 // after an accepted loss, since revisions of the old epoch may be known to agents with other
 // content.
 inline void begin_epoch(StoreRow& store, std::vector<SwarmRow>& swarms, Epoch epoch) {
-  for (SwarmRow& swarm : swarms)
-    swarm.lineage.push_back({store.epoch, swarm.head, store.revision_base});
+  // Every commit stores the lineage, so old epochs without commits are forgotten.
+  constexpr std::ptrdiff_t kEpochsAlwaysKept = 64;
+  constexpr std::size_t kEpochsMax = 256;
+  for (SwarmRow& swarm : swarms) {
+    Lineage& ended = swarm.lineage;
+    ended.push_back({store.epoch, swarm.head, store.revision_base});
+    if (std::ssize(ended) <= kEpochsAlwaysKept) continue;
+    const auto old = ended.end() - kEpochsAlwaysKept - 1;
+    if (old->first == old->last) ended.erase(old);
+    if (ended.size() <= kEpochsMax) continue;
+    ended[1].first = ended[0].first;  // or the oldest revisions would count as lost
+    ended.erase(ended.begin());
+  }
   store.epoch = epoch;
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/allocator.h"
 #include "memory/database/head_marker.h"
+#include "memory/database/origin_stamp.h"
 #include "memory/database/rocksdb_database.h"
 #include "memory/database/rocksdb_external.h"
 #include "memory/database/rocksdb_purge.h"
@@ -102,6 +103,7 @@ class Store final : public RocksdbStore {
   [[nodiscard]] Status make();
   [[nodiscard]] Status open_database();
   [[nodiscard]] Status recover_heads();
+  [[nodiscard]] Status update_origin();
   [[nodiscard]] Status recover_batch_count();
   [[nodiscard]] Status open_marker();
   // Writes `batch_`, unless building it failed. False: the store has stopped.
@@ -135,6 +137,8 @@ class Store final : public RocksdbStore {
   Heads heads_;                       // as committed, synced or not
   std::optional<Epoch> ended_epoch_;  // see RocksdbStore::rolled_back(): must not go on
   bool unsynced_mark_current_ = false;
+  bool needs_stamp_ = false;
+  Epoch first_epoch_;          // see StoreOrigin
   std::uint64_t batches_ = 0;  // of an agent: those that asked for a sync, ever
 
   rocksdb::WriteBatch batch_;               // empty between commits; keeps its memory
@@ -240,17 +244,28 @@ Status Store::recover_heads() {
   for (const auto& [swarm, at] : recovered->swarms)
     if (!at.deleted) heads_.heads[swarm] = at.head;
   if (database_->read_only()) return {};
-  const UnsyncedMark mark = read_unsynced_mark(options_.path);
-  if (rolled_back_.empty() && (mark == UnsyncedMark::kOfAnotherBoot ||
-                               (mark == UnsyncedMark::kOfThisBoot && options_.accept_rollback)))
+  const StoreOrigin origin = options_.checks_origin ? read_origin(options_.path) : StoreOrigin();
+  if (rolled_back_.empty()) first_epoch_ = origin.first_epoch;
+  if (rolled_back_.empty() && has_unsynced_mark(options_.path))
     rolled_back_ = options_.path +
                    ": was not closed, so the last commits under durability \"written\" may be lost";
-  if (rolled_back_.empty()) return {};
+  if (rolled_back_.empty() && (origin.remounted || origin.copied))
+    rolled_back_ =
+        options_.path +
+        (origin.remounted ? ": was mounted again, as after any reboot" : ": may be a copy") +
+        "; nothing is lost unless an older copy was put back";
+  needs_stamp_ = options_.checks_origin && (!first_epoch_ || !rolled_back_.empty());
+  if (rolled_back_.empty()) return heads_.epoch ? update_origin() : Status();
   ended_epoch_ = recovered->epoch;
   if (!options_.accept_rollback) return {};  // the mark stays until the new epoch is written
   Heads ended = heads_;
   ended.ended = true;
   return HeadMarker::make(marker_file(), ended);
+}
+
+Status Store::update_origin() {
+  if (!std::exchange(needs_stamp_, false)) return {};
+  return stamp_origin(options_.path, first_epoch_ ? first_epoch_ : heads_.epoch);
 }
 
 Status Store::recover_batch_count() {
@@ -378,7 +393,8 @@ CommitResult Store::commit(const Batch& batch) {
 // After the first batch, which begins any new epoch, and before that batch is acknowledged.
 bool Store::update_unsynced_mark() {
   if (options_.external || unsynced_mark_current_ || ended_epoch_ == heads_.epoch) return true;
-  const Status updated = set_unsynced_mark(options_.path, !options_.sync);
+  Status updated = set_unsynced_mark(options_.path, !options_.sync);
+  if (updated) updated = update_origin();
   if (!updated) failure_ = updated.error().text;
   return unsynced_mark_current_ = updated.has_value();
 }
@@ -484,7 +500,7 @@ void Store::close() {
   purges_.reset();
   // After a failed commit nothing may be synced behind its back; the marker has only what was.
   marker_.close();
-  // If the mark stays, the next boot only starts a needless epoch.
+  // If the mark stays, the next start only begins a needless epoch.
   if (!options_.sync && unsynced_mark_current_ && failure_.empty() && marker_.failure().empty() &&
       in_place() && database_->db().SyncWAL().ok())
     (void)set_unsynced_mark(options_.path, false);

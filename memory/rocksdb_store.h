@@ -5,6 +5,7 @@
 //
 //   LOCK.waggle   held (flock) by the process that has the store open; its pid
 //   HEAD          the marker: heads that were synced, beside the database
+//   ORIGIN        only with `checks_origin`, see database/origin_stamp.h
 //   UNSYNCED      only without `sync`, see database/unsynced_mark.h
 //   db/           the RocksDB database
 //
@@ -44,6 +45,8 @@ struct RocksdbOptions {
   bool sync = true;
   // Open although acknowledged commits are missing, see RocksdbStore::rolled_back().
   bool accept_rollback = false;
+  // A coordinator's store that may be an older copy counts as rolled back.
+  bool checks_origin = false;
   std::size_t write_buffer_bytes = std::size_t{16} << 20;  // of all families together
   int open_files_max = 256;
   // Of the files of the database; null: they are not encrypted. The marker and the lock are not, so
@@ -58,7 +61,7 @@ class RocksdbStore : public CommitStore {
   // Why commits are or may be missing; empty: it is complete. Of a coordinator's store: revisions
   // were given out that this store doesn't know, so the first batch must hold a StoreRow with a new
   // epoch and SwarmRows with the old one in their lineage. Until then each opening needs
-  // accept_rollback again. A power failure without `sync` needs none.
+  // accept_rollback again. A crash without `sync` needs none, nor does a possible copy.
   [[nodiscard]] virtual std::string rolled_back() const = 0;
   // True when the disk was too full to open the store for writing: load() and receipts() work,
   // every commit is refused. Free space and open it again.

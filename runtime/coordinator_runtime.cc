@@ -213,6 +213,7 @@ Status CoordinatorRuntime::Parts::start() {
     disk.kind = StoreKind::kCoordinator;
     disk.sync = options.sync;
     disk.accept_rollback = options.accept_rollback;
+    disk.checks_origin = true;
     disk.key = store_key;
     disk.history = options.history;
     Result<std::unique_ptr<RocksdbStore>> opened = open_rocksdb(disk);

@@ -10,6 +10,7 @@
 #include "cli/commands/commands.h"
 #include "cli/process/log.h"
 #include "cli/process/output.h"
+#include "memory/database/origin_stamp.h"
 #include "memory/database/store_directory.h"
 #include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
@@ -259,6 +260,8 @@ int snapshot_restore(const CommandLine& line, const Config& config) {
   while (!request.epoch) request.epoch = Epoch(random_seed());
   const Result<CheckedSnapshot> restored = restore_snapshot(request);
   if (!restored) return fail(restored.error(), line.json);
+  if (const Status stamped = stamp_origin(directory, request.epoch); !stamped)
+    return fail(stamped.error(), line.json);
   Json out = summary_json(request.file, restored->summary, &restored->audit);
   out.set("store", directory).set("new_epoch", to_hex(request.epoch.value()));
   std::string text = fmt::format("restored {} to {}, as the new epoch {}\n",

@@ -29,7 +29,7 @@ bool is_ours(const std::string& name) {
   return name == StoreDirectory::kLock || name == StoreDirectory::kMarker ||
          name == StoreDirectory::kDatabase || name == StoreDirectory::kUnfinished ||
          name == StoreDirectory::kRestoring || name == StoreDirectory::kSocket ||
-         name == StoreDirectory::kUnsynced ||
+         name == StoreDirectory::kUnsynced || name == StoreDirectory::kOrigin ||
          name == std::string(StoreDirectory::kMarker) + ".new" ||
          name == "lost+found";  // of a file system's own root
 }

@@ -34,6 +34,7 @@ class StoreDirectory {
   static constexpr std::string_view kLock = "LOCK.waggle";
   static constexpr std::string_view kMarker = "HEAD";
   static constexpr std::string_view kUnsynced = "UNSYNCED";
+  static constexpr std::string_view kOrigin = "ORIGIN";
   static constexpr std::string_view kDatabase = "db";
   static constexpr std::string_view kUnfinished = "db.new";
   static constexpr std::string_view kRestoring = "db.restore";

@@ -144,6 +144,51 @@ class Rollback(program.Case):
         self.assertEqual([e["event"] for e in tail.events],
                          ["reset", "change", "change", "change", "cursor"])
 
+    def check_whole_directory_put_back(self, put_back):
+        self.out("state", "put", "first", "v")
+        kept = self.json("state", "get", "first")["cursor"]
+        self.stop()
+        shutil.copytree(self.data, self.directory / "copy")
+        self.start_again()
+        self.out("state", "put", "lost", "v")
+        lost = self.json("state", "get", "lost")["cursor"]
+        self.stop()
+        put_back(self.directory / "copy")
+        self.start_again()
+        for key in "ab":
+            self.out("state", "put", key, "v")
+        self.expect(5, "delta", "--since", lost)
+        self.assertEqual([one["key"] for one in self.json("delta", "--since", kept)["changes"]],
+                         ["a", "b"])
+
+    def test_a_copy_of_the_directory_does_not_reuse_cursors(self):
+        def put_back(copy):
+            shutil.rmtree(self.data)
+            copy.rename(self.data)
+        self.check_whole_directory_put_back(put_back)
+
+    def test_copying_back_only_the_changed_files_does_not_reuse_cursors(self):
+        def put_back(copy):
+            for file in (self.data / "db").glob("[0M]*"):
+                file.unlink()
+            shutil.copytree(copy, self.data, dirs_exist_ok=True,
+                            ignore=shutil.ignore_patterns("IDENTITY", "ORIGIN"))
+        self.check_whole_directory_put_back(put_back)
+
+    def test_a_reboot_begins_an_epoch_in_which_cursors_and_agents_continue(self):
+        agent = self.attached_agent("ada")
+        self.settle(agent, "before")
+        cursor = self.json("state", "get", "n")["cursor"]
+        self.stop()
+        stamp = self.data / "ORIGIN"
+        stamp.write_text(stamp.read_text().replace(" ", " earlier-", 1))
+        agent.send({"op": "incr", "key": "n", "id": "queued"})
+        self.start_again()
+        self.assertNotEqual(self.coordinator.ready["epoch"], self.first_epoch)
+        agent.wait_for("settled", id="queued")
+        self.assertEqual(self.json("delta", "--since", cursor)["changes"][0]["value"], 2)
+        self.assertEqual(stamp.read_text().split()[0], self.first_epoch)
+
     def test_accepting_where_nothing_is_lost_changes_nothing(self):
         self.out("state", "put", "k", "v")
         self.stop()
@@ -183,7 +228,7 @@ class PowerFailure(program.Case):
         server = self.start_on("store")
         self.out("state", "put", "plan", "north")
         shutil.copytree(self.directory / "store", self.directory / "left",
-                        ignore=shutil.ignore_patterns("*.sock"))
+                        ignore=shutil.ignore_patterns("*.sock", "ORIGIN"))
         version = self.json("state", "put", "owner", "ada")["revision"]
         server.end()
         return server.ready["epoch"], version
@@ -193,22 +238,21 @@ class PowerFailure(program.Case):
         server.wait_for_message("starting a new epoch")
         self.out("state", "put", "owner", "bob")
         self.expect(4, "state", "put", "owner", "ada again", "--if-version", version)
-        server.end()
+        server.signal(signal.SIGTERM)
+        self.assertEqual(server.wait(), 0)
         self.assertEqual(self.start_on("left").ready["epoch"], server.ready["epoch"])
 
-    def test_a_start_after_another_boot_begins_a_new_epoch(self):
+    def test_a_start_after_a_crash_begins_a_new_epoch(self):
         lost = self.lose_a_write()
-        (self.directory / "left/UNSYNCED").write_text("an-earlier-boot")
         self.check_new_epoch(self.start_on("left"), *lost)
 
     def test_accepting_a_rollback_begins_a_new_epoch(self):
         lost = self.lose_a_write()
         self.check_new_epoch(self.start_on("left", "--accept-rollback"), *lost)
 
-    def test_a_killed_process_and_an_orderly_stop_keep_the_epoch(self):
-        epoch, _ = self.lose_a_write()
+    def test_an_orderly_stop_keeps_the_epoch(self):
         server = self.start_on("store")
-        self.assertEqual(server.ready["epoch"], epoch)
+        epoch = server.ready["epoch"]
         self.out("state", "put", "plan", "south")
         server.signal(signal.SIGTERM)
         self.assertEqual(server.wait(), 0)

@@ -81,6 +81,7 @@ class Consistency(RemedyCase):
         self.await_warning("rollback", "replaced by an older copy")
         self.restart(server, "--data", "newer")
         revision = self.put("step", "next")
+        self.until(lambda: agent.ask(op="get", key="step").get("value"), "the agent has returned")
         self.assertEqual(agent.ask(op="get", key="plan", at_least=revision)["value"], "south")
         self.until(lambda: self.checks().get("agents", {}).get("evidence", "").endswith("of 1"),
                    "a sample that includes the agent")

@@ -57,6 +57,7 @@ class SlowChecks(DatabaseCase, RemedyCase):
         self.put("plan", "north")
         self.stop(server)
         self.copy_store("first", "second")
+        (self.directory / "second/ORIGIN").unlink()  # so that the copy goes unnoticed
         server = self.serve("--data", "first", **options)
         self.put("plan", "west")
         agent = self.attached_agent("ada", "--data", "ada")

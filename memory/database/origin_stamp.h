@@ -1,0 +1,28 @@
+#pragma once
+
+// Notices that a coordinator's directory may have been replaced by an older copy.
+//
+// Such a copy is consistent, and a disk image even keeps inode numbers and times, so its content
+// cannot tell. But files that were copied get new change times, and an image is restored only while
+// its file system is not mounted. The stamp records both. If either differs, the store begins a new
+// epoch, which keeps every cursor valid unless its revision was lost.
+
+#include <string>
+
+#include "base/ids.h"
+#include "base/status.h"
+
+namespace waggle {
+
+// The defaults describe a store without a stamp.
+struct StoreOrigin {
+  Epoch first_epoch = {};  // since the store was created, restored from a snapshot or rolled back
+  bool remounted = false;  // also after a reboot or a power failure
+  bool copied = false;     // also if the file system can be rolled back while it is mounted
+};
+
+[[nodiscard]] StoreOrigin read_origin(const std::string& directory);
+// Durable on return. Any new epoch must have been committed before.
+[[nodiscard]] Status stamp_origin(const std::string& directory, Epoch first_epoch);
+
+}  // namespace waggle
