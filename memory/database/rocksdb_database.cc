@@ -491,7 +491,16 @@ rocksdb::Status RocksdbDatabase::write_once(const rocksdb::WriteOptions& options
   // RocksDB passes a batch to another writing thread by atomics, which the sanitizer cannot see.
   const MutexLock lock(writing_);
 #endif
-  return db_->Write(options, &batch);
+  const bool concurrent = running_writes_++ > 0;
+  std::uint64_t unsynced = unsynced_writes_;
+  if (concurrent || unsynced > 0) (void)batch.PutLogData(slice(kSameSyncGroup));
+  rocksdb::Status status = db_->Write(options, &batch);
+  if (options.sync && status.ok())
+    unsynced_writes_.compare_exchange_strong(unsynced, 0);
+  else
+    ++unsynced_writes_;
+  --running_writes_;
+  return status;
 }
 
 rocksdb::Status RocksdbDatabase::write(const rocksdb::WriteOptions& options,

@@ -6,6 +6,7 @@
 //
 // A resource; closes the database when it goes. Thread-safe as RocksDB is.
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -155,6 +156,8 @@ class RocksdbDatabase {
   ManifestCheck manifest_;
   TaskFailures failures_;
   Mutex writing_;  // only for ThreadSanitizer
+  std::atomic<int> running_writes_ = 0;
+  std::atomic<std::uint64_t> unsynced_writes_ = 0;  // finished, and not followed by a synced one
   const std::shared_ptr<BackgroundListener> background_;
   BlobMover blob_mover_;
   Mutex moving_blobs_;  // held while `blob_mover_` has a selection

@@ -5,6 +5,7 @@
 #include <bit>
 #include <cerrno>
 #include <cstdint>
+#include <filesystem>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -14,7 +15,9 @@
 #include <rocksdb/file_system.h>
 #include <unistd.h>
 
+#include "base/bytes.h"
 #include "base/mutex.h"
+#include "memory/database/origin_stamp.h"
 
 namespace waggle {
 namespace {
@@ -28,6 +31,7 @@ using rocksdb::Slice;
 // RocksDB's log consists of blocks, and these of fragments: CRC(4) length(2) type(1) payload.
 constexpr std::size_t kLogBlockBytes = std::size_t{32} << 10;
 constexpr std::size_t kFragmentHeaderBytes = 7;
+enum FragmentType : std::uint8_t { kWholeRecord = 1, kFirstPart, kMiddlePart, kLastPart };
 
 // It divides every sector size, and the header of an encrypted file.
 constexpr std::size_t kHoleBytes = 64;
@@ -64,6 +68,55 @@ bool has_hole(std::string_view stored, std::size_t begin, std::size_t end) {
   return false;
 }
 
+// A block's last bytes are padding if no header fits there.
+std::size_t skip_padding(std::size_t at) {
+  const std::size_t room = kLogBlockBytes - at % kLogBlockBytes;
+  return room < kFragmentHeaderBytes ? at + room : at;
+}
+
+struct LogFragment {
+  std::size_t end = 0;  // of the header, if that is bad
+  bool intact = false;
+  bool starts_record = false;
+  bool ends_record = false;
+  std::string_view payload = {};
+};
+
+LogFragment fragment_at(std::string_view log, std::size_t at) {
+  const std::size_t body = at + kFragmentHeaderBytes;
+  if (body > log.size()) return {body};
+  const auto type = static_cast<std::uint8_t>(log[body - 1]);
+  if (type < kWholeRecord || type > kLastPart) return {body};
+  const std::size_t end = body + little_endian_number(log.substr(at + 4, 2));
+  if (end - at > kLogBlockBytes - at % kLogBlockBytes) return {body};
+  return {end, end <= log.size() && has_valid_checksum(log.substr(at, end - at)),
+          type <= kFirstPart, type == kWholeRecord || type == kLastPart,
+          log.substr(body, end - body)};
+}
+
+std::uint64_t sequence_of(std::string_view record) {
+  return ByteReader("log record", record).fixed64();
+}
+
+// A hole hides where the next fragment starts, so this tries every offset. Records with a lower
+// sequence number are remains of a deleted log.
+bool has_later_sync_group(std::string_view log, std::size_t at, std::uint64_t sequence) {
+  std::string record;
+  bool whole = false;
+  while (at < log.size()) {
+    const LogFragment fragment = fragment_at(log, at);
+    at = skip_padding(fragment.intact ? fragment.end : at + 1);
+    whole = fragment.intact && (whole || fragment.starts_record);
+    if (!whole) continue;
+    if (fragment.starts_record) record.clear();
+    record += fragment.payload;
+    if (fragment.ends_record && sequence_of(record) >= sequence &&
+        !record.ends_with(kSameSyncGroup))
+      return true;
+  }
+  return false;
+}
+
 class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   ZeroedLogWriter(std::unique_ptr<rocksdb::FSWritableFile> file, std::string path,
@@ -71,18 +124,14 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
       : FSWritableFileOwnerWrapper(std::move(file)),
         path_(std::move(path)),
         descriptor_(::open(path_.c_str(), O_WRONLY | O_CLOEXEC)),
-        end_(header_bytes),
-        appends_until_(header_bytes) {}
+        end_(header_bytes) {}
   ~ZeroedLogWriter() override {
     if (descriptor_ >= 0) ::close(descriptor_);
   }
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     const MutexLock lock(mutex_);
-    // A record's own zeros would make damage to it look like a torn write.
-    if (std::ranges::search_n(data.ToStringView(), kHoleBytes, '\0'))
-      appends_until_ = end_ + data.size() + kTornLogBytes;
-    if (end_ < appends_until_ || end_ + data.size() > synced_ + kTornLogBytes)
+    if (end_ + data.size() > synced_ + kTornLogBytes)
       if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
     IOStatus appended = target()->Append(data, options, debug);
     if (appended.ok()) end_ += data.size();
@@ -97,8 +146,7 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
     MutexLock lock(mutex_);
     const std::uint64_t end = end_;
     small_syncs_ = end - synced_ <= kSmallSyncBytes ? small_syncs_ + 1 : 0;
-    const bool wants_zeros =
-        zeroed_ > 0 || (small_syncs_ >= kSmallSyncsBeforeZeros && end > appends_until_);
+    const bool wants_zeros = zeroed_ > 0 || small_syncs_ >= kSmallSyncsBeforeZeros;
     // If the disk is full, continue without zeros.
     if (wants_zeros && zeroed_ < end + kTornLogBytes + kHoleBytes && !add_zeros())
       if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
@@ -129,7 +177,8 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
     return true;
   }
 
-  // A hole is recognized only while zeros follow it, so this syncs before and after truncating.
+  // Older releases accept a hole only while zeros follow it, so this syncs before and after
+  // truncating.
   IOStatus remove_zeros() WAGGLE_REQUIRES(mutex_) {
     small_syncs_ = 0;
     if (std::exchange(zeroed_, 0) == 0) return IOStatus::OK();
@@ -144,27 +193,33 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   const int descriptor_;
   // Offsets in the stored file.
   std::uint64_t end_ WAGGLE_GUARDED_BY(mutex_);
-  std::uint64_t appends_until_
-      WAGGLE_GUARDED_BY(mutex_);  // no zeros are added until the log is longer
   std::uint64_t synced_ WAGGLE_GUARDED_BY(mutex_) = 0;
   std::uint64_t zeroed_ WAGGLE_GUARDED_BY(mutex_) = 0;  // 0: the file has no zeros
   std::uint64_t small_syncs_ WAGGLE_GUARDED_BY(mutex_) = 0;
 };
 
+// RocksDB skips some damage silently, such as a zeroed header, so it gets a bad checksum instead.
 class ZeroedLogReader final : public rocksdb::FSSequentialFileOwnerWrapper {
  public:
-  ZeroedLogReader(std::unique_ptr<rocksdb::FSSequentialFile> file, std::uint64_t size)
-      : FSSequentialFileOwnerWrapper(std::move(file)), left_(size) {}
+  ZeroedLogReader(std::unique_ptr<rocksdb::FSSequentialFile> file, LogEnd end)
+      : FSSequentialFileOwnerWrapper(std::move(file)),
+        left_(end.bytes),
+        ending_("\0\0\0\0\0\0\1", end.damaged ? kFragmentHeaderBytes : 0) {}
 
   IOStatus Read(std::size_t size, const IOOptions& options, Slice* result, char* scratch,
                 IODebugContext* debug) override {
     IOStatus read = target()->Read(std::min(size, left_), options, result, scratch, debug);
     if (read.ok()) left_ -= result->size();
+    if (!read.ok() || left_ > 0) return read;
+    const std::size_t added = ending_.copy(scratch + result->size(), size - result->size());
+    ending_.remove_prefix(added);
+    *result = Slice(scratch, result->size() + added);
     return read;
   }
 
  private:
   std::size_t left_;
+  std::string_view ending_;
 };
 
 // Reads as many bytes as `bytes` has.
@@ -197,54 +252,71 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
                              IODebugContext* debug) override {
     IOStatus status = target_->NewSequentialFile(name, options, file, debug);
     if (!status.ok() || !name.ends_with(".log")) return status;
-    std::uint64_t size = 0;
-    status = GetFileSize(name, options.io_options, &size, debug);
-    *file = std::make_unique<ZeroedLogReader>(std::move(*file), size);
+    LogEnd end;
+    status = find_end(name, end);
+    *file = std::make_unique<ZeroedLogReader>(std::move(*file), end);
     return status;
   }
   // RocksDB compares this with the synced size of a closed log, which therefore cannot seem torn.
   IOStatus GetFileSize(const std::string& name, const IOOptions& options, std::uint64_t* size,
                        IODebugContext* debug) override {
-    constexpr std::uint64_t kTailBytes = kTornLogBytes + kZeroedAheadBytes + kZeroPageBytes;
     IOStatus status = target_->GetFileSize(name, options, size, debug);
-    if (!status.ok() || !name.ends_with(".log") || *size == 0) return status;
-    const std::uint64_t start =
-        (*size - std::min(*size, kTailBytes)) / kLogBlockBytes * kLogBlockBytes;
-    std::string stored(*size - start, '\0');
-    std::string content = stored;
-    status = read_file_range(*FileSystem::Default(), name, header_bytes_ + start, stored);
-    if (status.ok()) status = read_file_range(*target_, name, start, content);
-    if (status.ok()) *size = start + readable_log_bytes(stored, content);
+    if (!status.ok() || !name.ends_with(".log")) return status;
+    LogEnd end;
+    status = find_end(name, end);
+    if (status.ok() && !end.damaged) *size = end.bytes;
     return status;
   }
 
  private:
+  IOStatus find_end(const std::string& name, LogEnd& end) {
+    std::uint64_t size = 0;
+    IOStatus status = target_->GetFileSize(name, {}, &size, nullptr);
+    if (!status.ok() || size == 0) return status;
+    const bool encrypted = header_bytes_ > 0;
+    std::string stored(size, '\0');
+    std::string content(encrypted ? size : 0, '\0');
+    status = read_file_range(*FileSystem::Default(), name, header_bytes_, stored);
+    if (status.ok() && encrypted) status = read_file_range(*target_, name, 0, content);
+    if (status.ok()) end = find_log_end(stored, encrypted ? content : stored, torn_sectors(name));
+    return status;
+  }
+
+  [[nodiscard]] TornSectors torn_sectors(const std::filesystem::path& log) const {
+    const auto order = [](const std::string& name) { return std::pair(name.size(), name); };
+    std::error_code ignored;
+    // RocksDB would go on with the next log, and leave a gap.
+    for (const auto& file : std::filesystem::directory_iterator(log.parent_path(), ignored))
+      if (file.path().extension() == ".log" &&
+          order(file.path().filename()) > order(log.filename()) &&
+          file.file_size(ignored) > header_bytes_)
+        return TornSectors::kNone;
+    // Without a journal, a file can grow into sectors that still hold old data. That looks like any
+    // other damage, so it is accepted only if the power may have failed and a new epoch follows.
+    return read_origin(log.parent_path().parent_path()).remounted ? TornSectors::kAnything
+                                                                  : TornSectors::kZeros;
+  }
+
   const std::size_t header_bytes_;
 };
 
 }  // namespace
 
-std::size_t readable_log_bytes(std::string_view stored, std::string_view content) {
-  const std::size_t written = stored.find_last_not_of('\0') + 1;
-  if (written == stored.size()) return written;
-  for (std::size_t at = 0; at + kFragmentHeaderBytes <= content.size();) {
-    const std::size_t room = kLogBlockBytes - at % kLogBlockBytes;
-    if (room < kFragmentHeaderBytes) {
-      at += room;
-      continue;
-    }
-    const std::size_t size = kFragmentHeaderBytes + little_endian_number(content.substr(at + 4, 2));
-    if (size <= room && has_valid_checksum(content.substr(at, size))) {
-      at += size;
-      continue;
-    }
-    // A length that exceeds the block means that the header is bad.
-    const std::size_t end = at + (size <= room ? size : kFragmentHeaderBytes);
-    const bool torn = written + kHoleBytes <= stored.size() && written <= at + kTornLogBytes &&
-                      (written < end || has_hole(stored, at, end));
-    return torn || written <= at ? at : stored.size();
+LogEnd find_log_end(std::string_view stored, std::string_view content, TornSectors torn) {
+  std::size_t at = 0;
+  std::uint64_t sequence = 0;
+  LogFragment next = fragment_at(content, at);
+  for (; next.intact; next = fragment_at(content, at)) {
+    if (next.starts_record) sequence = std::max(sequence, sequence_of(next.payload));
+    at = std::min(skip_padding(next.end), content.size());
   }
-  return stored.size();
+  const std::size_t written = stored.find_last_not_of('\0') + 1;
+  if (written <= at) return {at};
+  const bool cut_short =
+      next.end > stored.size() || (next.end > written && written + kHoleBytes <= stored.size());
+  const bool may_be_torn = cut_short || torn == TornSectors::kAnything ||
+                           (torn == TornSectors::kZeros && has_hole(stored, at, next.end));
+  return {at, !may_be_torn || has_later_sync_group(content, at, sequence)};
 }
 
 std::shared_ptr<rocksdb::FileSystem> with_zeroed_logs(

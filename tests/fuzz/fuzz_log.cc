@@ -108,7 +108,8 @@ void try_journal(std::string_view bytes) {
 
 void try_log_tail(std::string_view bytes) {
   for (const std::string& tail : {std::string(bytes), std::string(bytes) + std::string(600, '\0')})
-    WAGGLE_CHECK(readable_log_bytes(tail, tail) <= tail.size());
+    for (const TornSectors torn : {TornSectors::kZeros, TornSectors::kAnything})
+      WAGGLE_CHECK(find_log_end(tail, tail, torn).bytes <= tail.size());
 }
 
 void try_compact(std::string_view bytes) {

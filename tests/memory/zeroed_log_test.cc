@@ -1,4 +1,4 @@
-// A torn record in front of the log's zeros is its end, and other damage is reported.
+// A torn record of the last sync group is the log's end, and other damage is reported.
 
 #include <memory>
 #include <string>
@@ -106,6 +106,47 @@ BOOST_DATA_TEST_CASE(a_flipped_bit_or_an_earlier_hole_is_damage, kEncrypted, enc
   std::string log = store.after;
   log.replace(store.last - kTornLogBytes - kSector, kSector, kSector, '\0');
   BOOST_TEST(store.recover(log) == 0U);
+}
+
+BOOST_DATA_TEST_CASE(a_hole_before_a_later_synced_commit_is_damage, kEncrypted, encrypted) {
+  const RunningStore store(encrypted);
+  store.commit(kHead + 1);
+  // The first hole starts with a record's header.
+  for (const std::size_t at : {store.last, store.last - 8 * kSector})
+    BOOST_TEST(
+        store.recover(read_file(store.largest(".log")).replace(at, kSector, kSector, '\0')) == 0U);
+}
+
+BOOST_DATA_TEST_CASE(whole_records_of_the_same_sync_group_may_follow_a_hole, kEncrypted,
+                     encrypted) {
+  const RunningStore store(encrypted);
+  for (std::uint64_t later = 1; later <= 3; ++later) {
+    Batch batch = known_commit(kHead + later, kValueBytes);
+    batch.sync = later == 3;
+    BOOST_REQUIRE(store.running->commit(batch) == CommitResult::kDone);
+  }
+  const auto with_hole = [&] {
+    return read_file(store.largest(".log")).replace(store.end + kSector, kSector, kSector, '\0');
+  };
+  BOOST_TEST(store.recover(with_hole()) == kHead);
+  store.commit(kHead + 4);
+  BOOST_TEST(store.recover(with_hole()) == 0U);
+}
+
+BOOST_DATA_TEST_CASE(any_sector_of_a_large_last_commit_may_be_missing, kEncrypted, encrypted) {
+  const RunningStore store(encrypted);
+  store.commit(kHead + 1, 400'000);
+  const std::string log = read_file(store.largest(".log"));
+  const std::size_t block = (std::size_t{256} << 10) + (encrypted ? 64 : 0);
+  for (const std::size_t at : {store.end + kSector, block, log.size() - kSector})
+    BOOST_TEST(store.recover(std::string(log).replace(at, kSector, kSector, '\0')) == kHead);
+
+  const std::string old_data =
+      std::string(log).replace(block, 8 * kSector, log, kSector, 8 * kSector);
+  BOOST_TEST(store.recover(old_data) == 0U);
+  write_file(store.store() + "/ORIGIN", "0000000000000001 an-earlier-boot files");
+  BOOST_TEST(store.recover(old_data) == kHead);
+  BOOST_TEST(store.recover(old_data, true) == 0U);
 }
 
 BOOST_AUTO_TEST_CASE(the_zeros_of_a_value_do_not_hide_damage) {
