@@ -68,6 +68,7 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   GetQuery query{requested_keys(arguments), Revision(arguments.natural("at_least"))};
   Json::Array records;
+  Cursor first;  // its delta includes what was written between the replies
   while (true) {
     const auto found =
         arguments.has("at")
@@ -81,8 +82,9 @@ Result<Reply> call_get(ClientExecutor& executor, const Request& request) {
     if (arguments.has("key"))
       return record_reply(found->changes.front(), arguments.texts("field"), found->at);
     for (const Change& change : found->changes) records.push_back(record_json(change));
+    if (!first.epoch) first = found->at;
     if (found->changes.size() >= query.keys.size())
-      return Reply{Json::object({{"cursor", to_text(found->at)}, {"records", std::move(records)}})};
+      return Reply{Json::object({{"cursor", to_text(first)}, {"records", std::move(records)}})};
     // Large values do not fit in one reply.
     query.keys.erase(query.keys.begin(), query.keys.begin() + std::ssize(found->changes));
   }
@@ -94,11 +96,11 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
   const KeyScan scan = requested_scan(arguments);
   const bool keys_only = arguments.flag("keys_only");
   Json::Array records;
-  Cursor at;
+  Cursor at;  // of the first page, so that its delta includes what was written between the pages
   bool more = false;
   Observed& observed = executor.observed();
   const auto add_page = [&](const QueryResult& page) {
-    at = page.at;
+    if (!at.epoch) at = page.at;
     if (request.take_records) {
       const auto count = std::min<std::uint64_t>(left, page.changes.size());
       left -= count;
@@ -112,7 +114,7 @@ Result<Reply> call_list(ClientExecutor& executor, const Request& request) {
         return false;
       }
       records.push_back(keys_only ? key_json(change.key) : record_json(change));
-      if (!keys_only) observed.add_read(change, at);
+      if (!keys_only) observed.add_read(change, page.at);
       --left;
     }
     return true;
