@@ -79,6 +79,7 @@ void write(wire::Welcome::Builder to, const Welcome& from) {
   to.setLevel(number_of(from.level));
   to.setRevisionBase(from.revision_base.value());
   to.setPublicThrough(from.public_through.value());
+  to.setOtherViewThrough(from.other_view_through.value());
   to.setLongestRoundMillis(from.longest_round_millis);
   write_list(from.tree_merges, [&](unsigned size) { return to.initTreeMerges(size); }, write);
   write_list(from.lineage, [&](unsigned size) { return to.initLineage(size); }, write);
@@ -104,7 +105,8 @@ Welcome read(wire::Welcome::Reader from) {
           .longest_round_millis = read_duration(from.getLongestRoundMillis(), "round duration"),
           .revision_base = read_revision(from.getRevisionBase()),
           .tree_merges = read_tree_merges(from.getTreeMerges()),
-          .public_through = read_revision(from.getPublicThrough())};
+          .public_through = read_revision(from.getPublicThrough()),
+          .other_view_through = read_revision(from.getOtherViewThrough())};
 }
 
 void write(wire::Refused::Builder to, const Refused& from) {

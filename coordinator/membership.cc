@@ -332,6 +332,10 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   if (swarm != nullptr) {
     if (session.role != Role::kClient) welcome.channel = swarm->publisher.channel();
     welcome.private_keys = welcome.view != swarm->filter.public_rights()->view();
+    welcome.other_view_through = swarm->views.other_view_through(session);
+    // Older clients know only this field, and can start over only if they bind their cursors.
+    if (welcome.view != 0 || welcome.private_keys)
+      welcome.public_through = std::max(welcome.public_through, welcome.other_view_through);
   }
   step_.send(session.peer, make_message(std::move(welcome)));
 
@@ -511,6 +515,7 @@ void Membership::on_identity_ended(const Identity& who) {
 
 void Membership::on_access_changed(const AccessChanged& changed) {
   step_.count("access_rules_changed");
+  for (auto& [id, swarm] : swarms_.touch_all()) swarm->views.record(step_, access_.rules());
   access_.set_rules(changed.rules);
   std::set<SwarmId> affected;
   for (auto& [id, swarm] : swarms_.touch_all()) {

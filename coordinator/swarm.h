@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "coordinator/admission/older_agents.h"
+#include "coordinator/admission/view_history.h"
 #include "coordinator/claims/claim_service.h"
 #include "coordinator/claims/claimants.h"
 #include "coordinator/mail/mail_service.h"
@@ -58,6 +59,7 @@ struct Swarm {
   EarlyDecisions early_decisions;
   WriteJobs jobs;
   ReadFilter filter;
+  ViewHistory views{ledger};
   OlderAgents older_agents;
   Publisher publisher;
   PresenceService presence;

@@ -51,6 +51,7 @@ void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   }
   for (auto next = swarms_.begin(); next != swarms_.end();) {
     Swarm& swarm = *(next++)->second;
+    swarm.views.restore();
     if (swarm.ledger.state().row().deleted) retire(swarm);
   }
 }
@@ -226,6 +227,7 @@ void SwarmMap::finish_group() {
   std::ranges::sort(touched_, {},
                     [](Swarm* swarm) -> const SwarmId& { return swarm->ledger.id(); });
   for (Swarm* swarm : touched_) {
+    swarm->views.record(step_, access_.rules());
     swarm->finish_group();
     note_wake(*swarm);
     swarm->touched = false;

@@ -117,6 +117,20 @@ RightsPtr AccessRules::of(const AgentId& agent, const SwarmId& swarm) const {
   });
 }
 
+AccessRules::Grants AccessRules::read_grants(const SwarmId& swarm) const {
+  if (rules_.empty()) return {{"*", "*"}};
+  Grants grants;
+  for (const AccessRule& one : rules_) {
+    if (!any_match(one.swarms, swarm.value()) || std::ranges::count(one.allow, Act::kRead) == 0)
+      continue;
+    for (const std::string& keys : one.keys) {
+      for (const std::string& agents : one.agents) grants.emplace(agents, keys);
+      for (const AgentId& member : one.members) grants.emplace(member.value(), keys);
+    }
+  }
+  return grants;
+}
+
 RightsPtr AccessRules::of_all(const SwarmId& swarm) const {
   return gather(swarm,
                 [](const AccessRule& one) { return std::ranges::any_of(one.agents, matches_all); });

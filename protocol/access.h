@@ -16,8 +16,10 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -84,6 +86,9 @@ class AccessRules {
   [[nodiscard]] RightsPtr of(const AgentId& agent, const SwarmId& swarm) const;
   // Of everybody who is let in.
   [[nodiscard]] RightsPtr of_all(const SwarmId& swarm) const;
+  // Who may read what: pairs of a glob of agents and a glob of keys.
+  using Grants = std::set<std::pair<std::string, std::string>>;
+  [[nodiscard]] Grants read_grants(const SwarmId& swarm) const;
 
  private:
   template <typename Names>

@@ -16,7 +16,7 @@ Epoch combine_with_view(Epoch epoch, std::uint64_t view) {
 }  // namespace
 
 Cursor bind_to_rules(const Cursor& cursor, const Welcome& reader) {
-  if (reader.view == 0 && !reader.private_keys) return cursor;
+  if (reader.view == 0 && !reader.private_keys && !reader.other_view_through) return cursor;
   return {combine_with_view(cursor.epoch, reader.view), cursor.revision};
 }
 
@@ -28,8 +28,11 @@ Cursor unbind_from_rules(const Cursor& cursor, const Welcome& reader) {
 }
 
 Cursor bind_if_older_than_rules(const Cursor& cursor, const Welcome& reader) {
-  if (!cursor.revision || cursor.revision > reader.public_through) return cursor;
-  return {combine_with_view(cursor.epoch, 0), cursor.revision};
+  if (!cursor.revision ||
+      cursor.revision > std::max(reader.public_through, reader.other_view_through))
+    return cursor;
+  constexpr std::uint64_t kUnknownView = 2;
+  return {combine_with_view(cursor.epoch, kUnknownView), cursor.revision};
 }
 
 }  // namespace waggle

@@ -10,12 +10,12 @@ namespace waggle {
 
 struct Welcome;
 
-// Returns the cursor unchanged if everybody may read every key.
+// Returns the cursor unchanged if everybody may read every key, and this reader always could.
 [[nodiscard]] Cursor bind_to_rules(const Cursor& cursor, const Welcome& reader);
 // Returns the cursor unchanged unless it is bound to the reader's current rules.
 [[nodiscard]] Cursor unbind_from_rules(const Cursor& cursor, const Welcome& reader);
-// For a cursor that is not bound. If it dates from when everybody could read every key and the
-// reader no longer can, this binds it to those earlier rules.
+// For a cursor that is not bound. If the reader's permissions have changed since its revision, the
+// result names an unknown epoch.
 [[nodiscard]] Cursor bind_if_older_than_rules(const Cursor& cursor, const Welcome& reader);
 
 }  // namespace waggle

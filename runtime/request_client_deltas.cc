@@ -37,7 +37,10 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
   Instant deadline = p.until(timeout_millis);
   Delta delta;
   delta.from = since;
-  std::uint64_t view = p.talk.welcome().view;
+  const auto current_rules = [&] {
+    return std::pair(p.talk.welcome().view, p.talk.welcome().other_view_through);
+  };
+  auto rules = current_rules();
   // From nothing is a snapshot too: deletions before it mean nothing to its reader.
   bool snapshot = !since.revision;
   Cursor at = snapshot ? Cursor{p.talk.welcome().epoch, {}} : since;
@@ -59,12 +62,12 @@ Result<RequestClient::Delta> RequestClient::delta(const Cursor& since, const std
     const DeltaChunk& chunk = *answer;
     const bool moved_on = at.revision && chunk.epoch != at.epoch && (continues || !latest.empty());
     // New rules end the session, so the request has brought a new welcome.
-    const bool new_rules = std::exchange(view, p.talk.welcome().view) != p.talk.welcome().view;
+    const bool new_rules = std::exchange(rules, current_rules()) != current_rules();
     if (chunk.reset || moved_on || new_rules) {
       latest.clear();
       delta.text = new_rules ? "the access rules changed" : chunk.text;
       if (!new_rules && chunk.reset && at.epoch != chunk.epoch &&
-          (view != 0 || p.talk.welcome().private_keys))
+          bind_to_rules(at, p.talk.welcome()) != at)
         delta.text += ", or the access rules changed";
       if (!or_snapshot && !snapshot) {
         delta.reset = true;
@@ -132,7 +135,10 @@ Result<Cursor> RequestClient::parse_cursor(const std::string& text, bool resumes
   if (!number) return refuse("the revision is not a number");
   if (*number > limits::kNumberMax) return refuse("the revision is too large");
   cursor.revision = Revision(*number);
-  if (epoch.empty()) return cursor;
+  if (epoch.empty())
+    return resumes && cursor.revision <= welcome.other_view_through
+               ? bind_if_older_than_rules(cursor, welcome)
+               : cursor;
   if (epoch.size() > 16 || !is_hex(epoch))
     return refuse("an epoch has at most 16 digits of 0-9 and a-f");
   std::vector<Epoch> found;

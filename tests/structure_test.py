@@ -53,7 +53,7 @@ COORDINATOR_ORDER = """
     state/member_entry state/members state/write_jobs state/deferred_rows
     rounds/spent_offers rounds/early_decisions
     admission/access_history
-    admission/access_control admission/read_filter admission/rate_limiter
+    admission/access_control admission/read_filter admission/rate_limiter admission/view_history
     admission/claim_rights admission/older_agents admission/commit_gate
     admission/dependencies admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index

@@ -119,9 +119,14 @@ class Tail {
   Status fetch() {
     auto client = client_ ? std::move(client_) : dial(config_);
     if (!client) return to_status(client);
-    auto found = (*client)->delta(told_, std::string(glob_prefix(line_.follow.prefix)), true,
+    // No coordinator knows the epoch 0, so the whole state follows.
+    const bool new_rules = (*client)->welcome().view != reader_.view;
+    const Cursor since{new_rules ? Epoch() : told_.epoch, told_.revision};
+    auto found = (*client)->delta(since, std::string(glob_prefix(line_.follow.prefix)), true,
                                   config_.timeout_millis, page_);
     if (!found) return std::unexpected(found.error());
+    reader_ = (*client)->welcome();
+    if (new_rules) found->text = "the access rules changed";
     if (found->snapshot && told_.revision) {
       say(fmt::format("there is no delta from {} ({}): the whole state follows", to_text(told_),
                       found->text));
@@ -170,6 +175,9 @@ class Tail {
   }
 
   void on_changed(const StateChanged& changed) {
+    // Keys that new rules make readable can be older than the cursor.
+    missed_ = changed.resume != bind_to_rules(changed.to, reader_);
+    if (missed_) return;
     const bool same_epoch = changed.to.epoch == told_.epoch;
     if (enough() || (same_epoch && changed.to.revision <= told_.revision)) return;
     if (changed.cleared && (!same_epoch || changed.to.revision > told_.revision)) {
@@ -276,7 +284,7 @@ class Tail {
   std::unique_ptr<AgentRuntime> runtime_;
   std::vector<Delivery> early_;
   std::chrono::steady_clock::duration connecting_{};
-  Welcome reader_;  // has the read permissions at the start
+  Welcome reader_;  // has the read permissions under which `told_` was reached
   Cursor told_;     // everything up to here is in the buffer or written
   std::uint64_t lines_ = 0;
   bool lost_ = false;

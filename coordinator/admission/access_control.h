@@ -46,6 +46,7 @@ class AccessControl {
     history_.on_rules_replaced(std::exchange(rules_, std::move(rules)));
   }
   [[nodiscard]] AccessHistory& history() { return history_; }
+  [[nodiscard]] const AccessRulesPtr& rules() const { return rules_; }
   [[nodiscard]] bool has_rules() const { return rules_ != nullptr; }
   [[nodiscard]] RightsPtr rights_of(const IdentityPtr& who, const AgentId& claimed_id,
                                     const SwarmId& swarm) const;

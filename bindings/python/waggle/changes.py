@@ -123,7 +123,9 @@ class ChangeFeed(Feed[Change]):
 
     def _push_live(self, event: Reply) -> None:
         epoch, revision = _split(event["to"])
-        known = self._fetched[1] if epoch == self._fetched[0] else -1
+        # The epoch of `resume` changes with the access rules, which can reveal older keys.
+        same_rules = _split(event.get("resume", event["to"]))[0] == self._fetched[0]
+        known = self._fetched[1] if same_rules else -1
         if revision <= known:
             return
         if event.get("cleared"):
@@ -180,8 +182,7 @@ class ChangeFeed(Feed[Change]):
                 self._next_page = _Page(start, delta["to"], delta["rest"], tuple(records[-1:]))
                 return self._read_ahead()
             self._push_records(records, start, delta["to"])
-            epoch, revision = _split(delta["to"])
-            self._fetched, self._fetching = (delta.get("epoch", epoch), revision), False
+            self._fetched, self._fetching = _split(delta["to"]), False
             held, self._held = self._held, []
             if self._held_bytes > UNREAD_BYTES_MAX:
                 held = [Reply({"event": "lagged", "from": delta["to"]})]

@@ -31,8 +31,8 @@ std::string error_event(const Error& error) {
   return format_event("error", Json::object({{"code", to_text(error.code)}, {"text", error.text}}));
 }
 
-// An event id is a cursor. If the reader may not read every key, ".VIEW" follows, so that a resumed
-// stream notices a change of the rules. Removes that suffix and returns the view.
+// An event id is a cursor. Unless the reader could always read every key, ".VIEW" follows, so that
+// a resumed stream notices a change of the rules. Removes that suffix and returns the view.
 std::optional<std::uint64_t> take_view(std::string& id) {
   const std::size_t dot = id.rfind('.');
   if (dot == std::string::npos || id.size() - dot - 1 != kViewDigits) return std::nullopt;
@@ -69,14 +69,15 @@ class ChangeStream {
 
     owes_synced_ = !last_event_id.empty() || arguments.has("since");
     std::string id = last_event_id.empty() ? arguments.text("since") : last_event_id;
-    std::optional<std::uint64_t> view = take_view(id);
-    // An id without a view was sent to a reader of every key. A plain `since` may be any cursor.
-    if (!view && !last_event_id.empty()) view = 0;
+    const std::optional<std::uint64_t> view = take_view(id);
+    had_other_view_ = static_cast<bool>((*client)->welcome().other_view_through);
     const Result<Cursor> since =
         owes_synced_ ? (*client)->parse_cursor(id, /*resumes=*/!view) : head;
     if (!since) return std::unexpected(since.error());
     reader_.cursor = *since;
-    reader_.view = view && since->revision ? *view : (*client)->welcome().view;
+    // An id without a view was sent to a reader of every key. A plain `since` may be any cursor.
+    const std::uint64_t current = (*client)->welcome().view;
+    reader_.view = since->revision ? view.value_or(last_event_id.empty() ? current : 0) : current;
     if (!since->revision) base_ = head.revision;
     return {};
   }
@@ -147,6 +148,7 @@ class ChangeStream {
   std::string advance(const ChangeWatch::Changes& pulled) {
     const DeltaChunk& chunk = pulled.chunk;
     const bool same_view = std::exchange(reader_.view, pulled.view) == pulled.view;
+    had_other_view_ = had_other_view_ || !same_view;
     // Changes that were still to come have vanished, so no change can be marked as consistent.
     if (!caught_up_ && chunk.changes.empty()) owes_synced_ = true;
     caught_up_ = same_view && !chunk.reset && chunk.complete;
@@ -189,7 +191,8 @@ class ChangeStream {
                                      Json data = {}) const {
     std::string id = to_text(cursor);
     data.set("cursor", id);
-    if (reader_.view != 0) id += fmt::format(".{:0{}x}", reader_.view, kViewDigits);
+    if (reader_.view != 0 || had_other_view_)
+      id += fmt::format(".{:0{}x}", reader_.view, kViewDigits);
     return fmt::format("event: {}\nid: {}\ndata: {}\n\n", name, id, data.dump());
   }
 
@@ -203,6 +206,7 @@ class ChangeStream {
   Instant heartbeat_at_;
   bool caught_up_ = true;
   bool owes_synced_ = false;
+  bool had_other_view_ = false;
 };
 
 }  // namespace

@@ -27,7 +27,7 @@ class CursorRules(HttpCase):
                         for name in ("boss", "reader"))
         self.write_rules("a")
         self.serve_http("--memory", "--http-tokens", "tokens", "--access-rules", "rules.toml")
-        self.token = boss
+        self.token = self.boss = boss
         for key in "ab":
             self.put(key)
         self.token = reader
@@ -62,6 +62,28 @@ class CursorRules(HttpCase):
                 self.assertEqual((delta["snapshot"], [one["key"] for one in delta["changes"]]),
                                  (True, keys))
             cursor = delta["to"]
+
+    def test_the_cursor_of_a_read_is_stale_only_for_a_reader_with_new_permissions(self) -> None:
+        first = self.call("/v1/get", {"key": "a"})["cursor"]
+        for pattern, keys in (("b", ["b"]), ("*", ["a", "b"]), ("a", ["a"])):
+            cursor = self.call("/v1/list")["cursor"]
+            self.assertEqual(self.call("/v1/changes", {"since": cursor})["changes"], [])
+            self.allow(pattern, keys)
+            for since in (cursor, int(cursor.partition("@")[2])):
+                self.call("/v1/changes", {"since": since}, status=410)
+        self.token = self.boss
+        self.assertEqual(self.call("/v1/changes", {"since": first})["changes"], [])
+
+    def test_running_feeds_get_the_keys_that_become_readable(self) -> None:
+        tail = self.start("tail", "--json", "--from", "0", "--coordinator", self.endpoint)
+        tail.wait_for("change", key="a")
+        with waggle.Agent("reader", self.endpoint) as agent:
+            with agent.changes(since=0, timeout=program.PATIENCE) as feed:
+                self.assertEqual(next(feed).key, "a")
+                self.allow("*", ["a", "b"])
+                self.assertIn("b", (change.key for change in feed))
+        tail.wait_for("reset")
+        tail.wait_for("change", key="b")
 
     def test_a_cursor_from_a_live_feed_starts_over(self) -> None:
         with waggle.Agent("reader", self.endpoint) as agent:
@@ -115,6 +137,12 @@ class FirstRules(HttpCase):
         boss.wait_for("settled")
         listed = self.call("/v1/list")["cursor"]
         self.assertEqual(self.call("/v1/changes", {"since": listed})["changes"], [])
+
+        self.server.end()
+        self.serve_http("--data", "store")
+        self.call("/v1/changes", {"since": listed}, status=410)
+        for cursor in (self.call("/v1/list")["cursor"], self.json("delta", "--since", 0)["to"]):
+            self.assertEqual(self.call("/v1/changes", {"since": cursor})["changes"], [])
 
 
 if __name__ == "__main__":

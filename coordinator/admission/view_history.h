@@ -1,0 +1,39 @@
+#pragma once
+
+// Stores which read rules applied to which revisions of a swarm. A delta is complete only for a
+// reader that may read the same keys as at its cursor, and most cursors do not name the rules.
+//
+// Each change of the rules skips a revision, so that the cursors before and after it differ.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "coordinator/admission/access_control.h"
+#include "coordinator/state/ledger.h"
+
+namespace waggle::coord {
+
+class ViewHistory {
+ public:
+  explicit ViewHistory(Ledger& ledger) : ledger_(ledger) {}
+
+  void restore();
+  // Records that these rules apply from now on. Null rules allow everything.
+  void record(StepContext& step, const AccessRulesPtr& rules);
+  // See Welcome::other_view_through.
+  [[nodiscard]] Revision other_view_through(const Session& session) const;
+
+ private:
+  struct Period {
+    Revision after;
+    std::string grants;  // encoded
+    AccessRules rules;
+  };
+
+  Ledger& ledger_;
+  std::vector<Period> periods_;  // oldest first; empty until there are rules
+  std::optional<AccessRulesPtr> recorded_;
+};
+
+}  // namespace waggle::coord
