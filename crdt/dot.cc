@@ -7,13 +7,19 @@
 
 namespace waggle {
 
-void add_dot(Dots& dots, Dot dot) {
+void add_dot(Dots& dots, Dot dot, std::size_t value_bytes) {
+  // Dots count toward the size limit, and must not crowd out the elements.
+  const bool large = value_bytes > limits::kValueBytes / 32;
   WAGGLE_CHECK(dots.empty() || dots.back() < dot, "a dot below one that is there");
   dots.push_back(std::move(dot));
-  while (dots.size() > limits::kDots) {
+  while (dots.size() > (large ? limits::kDotsInLargeValue : limits::kDots)) {
     dots[1].writer = {AgentId(kCoordinatorName), {}, {}};
     dots.erase(dots.begin());
   }
+}
+
+bool only_joined(const Dots& dots) {
+  return dots.size() == 1 && dots.front().writer == Writer{AgentId(kCoordinatorName), {}, {}};
 }
 
 void put_dots(CanonicalBytes& bytes, const Dots& dots) {

@@ -34,11 +34,12 @@ struct Dot {
 // Sorted and unique. Bound: limits::kDots, see add_dot().
 using Dots = std::vector<Dot>;
 
-// Adds a dot above all that are there. Beyond limits::kDots the two oldest become one with the
-// later's place, of which nobody can claim that it is its own. An author who has not seen that
-// place still counts as not having seen it, so what is collapsed can keep something alive that an
-// exact account would have let go, and never the other way round.
-void add_dot(Dots& dots, Dot dot);
+// Adds a dot above all that are there. Beyond limits::kDots, or fewer if the whole value has many
+// `value_bytes`, the two oldest are joined into one with the later's place and no writer.
+void add_dot(Dots& dots, Dot dot, std::size_t value_bytes);
+// A joined dot may stand for changes that their writers have since cancelled. That is harmless
+// beside an exact dot, so an operation that would leave only a joined one must be refused.
+[[nodiscard]] bool only_joined(const Dots& dots);
 
 // What dots add to a content hash, and count for in the size of a value: each 40 bytes and its
 // writer's id.

@@ -10,7 +10,8 @@ namespace waggle::limits {
 
 // Metadata of one key, whatever its writers do. Beyond: the oldest are joined (dots), folded
 // (shares), the least stamp goes (siblings), or the write is `rejected` (reserves).
-inline constexpr std::size_t kDots = 8;
+inline constexpr std::size_t kDots = 32;
+inline constexpr std::size_t kDotsInLargeValue = 8;
 inline constexpr std::size_t kCounterShares = 32;
 inline constexpr std::size_t kSiblings = 16;
 inline constexpr std::size_t kReserves = 1024;

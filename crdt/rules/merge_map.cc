@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "crdt/rules/merge_document.h"
+#include "crdt/rules/merge_small.h"
 
 namespace waggle {
 namespace {
@@ -37,7 +38,7 @@ Field updated(const Field* field, Value value, Hlc hlc, const MergeSetting& s) {
   next.hlc = hlc;
   if (field != nullptr) next.updates = field->updates;
   drop_seen(next.updates, s.author);
-  add_dot(next.updates, s.dot);
+  add_dot(next.updates, s.dot, s.around);
   return next;
 }
 
@@ -82,7 +83,8 @@ Verdict remove_fields(const FieldOp& op, Map map, const MergeSetting& s) {
       continue;
     }
     Field next{nullptr, field.hlc, field.updates};
-    drop_seen(next.updates, s.author);
+    if (drop_seen(next.updates, s.author) && only_joined(next.updates))
+      return too_many_concurrent_changes();
     if (*left == field.value->value && next.updates == field.updates) continue;
     next.value = std::make_shared<const Nested>(Nested{*std::move(left)});
     map.fields.set(id, std::move(next));
@@ -145,7 +147,10 @@ Verdict merge_at(const FieldOp& op, std::size_t depth, Map map, const MergeSetti
   const Hlc hlc = field != nullptr ? std::max(field->hlc, s.author.hlc) : s.author.hlc;
   if (field != nullptr && id.type == ValueType::kRegister)
     inner.overruled = overruled_by(*inner.value, *field, s);
-  map.fields.set(id, updated(field, *std::move(inner.value), hlc, s));
+  // The writes that this one overrules are gone, so they must not keep its value from being
+  // removed.
+  map.fields.set(
+      id, updated(last && inner.overruled ? nullptr : field, *std::move(inner.value), hlc, s));
   Verdict verdict = Verdict::applies(std::move(map), std::move(inner.rule));
   verdict.overruled = std::move(inner.overruled);
   return verdict;
@@ -173,7 +178,7 @@ std::optional<Value> fields_without_seen(const Map& map, const MergeSetting& s) 
       continue;
     }
     Field next{std::make_shared<const Nested>(Nested{*std::move(value)}), field.hlc, field.updates};
-    drop_seen(next.updates, s.author);
+    if (drop_seen(next.updates, s.author) && only_joined(next.updates)) return std::nullopt;
     left.fields.set(id, std::move(next));
   }
   return left;

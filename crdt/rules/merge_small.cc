@@ -187,6 +187,12 @@ Verdict raise(const RaiseOp& op, const Value* current) {
   return raise_to<MaxValue>(*value, current, true);
 }
 
+Verdict too_many_concurrent_changes() {
+  return Verdict::conflicts(ConflictKind::kDeleteUpdate,
+                            "too many concurrent changes to tell whether all were cancelled; read "
+                            "the key and write again");
+}
+
 Verdict turn(const FlagOp& op, const Value* current, const MergeSetting& s) {
   if (op.type == ValueType::kOnceFlag)
     return current != nullptr ? Verdict::nothing() : Verdict::applies(OnceFlag{});
@@ -204,7 +210,9 @@ Verdict turn(const FlagOp& op, const Value* current, const MergeSetting& s) {
   Dots& dots = enables ? enable.enabled : disable.disabled;
   const bool dropped = drop_seen(dots, s.author);
   if (op.on == enables) {
-    add_dot(dots, s.dot);
+    add_dot(dots, s.dot, s.around);
+  } else if (dropped && only_joined(dots)) {
+    return too_many_concurrent_changes();
   } else if (!dropped && current != nullptr) {
     return Verdict::nothing();
   }

@@ -23,4 +23,7 @@ namespace waggle {
 [[nodiscard]] Verdict turn(const FlagOp& op, const Value* current, const MergeSetting& setting);
 [[nodiscard]] Verdict put_beside(const PutOp& op, MultiRegister multi, const MergeSetting& setting);
 
+// Refuses an operation that would leave only a joined dot.
+[[nodiscard]] Verdict too_many_concurrent_changes();
+
 }  // namespace waggle

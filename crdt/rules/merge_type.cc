@@ -23,7 +23,7 @@ Verdict add(const SetAddOp& op, OrSet set, bool live, const MergeSetting& s) {
     const Dots* held = set.elements.find(element);
     Dots dots = held != nullptr ? *held : Dots{};
     drop_seen(dots, s.author);
-    add_dot(dots, s.dot);
+    add_dot(dots, s.dot, s.around + set.elements.weight().bytes);
     set.elements.set(element, std::move(dots));
   }
   return Verdict::applies(std::move(set));
@@ -48,6 +48,7 @@ Verdict remove(const SetRemoveOp& op, OrSet set, const MergeSetting& s) {
     Dots dots = *held;
     if (!drop_seen(dots, s.author)) continue;
     changed = true;
+    if (only_joined(dots)) return too_many_concurrent_changes();
     if (dots.empty()) {
       set.elements.erase(element);
     } else {
@@ -102,14 +103,15 @@ Verdict change(const std::vector<std::string>& elements, bool adds, RemoveWinsSe
     const bool late = adds && !s.late_applies && unknown_removal(set, held, s.author);
     AddsAndRemovals dots = held != nullptr ? *held : AddsAndRemovals{};
     drop_seen(dots.adds, s.author);
-    drop_seen(dots.removals, s.author);
+    if (drop_seen(dots.removals, s.author) && adds && only_joined(dots.removals))
+      return too_many_concurrent_changes();
     if (late && dots.removals.empty())
       return Verdict::conflicts(
           ConflictKind::kDeleteUpdate,
           fmt::format("element '{}' may have been removed: the writer last saw revision {}, and "
                       "removals up to revision {} were compacted; catch up and add it again",
                       element, s.author.seen.value(), set.swept.value()));
-    add_dot(adds ? dots.adds : dots.removals, s.dot);
+    add_dot(adds ? dots.adds : dots.removals, s.dot, s.around + set.elements.weight().bytes);
     place(set, element, std::move(dots));
   }
   return Verdict::applies(std::move(set));
@@ -237,6 +239,7 @@ struct WithoutSeen {
     for (const auto& [element, held] : set.elements) {
       Dots dots = held;
       if (!drop_seen(dots, s.author)) continue;
+      if (only_joined(dots)) return std::nullopt;
       if (dots.empty()) {
         left.elements.erase(element);
       } else {
@@ -250,18 +253,20 @@ struct WithoutSeen {
     for (const auto& [element, held] : set.elements) {
       AddsAndRemovals dots = held;
       const bool adds = drop_seen(dots.adds, s.author);
-      if (drop_seen(dots.removals, s.author) || adds) place(left, element, std::move(dots));
+      if (!drop_seen(dots.removals, s.author) && !adds) continue;
+      if (only_joined(dots.present() ? dots.adds : dots.removals)) return std::nullopt;
+      place(left, element, std::move(dots));
     }
     return left;
   }
   Left operator()(const EnableFlag& flag) const {
     EnableFlag left = flag;
-    drop_seen(left.enabled, s.author);
+    if (drop_seen(left.enabled, s.author) && only_joined(left.enabled)) return std::nullopt;
     return left;
   }
   Left operator()(const DisableFlag& flag) const {
     DisableFlag left = flag;
-    drop_seen(left.disabled, s.author);
+    if (drop_seen(left.disabled, s.author) && only_joined(left.disabled)) return std::nullopt;
     return left;
   }
   Left operator()(const MultiRegister& multi) const {

@@ -462,6 +462,9 @@ void Oracle::update(const FieldOp& op, const Written& by) {
         .updates.push_back(work);
   if (is_removal(op)) return;
   Book& book = books_[{op.path, *type_needed(*work.op)}];
+  if (*type_needed(*work.op) == ValueType::kRegister &&
+      told(ValueType::kRegister, book.effects) != told(ValueType::kRegister, {work}))
+    book.updates.clear();
   book.updates.push_back(work);
   book.effects.push_back(work);
 }

@@ -383,7 +383,51 @@ BOOST_AUTO_TEST_CASE(the_floor_sweeps_removals_that_everybody_has_seen) {
   BOOST_TEST(place.as<RemoveWinsSet>().removed == 0U);
 }
 
-// Of what is joined nobody can claim that it is its own: rather too much stays than too little.
+BOOST_AUTO_TEST_CASE(concurrent_changes_that_their_writers_cancel_are_gone_or_one_is_refused) {
+  constexpr ValueType kRemoveWins = ValueType::kRemoveWinsSet;
+  const std::vector<std::pair<Op, Op>> pairs = {
+      {add({"x"}), remove({"x"})},
+      {remove({"x"}, kRemoveWins), add({"x"}, kRemoveWins)},
+      {FlagOp{true, ValueType::kEnableFlag}, FlagOp{false, ValueType::kEnableFlag}},
+      {FlagOp{false, ValueType::kDisableFlag}, FlagOp{true, ValueType::kDisableFlag}},
+      {field_op({"n"}, incr(1, ValueType::kCounter)), removal({"n"})},
+      {field_op({"m", "s"}, add({"x"})), removal({"m"})},
+  };
+  const auto cancelled = [](const Value& value) {
+    if (const auto* flag = std::get_if<EnableFlag>(&value)) return !flag->on();
+    if (const auto* flag = std::get_if<DisableFlag>(&value)) return flag->on();
+    return count_of(value) == (type_of(value) == kRemoveWins ? 1U : 0U);
+  };
+  for (const auto& [change, cancel] : pairs)
+    for (const std::size_t writers : {std::size_t{9}, limits::kDots, limits::kDots + 5}) {
+      Place place;
+      for (std::size_t i = 0; i < writers; ++i) place.write({std::to_string(i)}, change);
+      std::size_t refused = 0;
+      for (std::size_t i = 0; i < writers; ++i)
+        refused += place.write({std::to_string(i), 0, writers}, cancel).kind == Kind::kConflict;
+      BOOST_TEST(refused == (writers > limits::kDots ? 1U : 0U));
+      if (refused > 0) BOOST_TEST(applied(place.write(cancel)));
+      BOOST_TEST(cancelled(*place.value));
+    }
+}
+
+BOOST_AUTO_TEST_CASE(a_large_set_keeps_fewer_dots) {
+  Place place;
+  std::vector<std::string> elements;
+  for (int i = 1000; i < 2000; ++i) elements.push_back(std::to_string(i));
+  place.write(add(elements));
+  for (int i = 0; i < 12; ++i) place.write({std::to_string(i)}, add({"x"}));
+  BOOST_TEST(place.as<OrSet>().elements.find("x")->size() == limits::kDotsInLargeValue);
+}
+
+BOOST_AUTO_TEST_CASE(an_overruled_write_does_not_keep_the_winner_from_removing_its_field) {
+  Place place;
+  place.write({"a", 0, 0, 1}, field_op({"f"}, put("A")));
+  place.write({"b", 0, 0, 2}, field_op({"f"}, put("B")));
+  place.write({"b", 0, place.seq(), 3}, removal({"f"}));
+  BOOST_TEST(count_of(*place.value) == 0U);
+}
+
 BOOST_AUTO_TEST_CASE(dots_beyond_their_limit_are_joined_and_keep_what_was_not_seen) {
   Place place;
   place.write({"w0"}, add({"x"}));
