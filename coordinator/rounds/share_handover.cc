@@ -91,6 +91,19 @@ std::map<ShareId, AgentId> find_successors(Members& members, const Round& round,
       return continues;
     });
   }
+  // A newcomer may also have taken its total from a process that still runs or is forgotten.
+  for (const auto& [id, total] : before) {
+    const auto added = newcomers.find({id.first, owner_of_instance(id.second)});
+    if (added == newcomers.end() || successors.contains(id) || !members.assigned(id.second))
+      continue;
+    for (const AgentId& one : added->second)
+      if (text.empty() && after.find({id.first, one})->second >= total)
+        text = fmt::format(
+            "the total of {} is added to that of {}; if it continues that count, use one id for "
+            "both",
+            one.value(), id.second.value());
+    if (!text.empty()) break;
+  }
   return successors;
 }
 

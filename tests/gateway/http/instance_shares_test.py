@@ -132,6 +132,12 @@ class InstanceShares(HttpCase):
         self.members["ada"]("offer", key="n", value=7, crdt="counter")
         self.assertIn("ada is added to that of ada~2", self.json("sync", "n")["keys"][0]["text"])
 
+    def test_the_report_says_when_a_total_is_added_to_that_of_a_running_instance(self) -> None:
+        self.join("ada", "ada~2")
+        self.offer("ada", 5)
+        self.members["ada~2"]("offer", key="n", value=7, crdt="counter")
+        self.assertIn("ada~2 is added to that of ada", self.json("sync", "n")["keys"][0]["text"])
+
     def test_a_lower_total_for_a_grow_counter_is_a_new_share(self) -> None:
         self.leave_a_share(5, "grow")
         self.join("ada")
