@@ -11,6 +11,7 @@
 #include "protocol/actor.h"
 #include "protocol/detached.h"
 #include "resolver/concurrent.h"
+#include "resolver/returned_value.h"
 #include "resolver/update.h"
 
 namespace waggle {
@@ -24,6 +25,13 @@ bool concurrent_with(const Author& author, const Record& record) {
 bool has_expired(const Record* record) {
   return record != nullptr && !record->live() && record->metadata.contains("expired_after_ms") &&
          record->writer.agent.value() == kCoordinatorName;
+}
+
+// True if the key was deleted again after the author's write, and the author has not read it since
+// the first deletion. That one may be the author's own, or an expiry.
+bool deleted_again_after(const Author& author, const Record* record) {
+  return record != nullptr && !record->live() && record->version > author.seen &&
+         record->stamp() > record->hlc && record->stamp().millis() > author.hlc.millis();
 }
 
 using Kind = Verdict::Kind;
@@ -172,7 +180,8 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
                            Stamp{s.current()->stamp(), s.current()->writer.agent};
     return later ? Verdict::applies(std::move(value)) : Verdict::nothing();
   }
-  if (!expected && s.concurrent()) return settle_register(s, std::move(value));
+  if (!expected && (s.concurrent() || deleted_again_after(s.author, s.current())))
+    return settle_register(s, std::move(value));
   if (!expected && s.live() && s.policy.strategy == Strategy::kFww)
     return Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,
@@ -231,6 +240,8 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   const bool follows_put =
       base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
+  if (unconditional && deleted_again_after(author, current) && register_in(entry.op))
+    return std::nullopt;
   // An expiry is nobody's write, so writing the key again conflicts with nothing.
   const bool recreates = !current->live() && grows(entry.op) && !is_edit(entry.op) &&
                          (has_expired(current) || (base.online && entry.saw_absent));
@@ -338,6 +349,21 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
                     size_of(*verdict.value), limits::kValueBytes));
   }
   return verdict;
+}
+
+bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
+                    const Policy& policy) {
+  if (!std::holds_alternative<std::monostate>(entry.expect) ||
+      !(record.live() ? register_in(entry.op) && register_in(entry.op) == register_of(&record)
+                      : std::holds_alternative<DeleteOp>(entry.op)))
+    return false;
+  for (const Strategy strategy : policy.chain()) {
+    if (strategy == Strategy::kFww)
+      return concurrent_with(author, record) && author.hlc < record.stamp();
+    if (strategy == Strategy::kLww || strategy == Strategy::kCrdt)
+      return author.hlc > record.stamp();
+  }
+  return false;
 }
 
 std::optional<Value> apply_locally(const Op& op, std::optional<Value> value, const Author& author,

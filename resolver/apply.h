@@ -59,6 +59,11 @@ struct Standing {
 [[nodiscard]] Verdict judge(const Entry& entry, const Standing& standing, const Author& author,
                             const Policies& policies);
 
+// For an entry that changes nothing: true if it repeats the record's deletion or value with a
+// timestamp that the policy prefers. Concurrent writes must then compete with that timestamp.
+[[nodiscard]] bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
+                                  const Policy& policy);
+
 // The value that an agent shows for its own write before it is committed: what the coordinator
 // would make of it if nobody came in between. What would be refused changes nothing. `place`: of
 // the write among the pending ones of its key; until the coordinator gives a dot, one above all

@@ -81,6 +81,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
   resolved.reserve(mutation.entries.size());
   std::uint32_t index = 0;
   Key overtaken;
+  std::vector<const Entry*> unchanged;
   for (const Entry& entry : mutation.entries) {
     ResolvedEntry item = entry.seen ? resolve(mutation, index++, author_of(mutation, entry, author))
                                     : resolve(mutation, index++, author);
@@ -90,6 +91,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
     if (verdict.kind == Verdict::Kind::kReject || verdict.kind == Verdict::Kind::kConflict)
       return refuse(item, author);
     if (item.overtaken) overtaken = entry.key;
+    if (verdict.kind == Verdict::Kind::kNothing && item.current) unchanged.push_back(&entry);
     if (verdict.kind != Verdict::Kind::kApply) continue;
     if (verdict.value) item.content = content_hash(*verdict.value);
     resolved.push_back(std::move(item));
@@ -98,7 +100,9 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
       resolved.empty()
           ? ledger_.unchanged()
           : commit(resolved, {Origin::kSubmit, mutation.fence, payer_of(session)}, author);
-  if (outcome.code != Code::kCommitted) return outcome;
+  if (outcome.code != Code::kCommitted || jobs_.must_wait()) return outcome;
+  for (const Entry* entry : unchanged)
+    keep_stamp(mutation, *entry, author_of(mutation, *entry, author));
   if (!overtaken.empty() && outcome.conflict == ConflictKind::kNone) {
     outcome.conflict = ConflictKind::kConcurrentUpdate;
     outcome.key = overtaken;
@@ -231,6 +235,18 @@ bool KeyWriter::affects_ttl(const ResolvedEntry& item) const {
   const Policy& policy = step_.policy(item.entry->key.value());
   return effective_ttl(policy, item.entry->metadata) ||
          effective_ttl(policy, item.current->metadata);
+}
+
+void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author) {
+  const RecordPtr current = ledger_.find(entry.key);
+  if (!improves_stamp(entry, *current, author, step_.policy(entry.key.value())) ||
+      gate_.check({Origin::kSubmit, mutation.fence}, Candidate::of(entry)))
+    return;
+  MergeState state = current->merge_state ? *current->merge_state : MergeState{};
+  state.stamps[kRootPath] = author.hlc;
+  auto amended = std::make_shared<Record>(*current);
+  amended->merge_state = share_state(std::move(state));
+  ledger_.amend(entry.key, std::move(amended));
 }
 
 Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,

@@ -68,6 +68,8 @@ class KeyWriter {
   [[nodiscard]] Violation check_epoch(const Mutation& mutation, const Entry& entry) const;
   // True if a write that changes no value must still commit, to restart or replace a time to live.
   [[nodiscard]] bool affects_ttl(const ResolvedEntry& item) const;
+  // Stores the timestamp of an entry that changed nothing, if it counts. The key keeps its version.
+  void keep_stamp(const Mutation& mutation, const Entry& entry, const Author& author);
   [[nodiscard]] Outcome commit(std::vector<ResolvedEntry>& resolved, const Attempt& attempt,
                                const Author& author);
   // Returns false if the write must wait for a job.

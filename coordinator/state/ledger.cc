@@ -309,8 +309,12 @@ void Ledger::append_receipt(Receipt receipt, const RecordPtr& current) {
   const Key key = receipt.key;
   auto amended = std::make_shared<Record>(*current);
   write_receipt(std::move(receipt), current.get(), *amended);
-  step_.add_group_bytes(wire_size(key, *amended));
-  state_.amend(key, std::move(amended), ordered_rows());
+  amend(key, std::move(amended));
+}
+
+void Ledger::amend(const Key& key, RecordPtr record) {
+  step_.add_group_bytes(wire_size(key, *record));
+  state_.amend(key, std::move(record), ordered_rows());
 }
 
 std::uint64_t Ledger::raise_floor(Revision floor, std::uint64_t limit) {

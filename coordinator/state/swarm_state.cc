@@ -163,7 +163,8 @@ std::vector<Key> SwarmState::raise_floor(Revision floor, std::uint64_t most,
     // forgotten or all kept.
     if (forgotten.size() >= most && row_.floor != version) return forgotten;
     forgotten.push_back(tombstones_.begin()->second);
-    row_.floor_hlc = std::max(row_.floor_hlc, find(forgotten.back())->hlc);
+    const RecordPtr tombstone = find(forgotten.back());
+    row_.floor_hlc = std::max({row_.floor_hlc, tombstone->hlc, tombstone->stamp()});
     forget(forgotten.back(), rows);
     row_.floor = std::max(row_.floor, version);
   }

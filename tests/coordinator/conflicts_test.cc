@@ -1,5 +1,6 @@
 // Parked conflicts through the core: events in, actions out.
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -30,6 +31,47 @@ std::string sides_of(const ParkedConflict& conflict) {
     sides += fmt::format("{}{}:{}", sides.empty() ? "" : " ", side.agent.value(),
                          side.value ? side.value->bytes : "-");
   return sides;
+}
+
+// ---- order of arrival --------------------------------------------------------------------------
+
+// Three writes that have seen only the key's first value, in the order in which they were made.
+// Each agent's writes arrive in order. An empty value is a delete.
+void check_every_order(Strategy strategy, const std::vector<std::string>& agents,
+                       const std::vector<std::string>& values, const std::string& expected) {
+  std::vector<std::size_t> order = {0, 1, 2};
+  do {
+    if (agents[0] == agents[1] && std::ranges::find(order, 0U) > std::ranges::find(order, 1U))
+      continue;
+    CoordinatorOptions options = ConflictBench::with_policies();
+    Policy policy;
+    policy.prefix = "x";
+    policy.strategy = strategy;
+    BOOST_REQUIRE(options.policies.add(policy));
+    RoundBench bench({"a", "b", "c", "first"}, options);
+    std::map<std::string, std::uint64_t> seqs;
+    const auto write = [&](const std::string& agent, const std::string& value, std::uint64_t millis,
+                           Revision seen) {
+      const Welcome& welcome = bench.welcomes.at(agent);
+      Mutation mutation = bench.put(++seqs[agent], "x", value, welcome, seen.value());
+      if (value.empty()) mutation.entries.front().op = DeleteOp{};
+      if (seqs[agent] > 1) mutation.context.own_through = {{mutation.incarnation, Seq(1)}};
+      mutation.hlc = Hlc::of(mutation.hlc.millis() + millis, 0);
+      (void)bench.submit(agent, welcome, {std::move(mutation)});
+    };
+    if (values[0].empty()) write("first", "old", 0, {});
+    const Revision seen(bench.head());
+    for (const std::size_t i : order) write(agents[i], values[i], 100 * (i + 1), seen);
+    BOOST_TEST(bench.value("x") == expected, "order " << order[0] << order[1] << order[2]);
+  } while (std::ranges::next_permutation(order).found);
+}
+
+BOOST_AUTO_TEST_CASE(a_write_that_repeats_a_deletion_or_value_counts_with_its_timestamp) {
+  check_every_order(Strategy::kLww, {"a", "b", "c"}, {"", "put", ""}, "(absent)");
+  check_every_order(Strategy::kLww, {"a", "a", "c"}, {"", "put", ""}, "(absent)");
+  check_every_order(Strategy::kLww, {"a", "b", "c"}, {"", "", "put"}, "put");
+  check_every_order(Strategy::kFww, {"a", "b", "c"}, {"", "put", ""}, "(absent)");
+  check_every_order(Strategy::kFww, {"a", "b", "c"}, {"one", "two", "one"}, "one");
 }
 
 // ---- parking -----------------------------------------------------------------------------------
