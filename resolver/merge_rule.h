@@ -38,6 +38,7 @@ struct MergeRule {
   std::string fields = {};
   // Not part of the text: a receipt that an older version made is recognized by its output.
   bool legacy_json = false;
+  bool legacy_moves = false;
   friend bool operator==(const MergeRule&, const MergeRule&) = default;
 };
 

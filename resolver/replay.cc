@@ -507,8 +507,9 @@ CheckedChain verify(const std::vector<Receipt>& chain, const std::optional<Chain
       }
     }
     Replay made = replay(receipt, *policy, policies);
-    if (made.output != receipt.output && policy->uses(Strategy::kMerge)) {
-      policy->merging.legacy_json = true;
+    for (bool* legacy : {&policy->merging.legacy_moves, &policy->merging.legacy_json}) {
+      if (made.output == receipt.output || !policy->uses(Strategy::kMerge)) break;
+      *legacy = true;
       if (Replay older = replay(receipt, *policy, policies); older.output == receipt.output)
         made = std::move(older);
     }

@@ -8,6 +8,7 @@
 #include "resolver/json/json_merge.h"
 #include "resolver/text/character_merge.h"
 #include "resolver/text/diff3.h"
+#include "resolver/text/moves.h"
 
 namespace waggle {
 namespace {
@@ -44,6 +45,7 @@ std::optional<ThreeWay> merge_documents(const Register& base, const Register& ou
   JsonMergeOptions options{.favor = JsonFavor::kOurs,
                            .additive_numbers = rule.additive_numbers,
                            .array_keys = rule.array_keys};
+  if (rule.legacy_moves) options.array_matching = ArrayMatching::kMovesUndoRemovals;
   if (rule.legacy_json) options.array_matching = ArrayMatching::kAlwaysAligned;
   if (rule.unite) {
     options.favor = JsonFavor::kUnion;
@@ -75,10 +77,17 @@ ThreeWay merge_texts(const Register& base, const Register& ours, const Register&
   options.unit = by_character ? TextUnit::kLine : rule.unit;
   options.markers = false;  // what stands is never a text that nobody wrote
   options.keeps_theirs = rule.favor == MergeFavor::kTheirs;
+  options.ignores_moves = rule.legacy_moves;
   if (rule.unite && !by_character) options.favor = TextFavor::kUnion;
   TextMerge merged = merge_text(base.bytes, ours.bytes, theirs.bytes, options);
+  const auto mishandles_move = [&](std::string_view text) {
+    return !rule.legacy_moves &&
+           (reorders_lines(base.bytes, ours.bytes) || reorders_lines(base.bytes, theirs.bytes)) &&
+           (merged.disputed_move || has_surplus_line(base.bytes, ours.bytes, theirs.bytes, text));
+  };
   if (by_character && !merged.conflicts.empty())
-    if (std::optional<std::string> text = merge_characters(base.bytes, ours.bytes, theirs.bytes))
+    if (auto text = merge_characters(base.bytes, ours.bytes, theirs.bytes);
+        text && !mishandles_move(*text))
       return {{ContentType::kText, *std::move(text)}, {}};
   ThreeWay result;
   for (const TextConflict& conflict : merged.conflicts)

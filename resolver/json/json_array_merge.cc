@@ -125,8 +125,9 @@ class ArrayMerge {
   }
 
   // True if an item occurs more often than the base and the additions of both sides explain, which
-  // happens when each side has moved it to another place.
-  [[nodiscard]] bool duplicates_an_item() const {
+  // happens when each side has moved it to another place. With `removals`, also if it occurs more
+  // often than one side's removal allows, which happens when the other side has moved it.
+  [[nodiscard]] bool has_surplus_item(bool removals) const {
     using Counts = std::vector<std::size_t>;
     const auto count = [kinds = ids_.base.size() + ids_.ours.size() +
                                 ids_.theirs.size()](ItemIds items) {
@@ -139,7 +140,9 @@ class ArrayMerge {
     const Counts theirs = count(ids_.theirs);
     const Counts merged = count(merged_ids_);
     return std::ranges::any_of(merged_ids_, [&](ItemId id) {
-      return merged[id] + base[id] > std::max(ours[id], base[id]) + std::max(theirs[id], base[id]);
+      const auto [fewer, more] = std::minmax(ours[id], theirs[id]);
+      return merged[id] + base[id] >
+             (removals ? fewer : std::max(fewer, base[id])) + std::max(more, base[id]);
     });
   }
 
@@ -179,7 +182,7 @@ class ArrayMerge {
 std::optional<Json::Array> merge_json_arrays(const Json::Array& base, const Json::Array& ours,
                                              const Json::Array& theirs, std::size_t& cells,
                                              ArrayMatching matching) {
-  const bool current = matching == ArrayMatching::kCellsOrItems;
+  const bool current = matching != ArrayMatching::kAlwaysAligned;
   const bool by_position = current && ours.size() == base.size() && theirs.size() == base.size();
   if (!by_position) {
     if (std::max({base.size(), ours.size(), theirs.size()}) > kJsonArrayItemsMax)
@@ -190,7 +193,7 @@ std::optional<Json::Array> merge_json_arrays(const Json::Array& base, const Json
   }
   ArrayMerge merge(base, ours, theirs);
   if (!(by_position ? merge.by_position() : merge.by_alignment()) ||
-      (current && merge.duplicates_an_item()))
+      (current && merge.has_surplus_item(!by_position && matching == ArrayMatching::kCellsOrItems)))
     return std::nullopt;
   return merge.take();
 }

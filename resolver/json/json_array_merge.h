@@ -19,12 +19,14 @@ inline constexpr std::size_t kJsonArrayItemsMax = 2000;
 
 enum class ArrayMatching : std::uint8_t {
   kCellsOrItems,
-  kAlwaysAligned,  // as version 0.3.0 and earlier merged; only to verify their receipts
+  kAlwaysAligned,      // as version 0.3.0 and earlier merged; only to verify their receipts
+  kMovesUndoRemovals,  // likewise, for the first version that merged by position
 };
 
-// Nothing: both sides changed a piece, differently, or moved the same item; or an array is too
-// long, or `cells`, the steps of work that are left, would not do. Takes from `cells` what it may
-// use: at most the product of the lengths of base and side, for each of the two.
+// Nothing: both sides changed a piece, differently; one moved an item that the other moved or
+// removed; or an array is too long, or `cells`, the steps of work that are left, would not do.
+// Takes from `cells` what it may use: at most the product of the lengths of base and side, for each
+// side.
 [[nodiscard]] std::optional<Json::Array> merge_json_arrays(
     const Json::Array& base, const Json::Array& ours, const Json::Array& theirs, std::size_t& cells,
     ArrayMatching matching = ArrayMatching::kCellsOrItems);

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "resolver/text/moves.h"
 #include "resolver/text/text_diff.h"
 
 namespace waggle {
@@ -29,7 +30,6 @@ struct Version {
   Version(std::string_view text_, TextUnit unit) : text(text_), units(text_, unit) {}
   std::string_view text;
   UnitText units;
-  std::size_t at = 0;  // units before it are merged
   LineCounter lines;
 };
 
@@ -62,21 +62,21 @@ class LineMerger {
   }
 
   TextMerge run() {
-    const UnitNumbers in_ours = align(base_.units.numbers(), ours_.units.numbers());
-    const UnitNumbers in_theirs = align(base_.units.numbers(), theirs_.units.numbers());
-    for (std::size_t i = 0; i < base_.units.size(); ++i) {
-      if (in_ours[i] == kUnmatched || in_theirs[i] == kUnmatched) continue;
-      merge_up_to(i, in_ours[i], in_theirs[i]);
-      const std::size_t begin = i;
-      while (i + 1 < base_.units.size() && in_ours[i + 1] == in_ours[i] + 1 &&
-             in_theirs[i + 1] == in_theirs[i] + 1)
-        ++i;
-      append(base_.units.slice(begin, i + 1));
-      base_.at = i + 1;
-      ours_.at = in_ours[i] + std::size_t{1};
-      theirs_.at = in_theirs[i] + std::size_t{1};
+    std::vector<ChangedPiece> pieces = changed_pieces();
+    // A union keeps both sides of every conflict, so it cannot lose moved text.
+    if (!options_.ignores_moves && options_.favor != TextFavor::kUnion)
+      merge_.disputed_move = mark_conflicting_moves({&base_.units, &ours_.units, &theirs_.units},
+                                                    options_.unit, pieces);
+    std::size_t done = 0;
+    for (const ChangedPiece& piece : pieces) {
+      const auto [base, ours, theirs] = versions_of(piece);
+      append(base_.units.slice(std::exchange(done, base.end), base.begin));
+      if (piece.conflict)
+        on_conflict(base, ours, theirs);
+      else
+        append(ours == base ? theirs.bytes() : ours.bytes());
     }
-    merge_up_to(base_.units.size(), ours_.units.size(), theirs_.units.size());
+    append(base_.units.slice(done, base_.units.size()));
     merge_.automergeable = merge_.conflicts.empty();
     return std::move(merge_);
   }
@@ -84,17 +84,30 @@ class LineMerger {
  private:
   void append(std::string_view bytes) { merge_.text.append(bytes); }
 
-  // The piece before the next stable unit; all three may be empty.
-  void merge_up_to(std::size_t base_end, std::size_t ours_end, std::size_t theirs_end) {
-    const Piece base{&base_, base_.at, base_end};
-    const Piece ours{&ours_, ours_.at, ours_end};
-    const Piece theirs{&theirs_, theirs_.at, theirs_end};
-    if (ours == base)
-      append(theirs.bytes());
-    else if (theirs == base || ours == theirs)
-      append(ours.bytes());
-    else
-      on_conflict(base, ours, theirs);
+  std::array<Piece, 3> versions_of(const ChangedPiece& piece) {
+    return {{{&base_, piece.begin[0], piece.end[0]},
+             {&ours_, piece.begin[1], piece.end[1]},
+             {&theirs_, piece.begin[2], piece.end[2]}}};
+  }
+
+  std::vector<ChangedPiece> changed_pieces() {
+    const UnitNumbers in_ours = align(base_.units.numbers(), ours_.units.numbers());
+    const UnitNumbers in_theirs = align(base_.units.numbers(), theirs_.units.numbers());
+    std::vector<ChangedPiece> pieces;
+    std::array<std::size_t, 3> begin{};
+    const auto cut_at = [&](std::array<std::size_t, 3> end) {
+      ChangedPiece piece{std::exchange(begin, {end[0] + 1, end[1] + 1, end[2] + 1}), end};
+      if (piece.begin == end) return;
+      const auto [base, ours, theirs] = versions_of(piece);
+      piece.alike = ours == theirs;
+      piece.conflict = !piece.alike && ours != base && theirs != base;
+      pieces.push_back(piece);
+    };
+    for (std::size_t i = 0; i < base_.units.size(); ++i)
+      if (in_ours[i] != kUnmatched && in_theirs[i] != kUnmatched)
+        cut_at({i, in_ours[i], in_theirs[i]});
+    cut_at({base_.units.size(), ours_.units.size(), theirs_.units.size()});
+    return pieces;
   }
 
   void on_conflict(const Piece& base, Piece ours, Piece theirs) {

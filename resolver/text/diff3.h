@@ -2,11 +2,13 @@
 
 // Three-way merge of texts by line or by token, for two changes of one base.
 //
-// Both sides are aligned with the base (resolver/text/text_diff.h). Units that both alignments keep are
-// stable and cut the three texts into pieces between them. For each piece:
+// Both sides are aligned with the base (resolver/text/text_diff.h). Units that both alignments keep
+// are stable and cut the three texts into pieces between them. For each piece:
 //
 //   ours == base      theirs is taken            |  ours == theirs  both did the same: it is taken
 //   theirs == base    ours is taken              |  else            a conflict, see TextFavor
+//
+// The two ends of a move conflict together, see resolver/text/moves.h.
 //
 // Khanna, Kunal and Pierce, "A formal investigation of diff3", 2007. From there also what not to
 // expect: changes of neighbouring units are one piece and conflict, and a merge of three branches
@@ -53,6 +55,7 @@ struct TextMergeOptions {
   std::string theirs_label = "theirs";
   bool markers = true;  // false: a conflicting piece keeps ours, or theirs
   bool keeps_theirs = false;
+  bool ignores_moves = false;  // only to verify the receipts of earlier versions
 };
 inline constexpr std::size_t kMarkerSizeMax = 255;
 
@@ -72,6 +75,7 @@ struct TextMerge {
   std::string text;
   bool automergeable = true;  // there are no conflicts
   std::vector<TextConflict> conflicts;
+  bool disputed_move = false;  // one side moved what the other removed, edited or moved
 };
 
 [[nodiscard]] TextMerge merge_text(std::string_view base, std::string_view ours,

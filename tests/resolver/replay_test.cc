@@ -135,6 +135,14 @@ BOOST_AUTO_TEST_CASE(an_ancestor_of_another_offer_is_no_substitute) {
 }
 
 // It was tried then, and had nothing to begin from.
+BOOST_AUTO_TEST_CASE(a_receipt_of_a_version_that_ignored_moves_holds) {
+  const Register moved = json("[4,1,2,3]");
+  BOOST_TEST(result(receipt("merge",
+                            {began(3, json("[1,2,3,4]")), stands(5, 1, json("[1,2,3]")),
+                             wants("a", 3, 2, moved)},
+                            moved)) == "holds");
+}
+
 BOOST_AUTO_TEST_CASE(where_merge_handed_over_it_hands_over_again) {
   const Receipt made =
       receipt("merge otherwise lww", {stands(5, 1, kLeft), wants("a", 3, 2, kRight)}, kRight);

@@ -49,6 +49,61 @@ void check_rows(ContentType content, const std::vector<Row>& rows) {
   }
 }
 
+// Each letter is an item or a line. The last line has no line end.
+Register sequence_of(ContentType content, std::string_view letters) {
+  const bool json = content == ContentType::kJson;
+  std::string text;
+  for (const char letter : letters) {
+    if (!text.empty()) text += json ? R"(",")" : "\n";
+    text += letter;
+  }
+  return of(content, json ? "[\"" + text + "\"]" : text);
+}
+
+BOOST_AUTO_TEST_CASE(a_move_that_meets_another_change_is_taken_or_left_whole) {
+  for (const ContentType content : {ContentType::kJson, ContentType::kText})
+    // Removed, edited, moved elsewhere; a change beside the origin, and one at the destination.
+    for (const char* changed : {"abcdef", "abcdefG", "abcgdef", "abcdeFg", "xabcdefg"})
+      for (const bool exchanged : {false, true}) {
+        BOOST_TEST_INFO_SCOPE(changed);
+        const Register base = sequence_of(content, "abcdefg");
+        Register ours = sequence_of(content, "gabcdef");
+        Register theirs = sequence_of(content, changed);
+        if (exchanged) std::swap(ours, theirs);
+        const ThreeWay merged = merge_three_way(base, ours, theirs).value();
+        BOOST_TEST(!merged.conflicts.empty());
+        BOOST_TEST(merged.value.bytes == ours.bytes);
+        BOOST_TEST(
+            merge_three_way(base, ours, theirs, {.favor = MergeFavor::kTheirs})->value.bytes ==
+            theirs.bytes);
+      }
+}
+
+BOOST_AUTO_TEST_CASE(a_move_merges_with_changes_elsewhere) {
+  check_rows(ContentType::kText,
+             {{"a\nb\nc\nd\n", "d\na\nb\nc\n", "d\na\nB\nc\n", "d\na\nB\nc\n"},
+              // A line that both have replaced alike has not moved.
+              {"on\na\nb\nidle\n", "off\na\nb\nidle\n", "off\na\nb\non\n", "off\na\nb\non\n"},
+              // A common line in new text is not the one that both removed.
+              {"end\na\nend\nb\nc\n", "end\na\nb\nc\n", "end\na\nb\nc\nd\nend\n",
+               "end\na\nb\nc\nd\nend\n"}});
+}
+
+BOOST_AUTO_TEST_CASE(a_merge_by_character_does_not_bring_back_a_moved_line) {
+  const auto merged = [](std::string_view changed) {
+    constexpr ContentType kText = ContentType::kText;
+    return merge_three_way(sequence_of(kText, "abcde"), sequence_of(kText, "dabce"),
+                           sequence_of(kText, changed), {.unit = TextUnit::kCharacter})
+        .value();
+  };
+  BOOST_TEST(!merged("abce").conflicts.empty());
+  BOOST_TEST(merged("abcdE").conflicts.empty());
+  const auto text = [](const char* bytes) { return of(ContentType::kText, bytes); };
+  BOOST_TEST(!merge_three_way(text("a\ndig\nsow\n"), text("a\n"), text("a\nsow\ndig\n"),
+                              {.unit = TextUnit::kCharacter})
+                  ->conflicts.empty());
+}
+
 BOOST_AUTO_TEST_CASE(documents_merge_by_path) {
   check_rows(
       ContentType::kJson,

@@ -13,6 +13,7 @@
 
 #include "base/prng.h"
 #include "base/text.h"
+#include "resolver/text/moves.h"
 #include "resolver/text/text_edits.h"
 #include "resolver/three_way.h"
 
@@ -96,7 +97,10 @@ BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
     // An agent merges by line where it can, and must then agree with the coordinator.
     const ThreeWay by_line = merged_by(TextUnit::kLine, base, ours, theirs).value();
     const ThreeWay result = merged_by(TextUnit::kCharacter, base, ours, theirs).value();
-    BOOST_REQUIRE(result.conflicts.empty());
+    if (!result.conflicts.empty()) {
+      BOOST_REQUIRE(reorders_lines(base, ours) || reorders_lines(base, theirs));
+      continue;
+    }
     BOOST_REQUIRE_EQUAL(result.value.bytes,
                         by_line.conflicts.empty() ? by_line.value.bytes : merged);
   }
