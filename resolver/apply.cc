@@ -34,6 +34,17 @@ bool deleted_again_after(const Author& author, const Record* record) {
          record->stamp() > record->hlc && record->stamp().millis() > author.hlc.millis();
 }
 
+// The entry of MergeState::stamps with the swarm's revision when a write last repeated the value.
+// It is part of the store format, and no field has this path.
+constexpr PathHash kRepeatedAtPath = 1;
+
+// True if a later write than the author's has repeated the value. That made no version which the
+// author could have seen, but a later revision proves that the author's clock is behind.
+bool repeated_after(const Author& author, const Record* record) {
+  return record != nullptr && record->merge_state && author.seen &&
+         author.seen <= repeated_at(*record) && record->stamp().millis() > author.hlc.millis();
+}
+
 using Kind = Verdict::Kind;
 
 // A register that holds [] or "" counts as an empty list or text, so an edit can start from it.
@@ -314,6 +325,14 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   const std::optional<Author> informed = better_informed(entry, standing.record, author);
   const Situation s{entry, standing, informed ? *informed : author, policies, policy};
   if (std::optional<Verdict> verdict = check_expected(s)) return *std::move(verdict);
+  if (!expected && is_one_of<PutOp, DeleteOp>(entry.op) && policy.strategy == Strategy::kLww &&
+      repeated_after(author, s.current()) && !s.concurrent() &&
+      register_in(entry.op) != register_of(s.current()))
+    return Verdict::conflicts(
+        ConflictKind::kConcurrentUpdate,
+        fmt::format("a concurrent write set '{}' to its current value, and the later write wins",
+                    entry.key.value()),
+        "lww");
   if (edits_other_value(entry, s.current()))
     return Verdict::conflicts(ConflictKind::kDeleteUpdate, other_value_text(entry.key));
   std::optional<Verdict> edited = judge_document(s);
@@ -353,6 +372,9 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
 
 bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
                     const Policy& policy) {
+  if (policy.strategy == Strategy::kLww && register_in(&record) != nullptr &&
+      std::holds_alternative<PutOp>(op_at_path(entry.op)))
+    return author.hlc > record.stamp();
   if (!std::holds_alternative<std::monostate>(entry.expect) ||
       !(record.live() ? register_in(entry.op) && register_in(entry.op) == register_of(&record)
                       : std::holds_alternative<DeleteOp>(entry.op)))
@@ -364,6 +386,18 @@ bool improves_stamp(const Entry& entry, const Record& record, const Author& auth
       return author.hlc > record.stamp();
   }
   return false;
+}
+
+MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head) {
+  MergeState state = record.merge_state ? *record.merge_state : MergeState{};
+  state.stamps[kRootPath] = stamp;
+  if (record.live()) state.stamps[kRepeatedAtPath] = Hlc{head.value()};
+  return share_state(std::move(state));
+}
+
+Revision repeated_at(const Record& record) {
+  if (!record.merge_state || register_in(&record) == nullptr) return {};
+  return Revision(record.merge_state->stamp_or(kRepeatedAtPath, {}).bits);
 }
 
 std::optional<Value> apply_locally(const Op& op, std::optional<Value> value, const Author& author,

@@ -63,6 +63,10 @@ struct Standing {
 // timestamp that the policy prefers. Concurrent writes must then compete with that timestamp.
 [[nodiscard]] bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
                                   const Policy& policy);
+// The record's merge state after such an entry, which has arrived at revision `head`.
+[[nodiscard]] MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head);
+// That revision, for a register. 0 if there was no such entry.
+[[nodiscard]] Revision repeated_at(const Record& record);
 
 // The value that an agent shows for its own write before it is committed: what the coordinator
 // would make of it if nobody came in between. What would be refused changes nothing. `place`: of

@@ -65,9 +65,14 @@ void note_other_writers(const Record* before, const Verdict& verdict, const Auth
 }  // namespace
 
 Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Author& author) {
-  for (const Entry& entry : mutation.entries)
-    if (const RecordPtr current = entry.base.online ? ledger_.find(entry.key) : nullptr)
+  for (const Entry& entry : mutation.entries) {
+    if (!entry.base.online && session.role != Role::kClient) continue;
+    // A command has not waited in an outbox, so it also follows the writes that made no version.
+    if (const RecordPtr current = ledger_.find(entry.key);
+        current &&
+        (entry.base.online || (repeated_at(*current) && current->version <= author.seen)))
       author.hlc = std::max(author.hlc, Hlc{std::max(current->hlc, current->stamp()).bits + 1});
+  }
   if (mutation.entries.size() == 1) {
     const Entry& entry = mutation.entries.front();
     if (const auto* settle = std::get_if<SettleOp>(&entry.op))
@@ -242,10 +247,8 @@ void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const A
   if (!improves_stamp(entry, *current, author, step_.policy(entry.key.value())) ||
       gate_.check({Origin::kSubmit, mutation.fence}, Candidate::of(entry)))
     return;
-  MergeState state = current->merge_state ? *current->merge_state : MergeState{};
-  state.stamps[kRootPath] = author.hlc;
   auto amended = std::make_shared<Record>(*current);
-  amended->merge_state = share_state(std::move(state));
+  amended->merge_state = with_stamp(*current, author.hlc, ledger_.head());
   ledger_.amend(entry.key, std::move(amended));
 }
 
