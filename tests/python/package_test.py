@@ -34,12 +34,10 @@ class PackageTest(Case):
         self.assertEqual(methods(waggle.Agent), methods(waggle.AsyncAgent))
 
     def test_the_manual_prints_what_its_comments_say(self):
-        # The later blocks of guarantees.md are fragments.
-        pages = {"README.md": None, "docs/clients/python.md": None, "docs/start/guarantees.md": 1,
-                 "docs/start/use-python.md": None}
-        for page, count in pages.items():
+        for page in ("README.md", "docs/clients/python.md", "docs/start/guarantees.md",
+                     "docs/start/use-python.md"):
             text = (ROOT / page).read_text("utf-8")
-            code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S)[:count])
+            code = "".join(re.findall(r"^```python\n(.*?)^```", text, re.M | re.S))
             self.assertEqual(self.python("-c", code).splitlines(),
                              re.findall(r"print\(.*  # (.*)", code))
 
