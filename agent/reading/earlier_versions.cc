@@ -75,6 +75,7 @@ const EarlierVersion* EarlierVersions::find(const Key& key) const {
 }
 
 void EarlierVersions::save(const Key& key, EarlierVersion version) {
+  if (floor_) save_floor(*floor_);
   const auto [slot, is_new] = saved_.try_emplace(key);
   Saved& saved = slot->second;
   if (!is_new && saved.version == version) return;
@@ -117,13 +118,18 @@ void EarlierVersions::forget_older_half() {
   }
 }
 
-void EarlierVersions::roll_back(Revision head) {
-  if (floor_ || stored_floor_) forget({}, {.seen = {}, .absent = true});
+void EarlierVersions::rebase(Epoch epoch, const std::function<Revision(Epoch)>& end_of) {
+  const auto move_to_epoch = [&](Cursor& seen) {
+    seen = {epoch, seen.revision <= end_of(seen.epoch) ? seen.revision : Revision()};
+  };
   for (auto& [key, saved] : saved_) {
-    if (saved.version.seen.revision <= head) continue;
-    saved.version.seen = {};
+    move_to_epoch(saved.version.seen);
     store(key, saved);
   }
+  if (floor_) move_to_epoch(floor_->seen);
+  if (!stored_floor_) return;
+  move_to_epoch(stored_floor_->seen);
+  write_row({}, encode_earlier_version(*stored_floor_));
 }
 
 void EarlierVersions::flush() {

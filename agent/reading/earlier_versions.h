@@ -8,6 +8,7 @@
 // One version, the floor, stands for all that are forgotten.
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -44,8 +45,8 @@ class EarlierVersions {
   void save_floor(const EarlierVersion& version);
   // Lowers the floor, unless the key is saved. The empty key stands for a listing.
   void forget(const Key& key, const EarlierVersion& version);
-  // The coordinator will use the revisions after `head` again.
-  void roll_back(Revision head);
+  // Moves the versions to `epoch`, whose history includes each earlier one up to `end_of`.
+  void rebase(Epoch epoch, const std::function<Revision(Epoch)>& end_of);
   // Stores the updates that could wait.
   void flush();
 

@@ -36,6 +36,7 @@ void ReceivedState::push(ReceivedState now) {
       const Revision newest = next.version;
       const Revision newest_seen = next.seen.revision;
       next.keep_whole();
+      next.recalled = false;
       next.undone = next.undone || next.version != newest ||
                     next.seen.revision < std::min(newest, newest_seen);
       return;

@@ -729,7 +729,7 @@ void ReceivedVersions::go_back(Received& received, Revision end) const {
 }
 
 void ReceivedVersions::on_rolled_back(Revision head) {
-  earlier_.roll_back(head);
+  earlier_.rebase(link_.epoch(), [head](Epoch) { return head; });
   for (auto& [key, received] : keys_) go_back(received, head);
   for (Listing& listing : listings_) {
     go_back(listing.absence, head);
@@ -740,13 +740,15 @@ void ReceivedVersions::on_rolled_back(Revision head) {
 }
 
 void ReceivedVersions::on_epoch_changed(const std::vector<OwnThrough>& /*applied*/) {
+  earlier_.rebase(link_.epoch(), [this](Epoch earlier) { return link_.end_of(earlier); });
   for (auto& [key, received] : keys_) go_back(received, link_.end_of(received.seen.epoch));
   for (Listing& listing : listings_) {
     go_back(listing.absence, link_.end_of(listing.absence.seen.epoch));
     listing.replaced.clear();
   }
-  own_commits_.clear();
-  tree_changes_received_ = {};
+  const Revision end = link_.end_of(held_epoch_);
+  own_commits_.erase(own_commits_.upper_bound(end), own_commits_.end());
+  tree_changes_received_ = std::min(tree_changes_received_, end);
 }
 
 }  // namespace waggle::agent_core

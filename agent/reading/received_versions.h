@@ -106,6 +106,9 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
 
   void start() override;
   void tick() override;
+  void on_welcome(const Welcome& /*welcome*/) override {
+    held_epoch_ = view_.replica().cursor().epoch;
+  }
   void on_ended(const Error& /*error*/) override { earlier_.flush(); }
   // Notes the outcomes of own writes.
   bool filter(Delivery& delivery) override;
@@ -168,6 +171,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   std::deque<Listing> listings_;    // the most recent, newest first
   std::set<Revision> own_commits_;  // the most recent
   Revision tree_changes_received_;
+  Epoch held_epoch_;  // of the replica when the session began
   KeptValues values_;
   EarlierVersions earlier_;
   std::size_t prune_at_;
