@@ -35,6 +35,7 @@ Instant Step::in_about(std::int64_t millis) {
 
 void Step::shift_clock(std::int64_t millis) {
   clock_shift_ = millis;
+  coordinator_millis_ = 0;
   hlc_ = HlcClock(Hlc{});
 }
 

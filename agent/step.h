@@ -55,6 +55,17 @@ class Step {
   [[nodiscard]] std::int64_t clock_shift() const { return clock_shift_; }
   [[nodiscard]] HlcClock& hlc() { return hlc_; }
   [[nodiscard]] Hlc timestamp() { return hlc_.tick(wall_millis()); }
+  // Also not behind the coordinator's clock. A write must be later than the writes before it, even
+  // if those made no version from which the agent could learn their timestamps.
+  [[nodiscard]] Hlc write_timestamp() {
+    return hlc_.tick(std::max(
+        wall_millis(),
+        coordinator_millis_ > 0 ? coordinator_millis_ + (now() - coordinator_heard_).count : 0));
+  }
+  void note_coordinator_clock(std::int64_t wall_millis) {
+    coordinator_millis_ = std::min<std::int64_t>(wall_millis, HlcClock::kMillisMax / 2);
+    coordinator_heard_ = now();
+  }
   void shift_clock(std::int64_t millis);
 
   [[nodiscard]] Actions& actions() { return *actions_; }
@@ -93,6 +104,8 @@ class Step {
   std::uint64_t calls_ = 0;
   HlcClock hlc_;
   std::int64_t clock_shift_ = 0;
+  std::int64_t coordinator_millis_ = 0;  // its wall clock at `coordinator_heard_`; 0: unknown
+  Instant coordinator_heard_;
   std::map<std::string, std::uint64_t> counters_;
   std::vector<Component*> components_;
   std::vector<DeliveryFilter*> filters_;

@@ -34,15 +34,16 @@ bool deleted_again_after(const Author& author, const Record* record) {
          record->stamp() > record->hlc && record->stamp().millis() > author.hlc.millis();
 }
 
-// The entry of MergeState::stamps with the swarm's revision when a write last repeated the value.
-// It is part of the store format, and no field has this path.
+// The entries of MergeState::stamps with the swarm's revision and the time at which a write last
+// repeated the value. They are part of the store format, and no field has these paths.
 constexpr PathHash kRepeatedAtPath = 1;
+constexpr PathHash kRepeatedTimePath = 2;
 
-// True if a later write than the author's has repeated the value. That made no version which the
-// author could have seen, but a later revision proves that the author's clock is behind.
+// True if a later write than the author's has repeated the value. That made no version, but an
+// author that has seen a later revision has certainly written after it.
 bool repeated_after(const Author& author, const Record* record) {
-  return record != nullptr && record->merge_state && author.seen &&
-         author.seen <= repeated_at(*record) && record->stamp().millis() > author.hlc.millis();
+  return record != nullptr && record->merge_state && author.seen <= repeated_at(*record) &&
+         record->merge_state->stamp_or(kRepeatedTimePath, {}).millis() > author.hlc.millis();
 }
 
 using Kind = Verdict::Kind;
@@ -253,9 +254,12 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
   if (unconditional && deleted_again_after(author, current) && register_in(entry.op))
     return std::nullopt;
+  // A writer that has seen nothing cannot have missed a deletion before its write.
+  const bool knows_absence =
+      entry.saw_absent && (base.online || (!author.seen && author.hlc > current->stamp()));
   // An expiry is nobody's write, so writing the key again conflicts with nothing.
   const bool recreates = !current->live() && grows(entry.op) && !is_edit(entry.op) &&
-                         (has_expired(current) || (base.online && entry.saw_absent));
+                         (has_expired(current) || knows_absence);
   const bool appends = author.appends && register_in(current) == nullptr &&
                        (base.online || predates_sequence(entry, *current, author));
   if (follows_put || (unconditional && (recreates || appends))) return informed(current->version);
@@ -388,10 +392,13 @@ bool improves_stamp(const Entry& entry, const Record& record, const Author& auth
   return false;
 }
 
-MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head) {
+MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head, std::int64_t wall_millis) {
   MergeState state = record.merge_state ? *record.merge_state : MergeState{};
   state.stamps[kRootPath] = stamp;
-  if (record.live()) state.stamps[kRepeatedAtPath] = Hlc{head.value()};
+  if (record.live()) {
+    state.stamps[kRepeatedAtPath] = Hlc{head.value()};
+    state.stamps[kRepeatedTimePath] = std::min(stamp, HlcClock().tick(wall_millis));
+  }
   return share_state(std::move(state));
 }
 

@@ -63,8 +63,9 @@ struct Standing {
 // timestamp that the policy prefers. Concurrent writes must then compete with that timestamp.
 [[nodiscard]] bool improves_stamp(const Entry& entry, const Record& record, const Author& author,
                                   const Policy& policy);
-// The record's merge state after such an entry, which has arrived at revision `head`.
-[[nodiscard]] MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head);
+// The record's merge state after such an entry, which has arrived at this revision and time.
+[[nodiscard]] MergeStatePtr with_stamp(const Record& record, Hlc stamp, Revision head,
+                                       std::int64_t wall_millis);
 // That revision, for a register. 0 if there was no such entry.
 [[nodiscard]] Revision repeated_at(const Record& record);
 

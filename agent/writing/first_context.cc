@@ -29,7 +29,8 @@ void FirstContext::on_welcome(const Welcome& welcome) {
   was_offline_ = was_offline_ || step_.now() - started_ >= kWelcomeDelayMax;
   clock_offset_ = welcome.wall_millis - now;
   // The welcome's own delay makes the coordinator's clock seem to be behind.
-  if (clock_offset_ < 0 && -clock_offset_ < kWelcomeDelayMax.count) clock_offset_ = 0;
+  if (!was_offline_ && clock_offset_ < 0 && -clock_offset_ < kWelcomeDelayMax.count)
+    clock_offset_ = 0;
   // The clock was set back, so the time of the writes is unknown.
   if (first_write_millis_ > now) first_write_millis_ = -clock_offset_;
 }
@@ -54,11 +55,10 @@ Revision FirstContext::base_of(const Entry& entry, MutationKind kind) const {
     return {};
   if (!std::holds_alternative<std::monostate>(entry.expect) || kind == MutationKind::kAppend)
     return current;
-  // Only the coordinator knows when such a key was written or deleted.
-  if (!held)
-    return was_offline_ && !is_edit(entry.op) && !is_own_key(entry.key.value())
-               ? std::min(last_before_, current)
-               : current;
+  if (!held && (!was_offline_ || is_edit(entry.op) || is_own_key(entry.key.value())))
+    return current;
+  // Only the coordinator knows of deletions, and of keys outside the subscriptions.
+  if (!held) return follower_.check_held(entry.key) ? Revision() : std::min(last_before_, current);
   const bool replaces = is_one_of<PutOp, DeleteOp, FlagOp>(op_at_path(entry.op));
   if (precedes_writes(*held) || !(was_offline_ || replaces)) return current;
   // Positions need an exact version, and the empty view is the only one known.

@@ -521,6 +521,7 @@ void Submitter::check_clock(std::int64_t coordinator_wall_millis) {
   const bool wrong = step_.clock_shift() != 0 ||
                      HlcClock::too_far_ahead(step_.hlc().last(), coordinator_wall_millis);
   if (wrong && !clock_is_ahead(coordinator_wall_millis)) shift_clock(0);
+  step_.note_coordinator_clock(coordinator_wall_millis);
 }
 
 void Submitter::shift_clock(std::int64_t millis) {

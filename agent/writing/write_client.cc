@@ -57,7 +57,7 @@ void WriteClient::capture(WriteStart& start) {
   }
   if (!start.keeps_order && !claims_.precedes(start.entries, step_.next_call()))
     captured.fence = fence_for(start.entries, {}).value_or(FenceToken());
-  captured.timestamp = step_.timestamp();
+  captured.timestamp = step_.write_timestamp();
   captured.next_write = {outbox_.incarnation(), outbox_.last().next()};
   start.captured = std::move(captured);
 }
@@ -104,7 +104,7 @@ Status WriteClient::add(const WriteCommand& command, const WriteOptions& options
   for (Entry& entry : mutation.entries)
     if (overwrites(entry.op) && !options.derived)
       entry.base.after_offer = offers_.supersede(entry.key);
-  mutation.hlc = start != nullptr ? start->captured->timestamp : step_.timestamp();
+  mutation.hlc = start != nullptr ? start->captured->timestamp : step_.write_timestamp();
   mutation.kind = options.kind;
   if (!has_state) first_.note_write();
   Intent intent = options.intent;
@@ -194,7 +194,7 @@ Status WriteClient::set_base(Entry& entry, const Basis& basis, const WriteOption
     return failed(
         Code::kConflict,
         fmt::format("the value of '{}' that this write refers to is no longer known, because "
-                    "the store was restored or the agent has rejoined; read it and write again",
+                    "of a restore, a rejoin or reads of many fields; read it and write again",
                     key));
   entry.seen = basis.seen.revision;
   entry.base = {.own_put = basis.own_put, .online = basis.behind && is_remote(entry.key)};
@@ -316,7 +316,9 @@ Status WriteClient::apply_as_of(const Cursor& as_of, Mutation& mutation) const {
         std::min(held.revision, is_remote(entry.key)
                                     ? std::max(link_.head(), follower_.replica().cursor().revision)
                                     : follower_.cursor_of(entry.key).value_or(Revision()));
-  if (!held.epoch || (as_of.epoch && as_of.epoch != held.epoch) || as_of.revision > held.revision)
+  const bool undone = as_of.epoch && as_of.epoch != held.epoch &&
+                      std::max(as_of.revision, Revision(1)) > link_.end_of(as_of.epoch);
+  if (!held.epoch || undone || as_of.revision > held.revision)
     return failed(Code::kRejected,
                   fmt::format("as_of {}: expected a revision that the agent has received ({})",
                               as_of.epoch ? to_text(as_of) : fmt::to_string(as_of.revision.value()),

@@ -65,12 +65,15 @@ void note_other_writers(const Record* before, const Verdict& verdict, const Auth
 }  // namespace
 
 Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Author& author) {
+  // The clock of a command or an older agent may be behind, and nothing tells it the timestamp of a
+  // write that made no version.
+  const bool may_lag =
+      session.role == Role::kClient || (session.features & kFeatureOfferFates) == 0;
   for (const Entry& entry : mutation.entries) {
-    if (!entry.base.online && session.role != Role::kClient) continue;
-    // A command has not waited in an outbox, so it also follows the writes that made no version.
-    if (const RecordPtr current = ledger_.find(entry.key);
-        current &&
-        (entry.base.online || (repeated_at(*current) && current->version <= author.seen)))
+    const RecordPtr current = entry.base.online || may_lag ? ledger_.find(entry.key) : nullptr;
+    if (current &&
+        (entry.base.online || (repeated_at(*current) &&
+                               (current->version <= author.seen || author.own(current->writer)))))
       author.hlc = std::max(author.hlc, Hlc{std::max(current->hlc, current->stamp()).bits + 1});
   }
   if (mutation.entries.size() == 1) {
@@ -248,7 +251,7 @@ void KeyWriter::keep_stamp(const Mutation& mutation, const Entry& entry, const A
       gate_.check({Origin::kSubmit, mutation.fence}, Candidate::of(entry)))
     return;
   auto amended = std::make_shared<Record>(*current);
-  amended->merge_state = with_stamp(*current, author.hlc, ledger_.head());
+  amended->merge_state = with_stamp(*current, author.hlc, ledger_.head(), step_.wall_millis());
   ledger_.amend(entry.key, std::move(amended));
 }
 
