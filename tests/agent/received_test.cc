@@ -133,6 +133,63 @@ BOOST_FIXTURE_TEST_CASE(a_read_before_the_first_state_has_received_no_commit, Ne
   BOOST_TEST(put("y") == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(a_write_before_the_first_state_has_not_seen_later_commits) {
+  for (const std::int64_t skew : {-600'000, 0, 600'000}) {
+    Newcomer agent;
+    for (const char* key : {"x", "y"}) agent.write(++agent.requests, DeleteOp{}, key);
+    const std::int64_t made = agent.now.wall_millis + skew;
+    const auto committed_at = [](Change change, std::int64_t millis) {
+      std::const_pointer_cast<Record>(change.record)->commit_wall_millis = millis;
+      return change;
+    };
+    agent.wait(5'000);
+    Welcome welcome = agent.welcome_to(1, 2);
+    welcome.wall_millis += skew;
+    agent.receive(welcome);
+    agent.receive(Attached{SessionId(1), Revision(2), {}});
+    DeltaChunk state = agent.chunk(0, 2, true);
+    state.changes = {committed_at(Newcomer::change("x", 1, "earlier"), made - 1),
+                     committed_at(Newcomer::change("y", 2, "later"), made + 1)};
+    agent.receive(state);
+    BOOST_REQUIRE(agent.up<Submit>() != nullptr);
+    BOOST_TEST(agent.up<Submit>()->mutations.at(0).context.seen.value() == 2U);
+    BOOST_TEST(agent.up<Submit>()->mutations.at(1).context.seen.value() == 1U);
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_forgotten_version_still_counts_for_a_condition, Receiver) {
+  get("x");
+  other_deletes("x");
+  // Enough names to exceed the limits of memory and of the data directory.
+  ReadCommand read{RequestId(++requests), {}, {}, {}};
+  for (int i = 0; i < 20'000; ++i)
+    read.keys.emplace_back(std::to_string(i) + std::string(1'000, 'k'));
+  feed(Command{std::move(read)});
+  other_writes("x");
+  BOOST_TEST(put("x") == 1U);
+  refuse(1);
+  BOOST_TEST(put("x", {}) == 3U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_forgotten_listing_still_counts_for_a_condition, Receiver) {
+  list();
+  for (int i = 0; i < 200; ++i)
+    feed(Command{ReadCommand{RequestId(++requests), {}, std::to_string(i) + "*", {}}});
+  other_writes("y");
+  BOOST_TEST(put("y") == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(reads_of_many_fields_never_add_up_to_a_read_of_the_value, Receiver) {
+  get("x");
+  other_writes("x");
+  for (int i = 0; i < 100; ++i) {
+    ReadCommand read{RequestId(++requests), {Key("x")}, {}, {}};
+    read.field = {std::to_string(i)};
+    feed(Command{std::move(read)});
+  }
+  BOOST_TEST(put("x", {}) == 1U);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_refused_write_does_not_count, Receiver) {
   put("x");
   refuse(1);

@@ -39,6 +39,57 @@ class Device(program.Case):
         return [side.get("value") for side in conflict["sides"]]
 
 
+class OlderWrites(Device):
+    def test_a_new_device_replaces_earlier_writes_but_not_later_ones(self):
+        self.serve(config=MERGE.format("manual"))
+
+        def operator(when):
+            self.online("operator", [
+                put(when, "stop"), put(f"doc/{when}", "stop"), {"op": "on", "key": f"alarm/{when}"},
+                put(f"gone/{when}", 1), {"op": "delete", "key": f"gone/{when}"}])
+
+        operator("earlier")
+        self.offline("robot", [one for when in ("earlier", "later") for one in (
+            put(when, "go"), put(f"doc/{when}", "go"), {"op": "off", "key": f"alarm/{when}"},
+            put(f"gone/{when}", "go"))])
+        operator("later")
+        self.assertEqual(["conflict" in one for one in self.online("robot")],
+                         [False] * 4 + [True] * 4)
+        self.assertEqual(
+            {one["key"]: one["value"] for one in self.json("state", "ls")["records"]},
+            {"earlier": "go", "doc/earlier": "go", "alarm/earlier": False, "gone/earlier": "go",
+             "later": "stop", "doc/later": "stop", "alarm/later": True})
+
+    def test_a_write_that_changes_nothing_beats_older_ones(self):
+        server = self.serve()
+        self.online("robot", [put(key, {"on": True}) for key in "abc"] + [{"op": "delta"}])
+        self.offline("robot", [put("a", {}), {"op": "delete", "key": "b"}, put("c", {})])
+        for key in "ab":
+            self.assertFalse(self.json("state", "patch", key, '{"on":true}')["changed"])
+        self.online("operator", [{"op": "setfield", "key": "c", "field": "on", "value": True}])
+        server.end()
+        self.serve()
+        self.assertEqual([one["code"] for one in self.online("robot", [put("a", "newer")])],
+                         ["conflict"] * 3 + ["committed"])
+        self.assertEqual([self.value(key) for key in "abc"], ["newer", {"on": True}, {"on": True}])
+
+    def test_if_unchanged_refers_to_what_an_earlier_process_read(self):
+        self.serve()
+        keys = ("same", "unread", "read again", "changed", "patched", "created")
+        self.online("operator", [put(key, {"n": 0}) for key in keys[:-1]])
+        robot = self.attached_agent("robot", "--data", "robot")
+        for key in set(keys) - {"unread"}:
+            robot.ask(op="get", key=key)
+        robot.end()
+        self.online("operator", [put(key, {"n": 1}) for key in keys[1:]])
+        self.online("robot", [{"op": "get", "key": "read again"},
+                              {"op": "patch", "key": "patched", "patch": {"m": 1}}])
+        for _ in range(2):
+            outcomes = self.online("robot", [put(key, 2, if_unchanged=True) for key in keys])
+            self.assertEqual([one["code"] for one in outcomes],
+                             ["committed"] * 3 + ["conflict"] * 3)
+
+
 class QueuedReports(Device):
     def finish_offline(self):
         server = self.serve()

@@ -310,6 +310,19 @@ BOOST_AUTO_TEST_CASE(a_patch_changes_a_part_of_a_document) {
   BOOST_TEST(take(swarm.hive->get_state("bees", "plan")).bytes == R"({"status":"done"})");
 }
 
+BOOST_AUTO_TEST_CASE(reading_one_field_does_not_count_for_the_others) {
+  const Swarm swarm;
+  const auto bob = join(member(*swarm.hive, "bob"));
+  swarm.done(swarm.ada->map("plan").counter("steps").add(1));
+  take(swarm.ada->get("plan"));
+  committed(bob->wait(take(bob->map("plan").counter("budget").add(5)), kPatience));
+  BOOST_REQUIRE(swarm.ada->catch_up(kPatience).has_value());
+  BOOST_TEST(take(swarm.ada->map("plan").counter("steps").value()) == 1);
+  const WriteResult result =
+      take(swarm.ada->commit(WriteGroup().erase("plan").if_unchanged(), kPatience));
+  BOOST_TEST((result.code == StatusCode::kConflict));
+}
+
 BOOST_AUTO_TEST_CASE(an_update_writes_what_it_makes_of_the_view) {
   const Swarm swarm;
   swarm.done(swarm.ada->incr("n", 3));

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "agent/reading/earlier_versions.h"
 #include "agent/writing/refused_work.h"
 #include "base/check.h"
 #include "coordinator/state/member_entry.h"
@@ -29,6 +30,8 @@ void try_input(const std::uint8_t* data, std::size_t size) {
     WAGGLE_CHECK(agent_core::encode_refusal(agent_core::decode_refusal(encoded).value()) ==
                  encoded);
   }
+  const agent_core::EarlierVersion version = agent_core::decode_earlier_version(input);
+  WAGGLE_CHECK(agent_core::decode_earlier_version(encode_earlier_version(version)) == version);
   const Result<coord::MemberEntry> entry = decode_member(input, kNow);
   if (!entry) return;
   const std::string encoded = encode_member(*entry, kNow);

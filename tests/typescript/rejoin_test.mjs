@@ -207,6 +207,9 @@ await scenario("tree reads, listings and own edits still count as received", asy
   await ada.getAll("plan/*");
   await other.nodeUpdate("notes", "list", { content: "A\nb\nc\n" });
   await other.nodeCreate("notes", "unseen", { parent: "shared" });
+  await ada.put("doc", { status: "open", budget: 100 });
+  await other.patch("doc", { budget: 5 });
+  await ada.getRecord("doc", { field: "status" });
   await other.put("plan/new", 1);
   await ada.nodeMove("notes", "shared", { parent: "list" });
   await rejoin(swarm, ada);
@@ -215,6 +218,8 @@ await scenario("tree reads, listings and own edits still count as received", asy
   await assert.rejects(other.nodeGet("notes", "draft"), waggle.NotFound);
   await ada.nodeUpdate("notes", "list", { content: "a\nb\nC\n" });
   assert.equal((await other.nodeGet("notes", "list")).content, "A\nb\nC\n");
+  await assert.rejects(ada.put("doc", {}, { if_unchanged: true }), waggle.Conflict);
+  await ada.setfield("doc", "status", "done", { if_unchanged: true });
   await ada.put("plan/free", 2, { if_unchanged: true });
   await assert.rejects(ada.put("plan/new", 2, { if_unchanged: true }), waggle.Conflict);
 });

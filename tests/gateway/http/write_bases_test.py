@@ -40,6 +40,32 @@ class WriteRules:
         self.ask("get", key=key)
         self.other("put", key, value=second)
 
+    def test_reading_a_field_counts_only_for_that_field(self):
+        self.read_then_changed("merge/a", {"x": 0, "y": 0}, {"x": 0, "y": 1})
+        self.ask("get", key="merge/a", field="x")
+        self.write("put", "merge/a", "conflict", value={"x": 1, "y": 0}, if_unchanged=True)
+        self.write("setfield", "merge/a", "conflict", field="y", value=2, if_unchanged=True)
+        self.write("setfield", "merge/a", field="x", value=1, if_unchanged=True)
+        self.write("put", "merge/a", "conflict", value={"x": 2, "y": 0}, if_unchanged=True)
+        self.write("put", "merge/a", value={"x": 2, "y": 0})
+        self.assertEqual(self.value("merge/a"), {"x": 2, "y": 1})
+
+    def test_positions_count_in_the_version_in_which_their_field_was_read(self):
+        self.other("append", "m", field="a", text="world")
+        self.ask("get", key="m", field="a")
+        self.other("insert", "m", field="a", at=0, text="hello ")
+        self.ask("get", key="m", field="b")
+        self.write("insert", "m", field="a", at=5, text="!")
+        self.assertEqual(self.value("m"), {"a": "hello world!"})
+
+    def test_a_program_that_reads_only_one_field_can_retry_its_condition(self):
+        self.other("put", "a", value={"x": 0})
+        self.ask("get", key="a", field="x")
+        self.other("put", "a", value={"x": 1})
+        self.write("delete", "a", "conflict", if_unchanged=True)
+        self.ask("get", key="a", field="x")
+        self.write("delete", "a", if_unchanged=True)
+
     def test_a_put_is_merged_with_an_unseen_change(self):
         self.read_then_changed("merge/a", {"x": 0, "y": 0}, {"x": 1, "y": 0})
         self.write("put", "merge/a", value={"x": 0, "y": 1})

@@ -149,6 +149,8 @@ def do_restart(swarm, member, call):
     flush(swarm, member, len(member.outbox))
     swarm.answer = answer
     successor.bases, successor.weighed = dict(member.weighed), member.weighed
+    if member.durable:
+        successor.earlier = {**(member.earlier or {}), **member.received}
     successor.doubts = dict.fromkeys(member.doubts)
     # A put or delete that it finds in the outbox counts as received once it takes effect.
     for entry, seen in zip(overwrites, bases, strict=True):

@@ -22,6 +22,7 @@ class Member:
     link: str = "online"  # or paused, offline or gone
     replica: dict = None  # None while it follows the coordinator
     received: dict = field(default_factory=dict)
+    earlier: dict = None  # what earlier processes on its data directory had received
     outbox: list = field(default_factory=list)
     claims: dict = field(default_factory=dict)
     offers: dict = field(default_factory=dict)
@@ -66,6 +67,7 @@ class Member:
 class Swarm:
     history: dict  # the versions of each key, oldest first
     members: dict  # including the client of the commands
+    repeated: dict = field(default_factory=dict)  # the last timestamp of a key's unchanged version
     parked: set = field(default_factory=set)
     claims: dict = field(default_factory=dict)  # the holder and a unique token, by pattern
     waiting: object = None  # a round that waits for offers

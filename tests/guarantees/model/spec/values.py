@@ -57,6 +57,7 @@ class Entry:
     behind: tuple = ()  # of an edit: the entries that were queued before it
     lost_history: bool = False  # of an edit: its value was replaced
     had_document: bool = False  # of a patch: the key existed in its writer's view
+    recalled: bool = False  # its condition refers to what an earlier process had received
     after_offer: bool = False  # of a put or delete: the key was offered, and not read since
     replaced: Record = None  # the version that it met
     record: Record = None  # the version that it made

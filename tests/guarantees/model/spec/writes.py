@@ -52,6 +52,7 @@ def make_entry(swarm, member, call):
     on_view = op in ("append", "patch") and "if_unchanged" not in call
     seen = view if on_view else member.received.get(key, view)
     entry = Entry(call, swarm.now, seen)
+    entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
     entry.hidden |= op in ("insert", "erase") and not seen.includes(view.record.origin)
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
@@ -155,6 +156,9 @@ def settle(swarm, member, write):
         if shown(key, value) == shown(key, current.value) and (
                 value is None or swarm.choose([False, True])):
             entry.state, entry.replaced = "unchanged", current
+            if entry.call["op"] in (*OVERWRITES, "patch"):
+                version = key, current.version
+                swarm.repeated[version] = max(entry.stamp, swarm.repeated.get(version, ()))
             continue
         merged = entry.call["op"] == "put" and value != entry.call["value"]
         entry.state, entry.replaced = "merged" if merged else "committed", current
@@ -189,12 +193,17 @@ def judge(swarm, member, entry, alone):
         ancestor = swarm.ancestor(key, offered, of_put=True)
         concurrent |= ancestor not in (None, current.value)
     entry.lost_history = op in EDITS and not seen.includes(current.origin)
+    repeated = swarm.repeated.get((key, current.version), ()) if current.version else ()
+    if "lww" in kind.strategies[:1] or (current.value is None and "fww" not in kind.strategies):
+        current = replace(current, stamp=max(current.stamp, repeated))
+        concurrent |= op in OVERWRITES and current.value is not None and repeated > entry.stamp
     invalid = op == "put" and not kind.allows(call["value"])
     try:
         if "if_version" in call:
             if swarm.at(key, call["if_version"].step).live_version != current.live_version:
                 raise Refused("conflict", conflict="version_mismatch")
-        elif "if_unchanged" in call and (changed or may_fail_behind(swarm, entry)):
+        elif "if_unchanged" in call and (changed or may_fail_behind(swarm, entry)
+                                         or fails_after_restart(swarm, member, entry)):
             raise Refused("conflict", conflict="version_mismatch")
         elif op == "patch" and concurrent and not can_patch_again(swarm, member, entry):
             raise Refused("conflict", conflict="version_mismatch")
@@ -254,6 +263,16 @@ def can_patch_again(swarm, member, entry):
     others = any(one.call["op"] != "patch" or one.call.keys() & {"if_unchanged", "if_version"}
                  for one in member.queued(entry.call["key"]))
     return not others or swarm.choose([True, False])
+
+
+def fails_after_restart(swarm, member, entry):
+    """It must fail after another's change. It may if the version is forgotten, or was its own."""
+    key = entry.call["key"]
+    current = swarm.current(key)
+    if not entry.recalled or not current.version:
+        return False
+    missed = key in member.earlier and not member.earlier[key].includes(current.version)
+    return (missed and current.writer != member.name.split("~")[0]) or swarm.choose([False, True])
 
 
 def may_fail_behind(swarm, entry):
