@@ -205,6 +205,22 @@ scenario("what a stream has delivered is saved when its hold ends", async ({ ope
   await assert.rejects(saver.hold("t", ignoreFailure), /killed/);
 });
 
+scenario("a hold waits for a run that saves only at its end", async ({ open }) => {
+  const [saver, config] = [open(), { ...CONFIG, durability: "exit" }];
+  const graph = new StateGraph(State)
+    .addNode("approve", () => ({ messages: [interrupt("send?")] }))
+    .addNode("slow", () => sleep(100, { messages: ["answer"] }))
+    .addEdge(START, "approve")
+    .addEdge(START, "slow")
+    .compile({ checkpointer: saver });
+  await saver.hold("t", async () => (await graph.stream({ messages: [] }, config)).next());
+  const { values, tasks } = await graph.getState(CONFIG);
+  assert.deepEqual([values.messages, tasks[0].interrupts.length], [["answer"], 1]);
+  const nested = oneStep(saver, State, oneStep());
+  await saver.hold("t", () => nested.invoke({ messages: [] }, config));
+  await saver.hold("t", () => nested.invoke(null, config)); // it has nothing to save
+});
+
 scenario("a run that outlives its hold is fenced, but later work is not", async ({ open }) => {
   const saver = open();
   const gate = new EventEmitter();

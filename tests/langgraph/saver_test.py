@@ -425,6 +425,44 @@ class EndOfHoldTest(SaverCase):
             next(event for event in stream if "__interrupt__" in event)
         self.assert_interrupted(CONFIG)
 
+    def test_an_open_stream_that_saves_at_its_exit_is_saved_and_stopped(self):
+        options = {"durability": "exit", "stream_mode": ["messages", "updates"]}
+
+        async def leave(config):
+            async with self.saver.ahold(config):
+                stream = self.graph.astream({"messages": []}, config, **options)
+                while "__interrupt__" not in (await anext(stream))[1]:
+                    pass
+            self.assert_interrupted(config)
+            await stream.aclose()
+            with self.assertRaisesRegex(waggle.Rejected, "use ahold"), self.saver.hold(config):
+                await anext(stream := self.graph.astream({"messages": []}, config, **options))
+
+        asyncio.run(leave({"configurable": {"thread_id": "asyncio"}}))
+        with self.saver.hold(CONFIG):
+            stream = self.graph.stream({"messages": []}, CONFIG, durability="exit")
+            next(stream)
+        self.assertEqual(self.graph.get_state(CONFIG).values, {"messages": ["answer"]})
+        self.assertRaises(waggle.Denied, list, stream)
+
+    def test_a_run_may_end_with_nothing_to_save(self):
+        graph = one_step(self.saver, one_step(None))
+        with self.saver.hold(CONFIG), self.assertRaisesRegex(Exception, "no input"):
+            graph.invoke(None, CONFIG, durability="exit")
+        for given in ({"messages": []}, None):
+            with self.saver.hold(CONFIG):
+                graph.invoke(given, CONFIG, durability="exit")
+        self.assertEqual(len([*self.saver.list(CONFIG)]), 1)
+
+    def test_the_block_waits_for_a_save_that_is_queued_behind_a_node(self):
+        builder = StateGraph(State).add_node("approve", lambda state: interrupt(time.sleep(0.05)))
+        builder.add_node("slow", lambda state: time.sleep(0.3))
+        self.graph = builder.add_edge(START, "approve").add_edge(START, "slow").compile(self.saver)
+        with self.saver.hold(CONFIG):
+            stream = self.graph.stream({"messages": ["answer"]}, {**CONFIG, "max_concurrency": 1})
+            next(event for event in stream if "__interrupt__" in event)
+        self.assert_interrupted(CONFIG)
+
     def test_the_block_reports_the_failed_save_of_its_latest_run(self):
         def leave():
             with mock.patch.object(self.saver.serde, "dumps_typed", side_effect=OSError("failed")):

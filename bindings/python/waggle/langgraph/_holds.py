@@ -22,6 +22,7 @@ from .._extension import _native
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, WaggleError
 from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
+from ._loops import Loops
 
 _RETRY_SECONDS = 0.1
 _POLL_SECONDS = 0.001
@@ -56,6 +57,7 @@ class HeldThread:
         self._released: Future[None] = Future()
         self._ttl = 0.0
         self._runs: weakref.WeakSet[Run] = weakref.WeakSet()  # a finished run drops its config
+        self._loops = Loops()
         self._saves: dict[object, bool] = {}  # in progress; True if it needs the event loop
         self._saves_begun = 0
         self._failures: dict[str, Exception] = {}  # of the latest run, by namespace
@@ -77,11 +79,12 @@ class HeldThread:
         """
         deadline, quiet, begun = time.monotonic() + self._ttl, 0, self._saves_begun
         while self._process == os.getpid():
+            is_queued = not self._saves and self._loops.queued(object if can_await else Future)
             if any(can_await or not needs_loop for needs_loop in self._saves.copy().values()):
                 quiet = 0
-            elif not self._runs or quiet >= _QUIET_POLLS:
+            elif not self._runs or (quiet >= _QUIET_POLLS and not is_queued):
                 return
-            if begun != self._saves_begun:
+            if is_queued or begun != self._saves_begun:
                 quiet, begun = 0, self._saves_begun
                 if time.monotonic() > deadline:
                     self._failures.setdefault("", Timeout(
@@ -90,6 +93,12 @@ class HeldThread:
                     return
             quiet += 1
             yield _POLL_SECONDS
+
+    def _note_unsaved(self) -> None:
+        if self._loops.is_unsaved() or self._loops.queued(asyncio.Future) > len(self._saves):
+            self._failures.setdefault("", Rejected(
+                f"a run had not saved '{self._scope[2]}' when its block ended; let the run finish "
+                "inside the block, and use ahold() under asyncio"))
 
     def _check(self) -> None:
         self._released.result()  # the coordinator decides whether the claim has lasted
@@ -157,6 +166,10 @@ class Run:
     saved: str = ""  # the id of its latest checkpoint
     early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
 
+    def watch_caller(self) -> None:
+        if self.held:
+            self.held._loops.add_caller()
+
     def check(self) -> None:
         """LangGraph goes on saving after a failed save, which would leave a gap in the thread."""
         if self.failure:
@@ -222,6 +235,7 @@ class Holds:
         given[_RUN_KEY] = run = Run(outer.scope, outer.token, outer.held, namespace)
         if run.held:
             run.held._runs.add(run)
+            run.watch_caller()
             for failed in [*run.held._failures]:
                 if failed.startswith(namespace):
                     run.held._failures.pop(failed, None)
@@ -238,6 +252,8 @@ class Holds:
             try:
                 for pause in held._pauses(can_await=False):
                     time.sleep(pause)
+                held._loops.close()
+                held._note_unsaved()
             finally:
                 self._end(held)
             held._released.exception()
@@ -249,6 +265,8 @@ class Holds:
         async def finish_saves() -> None:
             for pause in held._pauses(can_await=True):
                 await asyncio.sleep(pause)
+            await held._loops.aclose()
+            held._note_unsaved()
 
         held = self._request(key, config, ttl, wait)
         try:

@@ -79,6 +79,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
         Raises Conflict if another run still holds it after `wait`. If this process dies or is
         paused, the thread is free after `ttl`, and the block's later writes raise Denied. The
         block ends once its runs' saves are done, and raises if its latest run failed to save.
+        It stops and saves a stream with durability="exit" that is still open.
         """
         return self._holds.hold(self._thread(thread).key, _run_config(thread), ttl, wait)
 
@@ -223,6 +224,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             raise failure
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        self._run(config).watch_caller()
         return await asyncio.to_thread(self.get_tuple, config)
 
     async def aget_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]

@@ -4,6 +4,7 @@
 // A client holds the claims, because an agent's claims would end with a restart of the server.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { getEventListeners } from "node:events";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 import type { RunnableConfig } from "@langchain/core/runnables";
@@ -13,6 +14,7 @@ import { type GrantReply, NotFound, Timeout } from "waggle-swarm";
 import { RepeatingClient } from "./connection.js";
 
 const RETRY_PAUSE = 100;
+const POLL_PAUSE = 5;
 const RENEWAL_INTERVAL_MAX = 3_600_000;
 
 export interface ThreadHoldOptions {
@@ -37,6 +39,8 @@ class Block {
   readonly saves = new Set<Promise<unknown>>(); // in progress
   /** Of the latest run, by namespace. An abandoned stream does not report them. */
   readonly failures = new Map<string, unknown>();
+  /** The signals of the runs that save only at their end, and have not begun to. */
+  readonly unsaved = new Set<AbortSignal | undefined>();
 
   constructor(readonly grant: GrantReply) {}
 
@@ -44,14 +48,20 @@ class Block {
   async finishSaves(): Promise<void> {
     const { pattern, ttl_ms: ttl } = this.grant;
     const deadline = performance.now() + ttl;
-    for (await nextTurn(); this.saves.size > 0; await nextTurn()) {
+    for (await nextTurn(); this.saves.size > 0 || this.expectsSave(); await nextTurn()) {
       if (performance.now() > deadline) {
-        const text = `a run was still saving '${pattern}' ${ttl} ms after its function had ended`;
+        const text = `a run had not saved '${pattern}' ${ttl} ms after its function had ended`;
         this.failures.set("", new Timeout(`${text}; let the run finish inside the function`));
         return;
       }
-      await Promise.allSettled(this.saves);
+      await (this.saves.size > 0 ? Promise.allSettled(this.saves) : sleep(POLL_PAUSE));
     }
+  }
+
+  /** A run can end with nothing to save. LangGraph listens to its signal only until it ends. */
+  private expectsSave(): boolean {
+    if (this.ended.signal.aborted) return false;
+    return [...this.unsaved].some((one) => one && getEventListeners(one, "abort").length > 0);
   }
 }
 
@@ -69,6 +79,7 @@ export class Run {
     readonly block?: Block,
     /** Undefined if it is not a graph's run. */
     readonly namespace?: string,
+    private readonly signal?: AbortSignal,
   ) {}
 
   /** LangGraph may go on saving after a failed save, which would leave a gap in the thread. */
@@ -81,6 +92,7 @@ export class Run {
     const { block, namespace } = this;
     const saving = write();
     block?.saves.add(saving);
+    if (!namespace) block?.unsaved.delete(this.signal);
     try {
       await saving;
     } catch (error) {
@@ -130,7 +142,10 @@ export class Holds {
     if (!settings) return;
     const namespace: string = config.configurable!.checkpoint_ns ?? "";
     const block = (namespace && this.runOf(key, config).block) || this.runOf(key).block;
-    settings[RUN] = new Run(this.scope(key), block, namespace);
+    settings[RUN] = new Run(this.scope(key), block, namespace, config.signal);
+    const { durability, checkpointDuring } = Object(config);
+    if (!namespace && (durability === "exit" || checkpointDuring === false))
+      block?.unsaved.add(config.signal);
     for (const failed of block?.failures.keys() ?? [])
       if (failed.startsWith(namespace)) block!.failures.delete(failed);
   }
