@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { AIMessage } from "@langchain/core/messages";
 import { Annotation, DeltaChannel, END, interrupt, START, StateGraph } from "@langchain/langgraph";
+import { Command } from "@langchain/langgraph";
 import { BaseCheckpointSaver } from "@langchain/langgraph-checkpoint";
 import { Conflict, Denied, NotFound, Unavailable } from "waggle-swarm";
 import { DamagedCheckpoint, WaggleSaver } from "waggle-swarm/langgraph";
@@ -301,6 +302,30 @@ scenario("a run whose thread has expired saves its whole state or nothing", asyn
     await assert.rejects(say(oneStep(brief, Deltas, expire)), isExplained);
     assert.deepEqual(await listed(saver, CONFIG), []);
   }
+});
+
+scenario("a run that pauses after its thread has expired can be resumed", async ({ open }) => {
+  const [saver, config] = [open(), { ...CONFIG, durability: "sync" }];
+  async function expire() {
+    await put(saver, "0", "is queued behind the run's saves");
+    await saver.connection.client.delete("langgraph/thread/t");
+  }
+  const ask = async () => (await expire(), { messages: [interrupt("a?"), interrupt("b?")] });
+  for (const node of [ask, oneStep(undefined, State, ask)]) {
+    const graph = oneStep(saver, State, node);
+    await graph.invoke({ messages: ["early"] }, config);
+    await graph.invoke(new Command({ resume: "a" }), config);
+    assert.equal((await graph.getState(CONFIG)).tasks[0].interrupts[0].value, "b?");
+    const { messages } = await graph.invoke(new Command({ resume: "b" }), config);
+    assert.deepEqual(messages.slice(-3), ["early", "a", "b"]);
+  }
+  const inner = new StateGraph(State).addSequence({ expire, send: () => ({}) });
+  const paused = inner.addEdge(START, "expire").compile({ interruptBefore: ["send"] });
+  await oneStep(saver, State, paused).invoke({ messages: [] }, config);
+  assert.deepEqual((await oneStep(saver).getState(CONFIG)).next, ["node"]);
+  const Deltas = Annotation.Root({ messages: new DeltaChannel((a, b) => a.concat(...b)) });
+  await saver.deleteThread("t");
+  await assert.rejects(oneStep(saver, Deltas, ask).invoke({ messages: ["a"] }, config), NotFound);
 });
 
 scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {

@@ -643,6 +643,38 @@ class CleanUpTest(SaverCase):
                 builder.compile(brief).invoke({"messages": [True]}, CONFIG, durability=durability)
             self.assertEqual([*self.saver.list(CONFIG)], [])
 
+    def expire(self, state):
+        """A node during which the thread expires."""
+        self.out("state", "rm", "langgraph/thread/t")
+
+    def test_a_run_that_pauses_after_its_thread_has_expired_can_be_resumed(self):
+        def ask(state):
+            self.expire(state)
+            return {"messages": [interrupt("first?"), interrupt("second?")]}
+
+        for node, later in itertools.product((ask, one_step(None, ask)), ("sync", "exit")):
+            self.saver.delete_thread("t")
+            graph = one_step(self.saver, node)
+            graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
+            graph.invoke(Command(resume="a"), CONFIG, durability=later)
+            self.assertEqual([one.value for one in graph.get_state(CONFIG).interrupts], ["second?"])
+            result = graph.invoke(Command(resume="b"), CONFIG)
+            self.assertEqual(result["messages"][-3:], ["early", "a", "b"])
+
+    def test_a_breakpoint_in_a_subgraph_restores_the_expired_parent_as_it_was_saved(self):
+        inner = StateGraph(State).add_node("slow", self.expire).add_node("send", lambda state: {})
+        inner = inner.add_edge(START, "slow").add_edge("slow", "send").compile(
+            interrupt_before=["send"])
+        graph = one_step(self.saver, lambda state: state["messages"].clear() or inner.invoke(state))
+        graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
+        state = graph.get_state(CONFIG)
+        self.assertEqual((state.values, state.next), ({"messages": ["early"]}, ("node",)))
+
+    def test_a_failed_run_leaves_its_deleted_thread_empty(self):
+        graph = one_step(self.saver, one_step(None, lambda _: self.saver.delete_thread("t") + 1))
+        self.assertRaises(TypeError, graph.invoke, {"messages": []}, CONFIG, durability="sync")
+        self.assertIsNone(self.saver.get(CONFIG))
+
     def test_a_checkpoint_without_its_ancestors_can_be_copied_but_not_made(self):
         deltas = {"counters_since_delta_snapshot": {"c": 1}}
         put(self.saver, "2", None, "1", {**deltas, "source": "loop"})

@@ -178,8 +178,9 @@ def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version]
     thread.write(prepare)
 
 
-def put_writes(thread: Thread, namespace: str, id: str, task: str, writes: list[Write]) -> None:
-    """An ordinary write keeps its first value."""
+def put_writes(thread: Thread, namespace: str, id: str, task: str, writes: list[Write],
+               replace: bool = True) -> None:
+    """An ordinary write keeps its first value. So does any other, unless it may `replace` it."""
     key = thread.writes_folder(namespace, id) + _keys.digest(task)
     is_first_attempt = True
 
@@ -194,7 +195,7 @@ def put_writes(thread: Thread, namespace: str, id: str, task: str, writes: list[
             by_index = {one["index"]: one for one in thread.parse(stored)["writes"]}
         chunks: Chunks = {}
         for write in writes:
-            if write.index < 0 or write.index not in by_index:
+            if (replace and write.index < 0) or write.index not in by_index:
                 by_index[write.index] = {"index": write.index, "path": write.path,
                                          "channel": write.channel,
                                          "value": split(write.value, chunks)}

@@ -22,6 +22,7 @@ from .._extension import _native
 from ..errors import Conflict, Denied, NotFound, Rejected, Timeout, WaggleError
 from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
+from ._journal import Journal
 from ._loops import Loops
 
 _RETRY_SECONDS = 0.1
@@ -165,6 +166,7 @@ class Run:
     failure: Exception | None = None
     saved: str = ""  # the id of its latest checkpoint
     early: set[str] = field(default_factory=set)  # later ids, whose pending writes came first
+    journal: Journal = field(default_factory=Journal)  # shared with its subgraphs
 
     def watch_caller(self) -> None:
         if self.held:
@@ -229,10 +231,12 @@ class Holds:
         if _RUN_MARK not in given:
             return
         outer = self.run_of(key, config)
+        journal = outer.journal if given.get("checkpoint_ns") else Journal()
         if not outer.token:  # a node may hold the thread for a subgraph
             outer = self.run_of(key)
         namespace = given.get("checkpoint_ns") or ""
-        given[_RUN_KEY] = run = Run(outer.scope, outer.token, outer.held, namespace)
+        given[_RUN_KEY] = run = Run(outer.scope, outer.token, outer.held, namespace,
+                                    journal=journal)
         if run.held:
             run.held._runs.add(run)
             run.watch_caller()

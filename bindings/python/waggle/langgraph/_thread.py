@@ -205,6 +205,7 @@ class Thread:
             entries = [self._touch(version),
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
+                self._run_of(self.key).journal.mark_lost()
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]

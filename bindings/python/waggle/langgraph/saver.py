@@ -15,6 +15,7 @@ from langgraph.checkpoint.base import (WRITES_IDX_MAP, BaseCheckpointSaver, Chan
                                        Checkpoint, CheckpointMetadata, CheckpointTuple,
                                        get_checkpoint_id, get_checkpoint_metadata)
 from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.checkpoint.serde.types import ERROR, INTERRUPT
 
 from ..errors import Conflict, Denied, Rejected, WaggleError
 from ..values import Duration, seconds
@@ -23,7 +24,8 @@ from ._checkpoints import Found, Loaded, Write
 from ._chunks import DamagedCheckpoint, Typed
 from ._connection import Connection, ConnectionOptions, Coordinator
 from ._holds import HeldThread, Holds, Run
-from ._thread import KnownThreads, Thread
+from ._journal import Entry, Values
+from ._thread import KnownThreads, Record, Thread
 
 _DEFAULT_TTL = 30
 
@@ -90,7 +92,15 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
         def read(found: Found) -> CheckpointTuple | None:
-            return self._tuple(found, loaded) if (loaded := found.load()) else None
+            if not (loaded := found.load()):
+                return None
+            record = found.record
+            self._run(config).journal.add(Entry(
+                record["namespace"], record["id"],
+                partial(self._copy, record, loaded, target_id=record["thread"], restores=True),
+                values={(name, record["channels"][name]["version"]): value
+                        for name, value in loaded.channels.items()}))
+            return self._tuple(found, loaded)
 
         self._holds.bind_run(self._thread(config).key, config)
         return self._read(config, read)
@@ -122,10 +132,12 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
     def put(self, config: RunnableConfig, checkpoint: Checkpoint, metadata: CheckpointMetadata,
             new_versions: ChannelVersions) -> RunnableConfig:
         def serialize(channel: str) -> Typed | None:
-            return self.serde.dumps_typed(values[channel]) if channel in values else None
+            if (key := (channel, versions[channel])) not in serialized and channel in values:
+                serialized[key] = self.serde.dumps_typed(values[channel])
+            return serialized.get(key)
 
         rest: dict[str, Any] = dict(checkpoint)
-        values = rest.pop("channel_values")
+        values, versions = rest.pop("channel_values"), checkpoint["channel_versions"]
         merged: Mapping[str, Any] = get_checkpoint_metadata(config, metadata)
         parent, run_id = config["configurable"].get("checkpoint_id"), merged.get("run_id")
         head = {"thread": _thread_id(config), "namespace": _namespace(config),
@@ -133,12 +145,21 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 "run": run_id and str(run_id),
                 "deltas": [*(merged.get("counters_since_delta_snapshot") or ())]}
         with self._saving(config) as (thread, run):
-            _checkpoints.put_checkpoint(
-                thread, head, checkpoint["channel_versions"], new_versions, serialize,
-                self.serde.dumps_typed(rest), self.serde.dumps_typed(merged),
+            serialized: Values = {
+                key: value for key, value in run.journal.values(head["parent"]).items()
+                if key[0] in values and key[0] not in new_versions}
+            write = partial(
+                _checkpoints.put_checkpoint, head=head, versions=versions, changed=new_versions,
+                serialize=serialize, checkpoint=self.serde.dumps_typed(rest),
+                metadata=self.serde.dumps_typed(merged),
                 is_new=run.namespace is not None or merged.get("source") == "update")
+            write(thread)
             run.saved = checkpoint["id"]
             run.early.discard(run.saved)
+            # At a subgraph's breakpoint, its parents write nothing.
+            run.journal.add_checkpoint(Entry(head["namespace"], head["id"], write,
+                                             bool(head["namespace"]), serialized))
+            run.journal.restore(thread)
         return _config(head, head["id"])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,
@@ -150,9 +171,16 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                                 self.serde.dumps_typed(value))
                           for index, (channel, value) in enumerate(writes)]
             if serialized:
-                _checkpoints.put_writes(thread, _namespace(config), str(id), task_id, serialized)
+                write = partial(_checkpoints.put_writes, namespace=_namespace(config), id=str(id),
+                                task=task_id, writes=serialized)
+                write(thread)
                 if str(id) > run.saved:
                     run.early.add(str(id))
+                channels = {one.channel for one in serialized}
+                run.journal.add(Entry(_namespace(config), str(id), partial(write, replace=False),
+                                      INTERRUPT in channels))
+                if ERROR not in channels:  # cancelling a run does not bring a deleted thread back
+                    run.journal.restore(thread)
 
     def get_next_version(self, current: Any, channel: None = None) -> Any:
         """Versions are numbers, except in a thread that was copied from a saver that uses text."""
@@ -202,7 +230,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             raise Conflict(f"thread '{target.name}' has checkpoints of its own; delete it first")
         for key in reversed(keys):
             if (found := _checkpoints.find(source, key)) and (loaded := found.load()):
-                self._copy(found, loaded, target, str(target_thread_id))
+                self._copy(found.record, loaded, target, str(target_thread_id))
 
     def sweep(self) -> None:
         """Frees expired threads, and what interrupted writes, deletions and prunes have left.
@@ -371,13 +399,15 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             _pruning.prune(thread, keep)
 
     @staticmethod
-    def _copy(found: Found, loaded: Loaded, target: Thread, target_id: str) -> None:
-        record = found.record
+    def _copy(record: Record, loaded: Loaded, target: Thread, target_id: str,
+              restores: bool = False) -> None:
         for task, writes in groupby(loaded.writes, key=lambda write: write.task):
-            _checkpoints.put_writes(target, record["namespace"], record["id"], task, [*writes])
+            _checkpoints.put_writes(target, record["namespace"], record["id"], task, [*writes],
+                                    replace=not restores)
         versions = {name: channel["version"] for name, channel in record["channels"].items()}
         _checkpoints.put_checkpoint(target, {**record, "thread": target_id}, versions, versions,
-                                    loaded.channels.get, loaded.checkpoint, loaded.metadata)
+                                    loaded.channels.get, loaded.checkpoint, loaded.metadata,
+                                    is_new=restores)
 
 
 async def _in_thread(items: Iterator[T]) -> AsyncIterator[T]:

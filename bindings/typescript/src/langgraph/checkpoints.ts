@@ -338,11 +338,12 @@ export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<voi
   });
 }
 
-/** An ordinary write keeps its first value. */
+/** An ordinary write keeps its first value. So does any other, unless it may `replace` it. */
 export function putWrites(
   thread: Thread,
   { namespace, id, task }: Omit<WritesRecord, "writes">,
   writes: Write[],
+  replace = true,
 ): Promise<void> {
   const key = thread.writesFolder(namespace, id) + digest(task);
   let attempts = 0;
@@ -353,7 +354,7 @@ export function putWrites(
     const byIndex = new Map(earlier.map((write) => [write.index, write]));
     const chunks: Chunks = new Map();
     for (const { index, path, channel, value } of writes)
-      if (index < 0 || !byIndex.has(index))
+      if ((replace && index < 0) || !byIndex.has(index))
         byIndex.set(index, { index, path, channel, value: split(value, chunks) });
     const record = { namespace, id, task, writes: [...byIndex.values()] };
     return { key, record, chunks, ifVersion: stored ? versionOf(stored) : 0 };

@@ -12,6 +12,7 @@ import { type Client, type ClientOptions, Conflict, Denied, type Duration } from
 import { type GrantReply, NotFound, Timeout } from "waggle-swarm";
 
 import { RepeatingClient } from "./connection.js";
+import { Journal } from "./journal.js";
 
 const RETRY_PAUSE = 100;
 const POLL_PAUSE = 5;
@@ -80,6 +81,8 @@ export class Run {
     /** Undefined if it is not a graph's run. */
     readonly namespace?: string,
     private readonly signal?: AbortSignal,
+    /** Shared with its subgraphs. */
+    readonly journal = new Journal(),
   ) {}
 
   /** LangGraph may go on saving after a failed save, which would leave a gap in the thread. */
@@ -142,7 +145,8 @@ export class Holds {
     if (!settings) return;
     const namespace: string = config.configurable!.checkpoint_ns ?? "";
     const block = (namespace && this.runOf(key, config).block) || this.runOf(key).block;
-    settings[RUN] = new Run(this.scope(key), block, namespace, config.signal);
+    const journal = namespace ? this.runOf(key, config).journal : undefined;
+    settings[RUN] = new Run(this.scope(key), block, namespace, config.signal, journal);
     const { durability, checkpointDuring } = Object(config);
     if (!namespace && (durability === "exit" || checkpointDuring === false))
       block?.unsaved.add(config.signal);

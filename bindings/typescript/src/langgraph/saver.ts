@@ -11,7 +11,9 @@ import {
   type CheckpointMetadata,
   type CheckpointPendingWrite,
   type CheckpointTuple,
+  ERROR,
   getCheckpointId,
+  INTERRUPT,
   maxChannelVersion,
   type PendingWrite,
   type SerializerProtocol,
@@ -22,7 +24,7 @@ import { type ClientOptions, Denied, type Duration, Rejected, WaggleError } from
 
 import { Found, inOrder, type Loaded, newestKeys, putCheckpoint } from "./checkpoints.js";
 import { putWrites, readWrites, sortedKeys, type Write } from "./checkpoints.js";
-import { DamagedCheckpoint } from "./chunks.js";
+import { DamagedCheckpoint, type Typed } from "./chunks.js";
 import { Connection } from "./connection.js";
 import { type HeldThread, Holds, type Run, type ThreadHoldOptions } from "./holds.js";
 import { compareText, keyName, textOf } from "./keys.js";
@@ -114,6 +116,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
     this.holds.bindRun(this.thread(config).key, config);
     return this.read(config, async (found) => {
       const loaded = await found.load();
+      if (loaded)
+        this.holds.runOf(found.thread.key, config).journal.addLoaded(found.record, loaded);
       const tuple = loaded && (await this.tuple(found, loaded));
       if (tuple) this.returned.set(tuple.config, found);
       return tuple;
@@ -197,7 +201,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
       deltas: Object.keys(deltas ?? {}),
     };
     const versions = { ...checkpoint.channel_versions };
-    const serialized = new Map<string, ReturnType<SerializerProtocol["dumpsTyped"]>>();
+    const serialized = new Map<string, Typed | Promise<Typed>>();
     const serialize = async (channel: string) => {
       if (Object.hasOwn(values, channel) && !serialized.has(channel))
         serialized.set(channel, this.serde.dumpsTyped(values[channel]));
@@ -210,7 +214,9 @@ export class WaggleSaver extends BaseCheckpointSaver {
         this.serde.dumpsTyped(metadata),
         ...Object.keys(newVersions ?? versions).map(serialize),
       ]);
-      await putCheckpoint(thread, {
+      for (const [name, value] of run.journal.unchanged(head.parent, versions))
+        if (name in values && !serialized.has(name)) serialized.set(name, value);
+      const given = {
         head,
         checkpoint: dumped,
         metadata: dumpedMetadata,
@@ -218,9 +224,14 @@ export class WaggleSaver extends BaseCheckpointSaver {
         changed: newVersions ?? versions,
         serialize,
         isNew: run.namespace !== undefined || metadata?.source === "update",
-      });
+      };
+      await putCheckpoint(thread, given);
       run.saved = head.id;
       run.early.delete(head.id);
+      const writeAgain = (into: Thread) => putCheckpoint(into, given);
+      // At a subgraph's breakpoint, its parents write nothing.
+      run.journal.add({ ...head, writeAgain, mayPause: !!head.namespace, versions, serialized });
+      await run.journal.restore(thread);
     });
     return configOf(head, head.id);
   }
@@ -240,9 +251,14 @@ export class WaggleSaver extends BaseCheckpointSaver {
           return { task, path, index, channel, value: await this.serde.dumpsTyped(value) };
         }),
       );
-      if (serialized.length > 0)
-        await putWrites(thread, { namespace: namespaceOf(config), id, task }, serialized);
+      const head = { namespace: namespaceOf(config), id, task };
+      if (serialized.length > 0) await putWrites(thread, head, serialized);
       if (id > run.saved) run.early.add(id);
+      const channels = serialized.map(({ channel }) => channel);
+      const writeAgain = (into: Thread) => putWrites(into, head, serialized, false);
+      run.journal.add({ ...head, writeAgain, mayPause: channels.includes(INTERRUPT) });
+      // Cancelling a run does not bring a deleted thread back.
+      if (!channels.includes(ERROR)) await run.journal.restore(thread);
     });
   }
 

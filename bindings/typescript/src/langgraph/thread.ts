@@ -237,6 +237,7 @@ export class Thread {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
+        this.runOf(this.key).journal.markLost();
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }

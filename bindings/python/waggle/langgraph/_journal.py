@@ -1,0 +1,54 @@
+"""What a run needs to be resumed, kept in memory because its thread can expire during a node."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from ._chunks import Typed
+
+if TYPE_CHECKING:
+    from ._thread import Thread
+
+Values = dict[tuple[str, object], Typed | None]  # by channel and version
+
+
+@dataclass(eq=False)
+class Entry:
+    """A checkpoint, or pending writes of it."""
+
+    namespace: str
+    id: str
+    write_again: Callable[["Thread"], None]
+    may_pause: bool = False  # the run may end after it without another checkpoint
+    values: Values = field(default_factory=dict)  # a node may change the objects themselves
+
+
+class Journal:
+    """The latest checkpoints of a run and its subgraphs, with their pending writes. Thread-safe."""
+
+    def __init__(self) -> None:
+        self._entries: dict[Entry, None] = {}  # oldest first
+        self._lost: dict[Entry, None] = {}
+
+    def add(self, entry: Entry) -> None:
+        self._entries[entry] = None
+
+    def add_checkpoint(self, entry: Entry) -> None:
+        prefix = entry.namespace and entry.namespace + "|"
+        for old in self._entries.copy():
+            if old.id < entry.id and f"{old.namespace}|".startswith(prefix):
+                self._entries.pop(old, None)
+        self.add(entry)
+
+    def values(self, id: str | None) -> Values:
+        return next((one.values for one in self._entries.copy() if one.id == id and one.values), {})
+
+    def mark_lost(self) -> None:
+        self._lost = self._entries.copy()
+
+    def restore(self, thread: "Thread") -> None:
+        """Newest first, so that a checkpoint appears with its writes and its subgraphs."""
+        if self._lost and any(one.may_pause for one in self._entries.copy()):
+            lost, self._lost = self._lost, {}
+            for entry in filter(self._entries.__contains__, reversed(lost)):
+                entry.write_again(thread)

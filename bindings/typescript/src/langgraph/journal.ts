@@ -1,0 +1,65 @@
+// What a run needs to be resumed, kept in memory because its thread can expire during a node.
+
+import { type Loaded, putCheckpoint, putWrites } from "./checkpoints.js";
+import type { Typed } from "./chunks.js";
+import type { CheckpointRecord, Version } from "./records.js";
+import type { Thread } from "./thread.js";
+
+type Value = Typed | Promise<Typed>;
+
+/** A checkpoint, or pending writes of it. */
+interface Entry {
+  namespace: string;
+  id: string;
+  writeAgain(thread: Thread): Promise<void>;
+  /** The run may end after it without another checkpoint. */
+  mayPause?: boolean;
+  versions?: Record<string, Version>;
+  /** A node may change the objects themselves. */
+  serialized?: Map<string, Value>;
+}
+
+/** The latest checkpoints of a run and its subgraphs, with their pending writes. */
+export class Journal {
+  private entries: Entry[] = []; // oldest first
+  private lost: Entry[] = [];
+
+  add(entry: Entry): void {
+    const prefix = entry.namespace && `${entry.namespace}|`;
+    const isNeeded = (old: Entry) => old.id >= entry.id || !`${old.namespace}|`.startsWith(prefix);
+    if (entry.versions) this.entries = this.entries.filter(isNeeded);
+    this.entries.push(entry);
+  }
+
+  /** Adds the checkpoint that a run starts from. */
+  addLoaded(head: CheckpointRecord, loaded: Loaded): void {
+    const [{ namespace, id }, serialized] = [head, new Map(loaded.channels)];
+    const channels = Object.entries(head.channels);
+    const versions = Object.fromEntries(channels.map(([name, one]) => [name, one.version]));
+    const serialize = async (name: string) => serialized.get(name);
+    const given = { ...loaded, head, versions, changed: versions, serialize, isNew: true };
+    async function writeAgain(thread: Thread): Promise<void> {
+      for (const write of loaded.writes)
+        await putWrites(thread, { namespace, id, task: write.task }, [write], false);
+      await putCheckpoint(thread, given);
+    }
+    this.entries.push({ namespace, id, writeAgain, versions, serialized });
+  }
+
+  /** The values of that checkpoint which still have these versions. */
+  unchanged(id: string | null, versions: Record<string, Version>): [string, Value][] {
+    const old = this.entries.find((one) => one.id === id && one.versions);
+    return [...(old?.serialized ?? [])].filter(([name]) => old!.versions![name] === versions[name]);
+  }
+
+  markLost(): void {
+    this.lost = [...this.entries];
+  }
+
+  /** Newest first, so that a checkpoint appears with its writes and its subgraphs. */
+  async restore(thread: Thread): Promise<void> {
+    if (this.lost.length === 0 || !this.entries.some((one) => one.mayPause)) return;
+    for (const entry of this.lost.splice(0).reverse())
+      if (this.entries.includes(entry)) await entry.writeAgain(thread);
+  }
+}
