@@ -3,9 +3,10 @@
 import importlib
 import importlib.util
 import unittest
+from collections.abc import Iterable
 from datetime import date
 from decimal import Decimal
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 import waggle
 from program import Case, main
@@ -69,6 +70,34 @@ class ModelsTest(Case):
         self.visit = self.model(name=r"Él-José ٣\w")
         with self.assertRaisesRegex(waggle.Rejected, "/name must match"):
             self.client().put("visit", {"name": r"Él€José ٣\w"})
+
+    def test_a_secret_is_written_neither_as_its_mask_nor_in_clear(self) -> None:
+        pydantic, client = importlib.import_module("pydantic"), self.client()
+        secret, make = pydantic.SecretStr, pydantic.create_model
+        login = make("Login", word=(secret, ...))
+        cases = [(secret, "hush"), (pydantic.SecretBytes, b"hush"), (Any, secret("hush")),
+                 (dict[str, list[login]], {"a": [{"word": "hush"}]}), (set[secret], ["hush"]),
+                 (dict[secret, int], {"hush": 1})]
+        if hasattr(pydantic, "Secret"):
+            class Pin(pydantic.Secret[int]):
+                def _display(self) -> str:
+                    return "####"
+
+            frozen = make("Frozen", __config__={"frozen": True}, word=(secret, ...))
+            aliased = make("Aliased", __config__={"serialize_by_alias": True},
+                           word=(secret, pydantic.Field(alias="Word")))
+            cases += [(pydantic.Secret[int], 7), (Pin, 7), (aliased, {"Word": "hush"}),
+                      (pydantic.Secret[int], 0), (Iterable[secret], ["hush"]),
+                      (set[frozen], [{"word": "hush"}])]
+            reveal = pydantic.PlainSerializer(secret.get_secret_value, when_used="json")
+            client.put("open", make("Open", word=(Annotated[secret, reveal], ...))(word="hush"))
+            self.assertEqual(client.get_record("open")["value"], {"word": "hush"})
+        for kind, value in cases:
+            with self.subTest(kind), self.assertRaisesRegex(waggle.Rejected, "Secret|Pin"):
+                client.put("other", [make("Outer", field=(kind, ...))(field=value)])
+        hidden = make("Hidden", word=(secret, pydantic.Field(exclude=True)), rule=(str, 10 * "*"))
+        client.put("other", hidden(word="hush"))
+        self.assertEqual(client.get_record("other")["value"], {"rule": 10 * "*"})
 
     def test_an_instance_or_another_class_is_no_schema(self) -> None:
         for source, cause in [(self.visit, "pass the class Visit"), (date, "date is neither")]:

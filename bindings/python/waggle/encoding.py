@@ -3,7 +3,8 @@
 import dataclasses
 import functools
 import json
-from collections.abc import Callable, Collection, Iterable, Mapping, Set
+import sys
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Set
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
@@ -13,6 +14,7 @@ from uuid import UUID
 
 T = TypeVar("T")
 _SCALARS = (str, int, float, type(None))
+_MASK = "**********"
 
 
 def pydantic_package(kind: type) -> str:
@@ -36,7 +38,38 @@ def encode(value: Any) -> object:
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if not hasattr(value, "model_dump"):
         return value.dict()
-    return _with_sorted_sets(value, value.model_dump(mode="json"))
+    dumped = value.model_dump(mode="json")
+    text, secret = repr(dumped), getattr(sys.modules.get("pydantic.types"), "Secret", None)
+    # The mask of a secret such as 0 is empty, and a subclass of Secret can have any mask.
+    if _MASK in text or "''" in text or (secret and secret.__subclasses__()):
+        try:
+            unmasked = value.model_dump(warnings=False)  # with the same aliases and exclusions
+        except (TypeError, ValueError):  # a set of models has no such dump
+            unmasked = value
+        _refuse_masks(unmasked, dumped)
+    return _with_sorted_sets(value, dumped)
+
+
+def _refuse_masks(value: Any, dumped: object) -> None:
+    """Raises ValueError if pydantic has replaced a secret in `value` with its mask in `dumped`."""
+    pairs: Iterable[tuple[object, object]] = ()
+    if hasattr(type(value), "get_secret_value"):
+        if dumped in (_MASK, str(value)) and value.get_secret_value() not in (dumped, b""):
+            raise ValueError(f"a {type(value).__name__} would be written as its mask; exclude the "
+                             "field, or give it a serializer that calls get_secret_value()")
+    elif getattr(value, "__pydantic_root_model__", False):
+        pairs = [(value.root, dumped)]
+    elif isinstance(dumped, dict) and is_record(value):
+        pairs = ((getattr(value, name, None), item) for name, item in dumped.items())
+    elif isinstance(dumped, dict) and isinstance(value, Mapping):
+        pairs = [*zip(value, dumped), *zip(value.values(), dumped.values())]
+    elif isinstance(dumped, list) and isinstance(value, Collection):
+        pairs = zip(value, dumped)
+    elif isinstance(value, Iterator) and repr(_MASK) in repr(dumped):  # the dump has consumed it
+        raise ValueError("an iterator would be written with the mask of a Secret; use a list")
+    for part, dumped_part in pairs:
+        if not isinstance(part, _SCALARS):
+            _refuse_masks(part, dumped_part)
 
 
 def _sorted(items: Iterable[Any]) -> list[Any]:
