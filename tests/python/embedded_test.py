@@ -107,6 +107,15 @@ class EmbeddedTest(Case):
         self.assertRaises(waggle.Conflict, resolve, "quorum")
         self.assertRaises(waggle.Rejected, ConflictResolver, "newest")
 
+    def test_a_counter_that_is_resolved_again_counts_no_agent_twice(self):
+        resolve = ConflictResolver("crdt").resolve
+        ada, bob, later, eve = (
+            StateVersion("k", total, 1, datetime(2025, 1, total), agent, {"crdt_type": "counter"})
+            for agent, total in (("ada", 1), ("bob", 2), ("ada", 4), ("eve", 8)))
+        first = resolve("k", [ada, bob])
+        self.assertEqual([resolve("k", [first, other]).value
+                          for other in (ada, later, eve, resolve("k", [bob, eve]))], [3, 6, 11, 11])
+
     def test_versions_of_one_agent_resolve_alike_in_any_order(self):
         def resolve(strategy, rows, **metadata):
             versions = [StateVersion("k", value, 1, datetime(2025, 1, 1, microsecond=micros), agent,

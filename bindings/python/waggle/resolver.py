@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
 from typing import Any, Literal, TypeAlias
 
@@ -30,6 +30,10 @@ class StateVersion:
 def _offer(key: str, one: StateVersion) -> Offer:
     return Offer(key, one.value, one.metadata.get("crdt_type"), one.timestamp,
                  one.metadata.get("vector_clock"))
+
+
+def _is_counter(one: StateVersion) -> bool:
+    return one.metadata.get("crdt_type") == "counter"
 
 
 def _check(versions: Sequence[StateVersion]) -> None:
@@ -70,6 +74,8 @@ class ConflictResolver:
         part, but only the latest has that agent's vote, or its total of a counter.
         """
         _check(versions)
+        if self.strategy == "crdt" or any(map(_is_counter, versions)):
+            versions = [part for one in versions for part in getattr(one, "_totals", [one])]
         versions = sorted(versions, key=_age)
         offers = [_offer(state_key, one) for one in versions]
         result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
@@ -79,8 +85,14 @@ class ConflictResolver:
         if "type" not in result:
             cause = self._why_undecided(versions) or result.get("text", result["outcome"])
             raise Conflict(f"{self.strategy} cannot resolve '{state_key}': {cause}", result)
-        return StateVersion(state_key, value_of(result), max(one.version for one in versions),
-                            agent_id="~coordinator")
+        joined = StateVersion(state_key, value_of(result), max(one.version for one in versions),
+                              agent_id="~coordinator")
+        if any(map(_is_counter, versions)):  # so that resolving it again counts no agent twice
+            latest = {one.agent_id or at: one for at, one in enumerate(versions)}
+            object.__setattr__(joined, "_totals", [
+                replace(one, metadata={**one.metadata, "crdt_type": "counter"})
+                for one in latest.values()])
+        return joined
 
     def _why_undecided(self, versions: Sequence[StateVersion]) -> str | None:
         """The causes that a round never meets, so that its own explanation would mislead."""
