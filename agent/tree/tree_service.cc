@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "features/tree/pending_nodes.h"
 #include "features/tree/planner.h"
 #include "features/tree/queries.h"
 #include "protocol/calls/claims.h"
@@ -39,6 +40,16 @@ bool builds_on_value(const tree::Call& call, const Key& key) {
   const auto* update = std::get_if<tree::NodeUpdate>(&call.action);
   return update != nullptr && (tree::is_field(key, tree::Field::kMeta) ||
                                (update->base && tree::is_field(key, tree::Field::kText)));
+}
+
+void mark_edits_of_pending_nodes(const View& view, std::vector<Entry>& entries) {
+  const bool is_new = tree::creates_node(entries);
+  for (Entry& entry : entries)
+    for (const Key& place : tree::needed_places(entry, is_new))
+      for (const Pending* write : view.outbox().hoped_for(place))
+        if (!write->answered && tree::creates_node(write->mutation.entries) &&
+            (!is_new || write->mutation.incarnation != view.outbox().incarnation()))
+          entry.metadata[tree::kNeedsNode] = "true";
 }
 
 }  // namespace
@@ -91,6 +102,7 @@ Status TreeService::edit(const TreeCommand& command) {
                               tree::Coverage::kWholeTree, step_.options().agent.value(),
                               link_.welcome().tree_merges, undecided);
   if (!plan) return std::unexpected(std::move(plan.error()));
+  for (std::vector<Entry>& entries : plan->writes) mark_edits_of_pending_nodes(view_, entries);
   // Either all writes of an edit enter the outbox or none does.
   if (Status room = writes_.check_all(plan->writes, command.fence); !room) return room;
   if (plan->embeddings_sent + plan->embeddings_skipped > 0) {

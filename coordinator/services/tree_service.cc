@@ -7,17 +7,52 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
+#include "base/text.h"
 #include "features/tree/conflicts.h"
 #include "features/tree/expiry.h"
 #include "features/tree/packed_write.h"
+#include "features/tree/pending_nodes.h"
 #include "features/tree/rules.h"
+#include "protocol/actor.h"
 
 namespace waggle::coord {
+namespace {
+
+// Refuses a write that counts on a node whose creation was refused. The policy decides about a node
+// that was deleted concurrently.
+std::optional<Verdict> check_needed_nodes(Ledger& ledger, const tree::Index& index,
+                                          const Mutation& mutation, const Standing& standing,
+                                          const Author& author) {
+  const Entry& entry = mutation.entries[standing.index];
+  const bool is_new = tree::creates_node(mutation.entries);
+  if (is_client_agent(author.sender()) || (!is_new && !entry.metadata.contains(tree::kNeedsNode)))
+    return std::nullopt;
+  for (const Key& place : tree::needed_places(entry, is_new)) {
+    const std::string_view node = tree::parse_key(place)->node;
+    if (index.find(node) != nullptr) continue;
+    const RecordPtr tombstone = ledger.find(place);
+    if (tombstone && tombstone->version > author.seen && !author.own(tombstone->writer)) continue;
+    const bool maybe_compacted = !tombstone && author.seen < standing.floor;
+    const auto* refused = ledger.writers().refused_before(author.sender(), mutation.incarnation);
+    if (!entry.metadata.contains(tree::kNeedsNode) && maybe_compacted &&
+        (refused == nullptr || refused->all().empty()))
+      continue;
+    return Verdict::rejects(
+        Reason::kBaseLost,
+        fmt::format("node '{}' was not created, or no longer exists; create it and write again",
+                    printable(node, 64)));
+  }
+  return std::nullopt;
+}
+
+}  // namespace
 
 Verdict TreeService::judge(const Mutation& mutation, Standing standing, const Author& author,
                            RecordPtr& ancestor) {
   const tree::KeyParts key = *tree::parse_key(mutation.entries[standing.index].key);
   const tree::Index& index = index_of(key.tree);
+  if (auto refusal = check_needed_nodes(ledger_, index, mutation, standing, author))
+    return *std::move(refusal);
   if (!ancestor && mutation.entries[standing.index].metadata.contains(tree::kFirstMetadata)) {
     auto empty = std::make_shared<Record>();
     empty->writer = step_.system_writer();

@@ -108,6 +108,30 @@ class Validation(IntervalCase):
         self.assertEqual(self.out("state", "ls", "~tree/*"), "")
         self.assertEqual(ask(ada, "get", key="p/merged")["value"], {"age": 2, "b": 1})
 
+    def test_the_writes_behind_a_refused_node_do_not_create_it(self):
+        self.serve("--memory", config=policy("~tree/t/meta/", PERSON))
+        ada = self.idle_agent("ada", *NEVER, "--flush-count", "999")
+        calls = [("node_create", "good", {}, None),
+                 ("node_create", "bad", {"parent": "good", "metadata": {"age": -1}}, "invalid"),
+                 ("node_update", "bad", {"content": "edited"}, "base_lost"),
+                 ("node_update", "bad", {"metadata": {"age": 1}}, "base_lost"),
+                 ("node_create", "child", {"parent": "bad"}, "base_lost"),
+                 ("node_move", "bad", {}, "base_lost"),
+                 ("node_move", "good", {"parent": "child"}, "base_lost"),
+                 ("node_update", "good", {"content": "edited"}, None)]
+        ada.send(*({"id": f"call{at}", "op": op, "tree": "t", "node": node, **options}
+                   for at, (op, node, options, _) in enumerate(calls)),
+                 {"id": "plain", "op": "put", "key": "~tree/t/text/plain", "value": "copied"})
+        ask(ada, "status")
+        ask(ada, "delta")
+        ada.wait_for("settled", id="plain", code="committed")
+        settled = {event["id"]: event for event in ada.events if event["event"] == "settled"}
+        self.assertEqual([settled[f"call{at}"].get("reason") for at in range(len(calls))],
+                         [reason for *_, reason in calls])
+        self.assertEqual(settled["call2"]["returned"]["value"], "edited")
+        self.assertEqual([one["key"] for one in self.json("state", "ls", "~tree/*")["records"]],
+                         ["~tree/t/place/good", "~tree/t/text/good", "~tree/t/text/plain"])
+
     def test_a_round_checks_joined_offers_together_and_others_alone(self):
         self.serve("--memory", config=(
             policy("joined", {"required": ["a", "b"]}, 'strategy = "crdt"')
