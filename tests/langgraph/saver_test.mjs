@@ -328,6 +328,16 @@ scenario("a run that pauses after its thread has expired can be resumed", async 
   await assert.rejects(oneStep(saver, Deltas, ask).invoke({ messages: ["a"] }, config), NotFound);
 });
 
+scenario("an interrupt does not bring a deleted thread back", async ({ open }) => {
+  const saver = open({ threadTtl: "1h" });
+  const graph = oneStep(saver, State, async () => {
+    await put(saver, "0", "is queued behind the run's saves");
+    interrupt(await saver.deleteThread("t"));
+  });
+  await assert.rejects(graph.invoke({ messages: [] }, { ...CONFIG, durability: "sync" }), NotFound);
+  assert.deepEqual(await listed(saver, CONFIG), []);
+});
+
 scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {
   const stalled = open();
   const { client } = stalled.connection;

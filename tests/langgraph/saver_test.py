@@ -670,6 +670,16 @@ class CleanUpTest(SaverCase):
         state = graph.get_state(CONFIG)
         self.assertEqual((state.values, state.next), ({"messages": ["early"]}, ("node",)))
 
+    def test_an_interrupt_does_not_bring_a_deleted_thread_back(self):
+        def ask(state):
+            interrupt(self.saver.delete_thread("t"))
+
+        for saver, node in itertools.product((self.saver, self.opened(thread_ttl="1h")),
+                                             (ask, one_step(None, ask))):
+            with self.assertRaisesRegex(waggle.NotFound, "deleted during this run"):
+                one_step(saver, node).invoke({"messages": ["private"]}, CONFIG, durability="sync")
+            self.assertEqual([*self.saver.list(None)], [])
+
     def test_a_failed_run_leaves_its_deleted_thread_empty(self):
         graph = one_step(self.saver, one_step(None, lambda _: self.saver.delete_thread("t") + 1))
         self.assertRaises(TypeError, graph.invoke, {"messages": []}, CONFIG, durability="sync")

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from ..errors import NotFound
 from ._chunks import Typed
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ class Journal:
     def __init__(self) -> None:
         self._entries: dict[Entry, None] = {}  # oldest first
         self._lost: dict[Entry, None] = {}
+        self._has_expired = False  # otherwise it was deleted, or has been freed since it expired
 
     def add(self, entry: Entry) -> None:
         self._entries[entry] = None
@@ -43,12 +45,22 @@ class Journal:
     def values(self, id: str | None) -> Values:
         return next((one.values for one in self._entries.copy() if one.id == id and one.values), {})
 
-    def mark_lost(self) -> None:
-        self._lost = self._entries.copy()
+    def mark_lost(self, has_expired: bool) -> None:
+        self._has_expired, self._lost = has_expired, self._entries.copy()
 
-    def restore(self, thread: "Thread") -> None:
+    def check_resumable(self, thread: "Thread", id: str) -> None:
+        if not self._has_expired and any(one.id == id for one in self._lost):
+            raise _lost_error(thread)
+
+    def restore(self, thread: "Thread", even_if_deleted: bool = False) -> None:
         """Newest first, so that a checkpoint appears with its writes and its subgraphs."""
-        if self._lost and any(one.may_pause for one in self._entries.copy()):
+        if (self._lost and (self._has_expired or even_if_deleted)
+                and any(one.may_pause for one in self._entries.copy())):
             lost, self._lost = self._lost, {}
             for entry in filter(self._entries.__contains__, reversed(lost)):
                 entry.write_again(thread)
+
+
+def _lost_error(thread: "Thread") -> NotFound:
+    return NotFound(f"thread '{thread.name}' has expired or was deleted during this run; start a "
+                    "new run, and use hold() to keep the thread during a run")

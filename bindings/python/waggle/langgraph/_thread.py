@@ -198,14 +198,14 @@ class Thread:
 
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
+        version, generation = self.connection.versions(self.key, self.generation_key)
         if self._ttl:
             self._free_expired()
-        version, generation = self.connection.versions(self.key, self.generation_key)
         if not version or not generation:
             entries = [self._touch(version),
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
-                self._run_of(self.key).journal.mark_lost()
+                self._run_of(self.key).journal.mark_lost(has_expired=bool(generation))
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]

@@ -159,7 +159,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             # At a subgraph's breakpoint, its parents write nothing.
             run.journal.add_checkpoint(Entry(head["namespace"], head["id"], write,
                                              bool(head["namespace"]), serialized))
-            run.journal.restore(thread)
+            run.journal.restore(thread, even_if_deleted=bool(self._thread_ttl))  # or only freed
         return _config(head, head["id"])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,
@@ -179,7 +179,9 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 channels = {one.channel for one in serialized}
                 run.journal.add(Entry(_namespace(config), str(id), partial(write, replace=False),
                                       INTERRUPT in channels))
-                if ERROR not in channels:  # cancelling a run does not bring a deleted thread back
+                if INTERRUPT in channels:
+                    run.journal.check_resumable(thread, str(id))
+                if ERROR not in channels:  # cancelling a run does not bring its thread back
                     run.journal.restore(thread)
 
     def get_next_version(self, current: Any, channel: None = None) -> Any:

@@ -1,5 +1,7 @@
 // What a run needs to be resumed, kept in memory because its thread can expire during a node.
 
+import { NotFound } from "waggle-swarm";
+
 import { type Loaded, putCheckpoint, putWrites } from "./checkpoints.js";
 import type { Typed } from "./chunks.js";
 import type { CheckpointRecord, Version } from "./records.js";
@@ -23,6 +25,7 @@ interface Entry {
 export class Journal {
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
+  private hasExpired = false; // otherwise it was deleted, or has been freed since it expired
 
   add(entry: Entry): void {
     const prefix = entry.namespace && `${entry.namespace}|`;
@@ -52,14 +55,27 @@ export class Journal {
     return [...(old?.serialized ?? [])].filter(([name]) => old!.versions![name] === versions[name]);
   }
 
-  markLost(): void {
+  markLost(hasExpired: boolean): void {
+    this.hasExpired = hasExpired;
     this.lost = [...this.entries];
   }
 
+  checkResumable(thread: Thread, id: string): void {
+    if (!this.hasExpired && this.lost.some((one) => one.id === id)) throw lostError(thread);
+  }
+
   /** Newest first, so that a checkpoint appears with its writes and its subgraphs. */
-  async restore(thread: Thread): Promise<void> {
+  async restore(thread: Thread, evenIfDeleted = false): Promise<void> {
+    if (!this.hasExpired && !evenIfDeleted) return;
     if (this.lost.length === 0 || !this.entries.some((one) => one.mayPause)) return;
     for (const entry of this.lost.splice(0).reverse())
       if (this.entries.includes(entry)) await entry.writeAgain(thread);
   }
+}
+
+function lostError({ name }: Thread): NotFound {
+  return new NotFound(
+    `thread '${name}' has expired or was deleted during this run; start a new run, and use ` +
+      "hold() to keep the thread during a run",
+  );
 }

@@ -231,7 +231,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
       const writeAgain = (into: Thread) => putCheckpoint(into, given);
       // At a subgraph's breakpoint, its parents write nothing.
       run.journal.add({ ...head, writeAgain, mayPause: !!head.namespace, versions, serialized });
-      await run.journal.restore(thread);
+      await run.journal.restore(thread, !!this.threadTtl); // it may only have been freed
     });
     return configOf(head, head.id);
   }
@@ -257,7 +257,8 @@ export class WaggleSaver extends BaseCheckpointSaver {
       const channels = serialized.map(({ channel }) => channel);
       const writeAgain = (into: Thread) => putWrites(into, head, serialized, false);
       run.journal.add({ ...head, writeAgain, mayPause: channels.includes(INTERRUPT) });
-      // Cancelling a run does not bring a deleted thread back.
+      if (channels.includes(INTERRUPT)) run.journal.checkResumable(thread, id);
+      // Cancelling a run does not bring its thread back.
       if (!channels.includes(ERROR)) await run.journal.restore(thread);
     });
   }

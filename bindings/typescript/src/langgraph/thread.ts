@@ -231,13 +231,13 @@ export class Thread {
 
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
   private async survey(known: Known): Promise<void> {
-    if (this.ttl) await this.freeExpired();
     let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
+    if (this.ttl) await this.freeExpired();
     if (!version || !generation) {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
-        this.runOf(this.key).journal.markLost();
+        this.runOf(this.key).journal.markLost(!!generation);
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }
