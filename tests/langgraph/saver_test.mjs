@@ -338,6 +338,17 @@ scenario("an interrupt does not bring a deleted thread back", async ({ open }) =
   assert.deepEqual(await listed(saver, CONFIG), []);
 });
 
+scenario("a subgraph does not start again after its thread has expired", async ({ open }) => {
+  const [saver, inner] = [open(), oneStep(undefined, State, () => void interrupt("send?"))];
+  await oneStep(saver, State, inner).invoke({ messages: [] }, CONFIG);
+  const late = oneStep(saver, State, async (state) => {
+    await put(saver, "0", "is queued behind the run's saves");
+    await saver.connection.client.delete("langgraph/thread/t");
+    return inner.invoke(state);
+  });
+  await assert.rejects(late.invoke(null, CONFIG), NotFound);
+});
+
 scenario("a stalled writer does not revive a thread that was deleted", async ({ open }) => {
   const stalled = open();
   const { client } = stalled.connection;

@@ -680,6 +680,13 @@ class CleanUpTest(SaverCase):
                 one_step(saver, node).invoke({"messages": ["private"]}, CONFIG, durability="sync")
             self.assertEqual([*self.saver.list(None)], [])
 
+    def test_a_subgraph_does_not_start_again_after_its_thread_has_expired(self):
+        for inner, given in ((one_step(None, lambda _: interrupt("send?")), Command(resume="a")),
+                             (one_step(True), {"messages": []})):
+            one_step(self.saver, inner).invoke({"messages": []}, CONFIG)
+            late = one_step(self.saver, lambda state: self.expire(state) or inner.invoke(state))
+            self.assertRaises(waggle.NotFound, late.invoke, given, CONFIG, durability="sync")
+
     def test_a_failed_run_leaves_its_deleted_thread_empty(self):
         graph = one_step(self.saver, one_step(None, lambda _: self.saver.delete_thread("t") + 1))
         self.assertRaises(TypeError, graph.invoke, {"messages": []}, CONFIG, durability="sync")

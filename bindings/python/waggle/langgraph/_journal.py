@@ -31,6 +31,8 @@ class Journal:
         self._entries: dict[Entry, None] = {}  # oldest first
         self._lost: dict[Entry, None] = {}
         self._has_expired = False  # otherwise it was deleted, or has been freed since it expired
+        self._was_lost = False
+        self.has_loaded = False  # the run continues from a stored checkpoint
 
     def add(self, entry: Entry) -> None:
         self._entries[entry] = None
@@ -47,6 +49,11 @@ class Journal:
 
     def mark_lost(self, has_expired: bool) -> None:
         self._has_expired, self._lost = has_expired, self._entries.copy()
+        self._was_lost = self.has_loaded
+
+    def check_never_lost(self, thread: "Thread") -> None:
+        if self.has_loaded and (not thread.exists() or self._was_lost):
+            raise _lost_error(thread)
 
     def check_resumable(self, thread: "Thread", id: str) -> None:
         if not self._has_expired and any(one.id == id for one in self._lost):

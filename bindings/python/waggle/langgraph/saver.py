@@ -95,7 +95,8 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             if not (loaded := found.load()):
                 return None
             record = found.record
-            self._run(config).journal.add(Entry(
+            run.journal.has_loaded = True
+            run.journal.add(Entry(
                 record["namespace"], record["id"],
                 partial(self._copy, record, loaded, target_id=record["thread"], restores=True),
                 values={(name, record["channels"][name]["version"]): value
@@ -103,7 +104,13 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
             return self._tuple(found, loaded)
 
         self._holds.bind_run(self._thread(config).key, config)
-        return self._read(config, read)
+        run = self._run(config)
+        result = self._read(config, read)
+        # A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
+        if not result and run.namespace and (config["configurable"].get("__pregel_resuming")
+                                             or ":" not in run.namespace):
+            run.journal.check_never_lost(self._thread(config))
+        return result
 
     def get_delta_channel_history(self, *, config: RunnableConfig, channels: Sequence[str]
                                   ) -> Mapping[str, Any]:

@@ -26,6 +26,8 @@ export class Journal {
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
   private hasExpired = false; // otherwise it was deleted, or has been freed since it expired
+  private hasLoaded = false;
+  private wasLost = false;
 
   add(entry: Entry): void {
     const prefix = entry.namespace && `${entry.namespace}|`;
@@ -46,6 +48,7 @@ export class Journal {
         await putWrites(thread, { namespace, id, task: write.task }, [write], false);
       await putCheckpoint(thread, given);
     }
+    this.hasLoaded = true;
     this.entries.push({ namespace, id, writeAgain, versions, serialized });
   }
 
@@ -58,6 +61,11 @@ export class Journal {
   markLost(hasExpired: boolean): void {
     this.hasExpired = hasExpired;
     this.lost = [...this.entries];
+    this.wasLost = this.hasLoaded;
+  }
+
+  async checkNeverLost(thread: Thread): Promise<void> {
+    if (this.hasLoaded && (!(await thread.exists()) || this.wasLost)) throw lostError(thread);
   }
 
   checkResumable(thread: Thread, id: string): void {

@@ -114,14 +114,18 @@ export class WaggleSaver extends BaseCheckpointSaver {
   async getTuple(config: RunnableConfig): Promise<CheckpointTuple | undefined> {
     if (config.configurable?.thread_id === undefined) return undefined;
     this.holds.bindRun(this.thread(config).key, config);
-    return this.read(config, async (found) => {
+    const { journal, namespace } = this.holds.runOf(this.thread(config).key, config);
+    const result = await this.read(config, async (found) => {
       const loaded = await found.load();
-      if (loaded)
-        this.holds.runOf(found.thread.key, config).journal.addLoaded(found.record, loaded);
+      if (loaded) journal.addLoaded(found.record, loaded);
       const tuple = loaded && (await this.tuple(found, loaded));
       if (tuple) this.returned.set(tuple.config, found);
       return tuple;
     });
+    // A subgraph may have had checkpoints if it resumes, or if its namespace names no task.
+    if (!result && namespace && (config.configurable.__pregel_resuming || !namespace.includes(":")))
+      await journal.checkNeverLost(this.thread(config));
+    return result;
   }
 
   /** Like LangGraph's own walk along the ancestors, but with a few requests for all. */
