@@ -445,6 +445,22 @@ class EndOfHoldTest(SaverCase):
         self.assertEqual(self.graph.get_state(CONFIG).values, {"messages": ["answer"]})
         self.assertRaises(waggle.Denied, list, stream)
 
+    def test_the_block_reports_a_run_that_missed_the_turn_of_an_open_stream(self):
+        with self.assertRaisesRegex(waggle.Conflict, "earlier stream"), self.saver.hold(CONFIG):
+            stream = self.graph.stream({"messages": []}, CONFIG, durability="exit")
+            next(stream)
+            self.graph.invoke({"messages": []}, CONFIG)
+
+    def test_an_open_stream_of_an_unknown_langgraph_is_a_warning(self):
+        loops = "waggle.langgraph._loops."
+        for change in (mock.patch(loops + "Loops.add_caller"),
+                       mock.patch(loops + "attrgetter", side_effect=AttributeError)):
+            self.saver.delete_thread("t")
+            with change, self.assertLogs("waggle", "WARNING"), self.saver.hold(CONFIG):
+                stream = self.graph.stream({"messages": []}, CONFIG, durability="sync")
+                next(event for event in stream if "__interrupt__" in event)
+            self.assert_interrupted(CONFIG)
+
     def test_a_run_may_end_with_nothing_to_save(self):
         graph = one_step(self.saver, one_step(None))
         with self.saver.hold(CONFIG), self.assertRaisesRegex(Exception, "no input"):

@@ -8,6 +8,7 @@ ttl.
 import asyncio
 import contextlib
 import json
+import logging
 import os
 import threading
 import time
@@ -24,6 +25,8 @@ from ..values import Duration, Reply, checked, make_call, seconds, to_json
 from ._connection import Connection
 from ._journal import Journal
 from ._loops import Loops
+
+log = logging.getLogger("waggle")
 
 _RETRY_SECONDS = 0.1
 _POLL_SECONDS = 0.001
@@ -95,6 +98,12 @@ class HeldThread:
             quiet += 1
             yield _POLL_SECONDS
 
+    def _note_overtaken(self) -> None:
+        if self._loops.is_overtaken():
+            self._failures.setdefault("", Conflict(
+                f"a run of '{self._scope[2]}' started before an earlier stream had saved its "
+                "turn; finish or close a stream before the next run"))
+
     def _note_unsaved(self) -> None:
         if self._loops.is_unsaved() or self._loops.queued(asyncio.Future) > len(self._saves):
             self._failures.setdefault("", Rejected(
@@ -105,6 +114,9 @@ class HeldThread:
         self._released.result()  # the coordinator decides whether the claim has lasted
         for failure in self._failures.copy().values():  # an abandoned stream does not report it
             raise failure
+        if self._runs and not self._loops.are_known():
+            log.warning("cannot tell whether a run has saved '%s' with this version of LangGraph; "
+                        "finish or close each stream inside the block", self._scope[2])
 
     def _end(self) -> None:
         self._ended.set()
@@ -256,6 +268,7 @@ class Holds:
             try:
                 for pause in held._pauses(can_await=False):
                     time.sleep(pause)
+                held._note_overtaken()
                 held._loops.close()
                 held._note_unsaved()
             finally:
@@ -269,6 +282,7 @@ class Holds:
         async def finish_saves() -> None:
             for pause in held._pauses(can_await=True):
                 await asyncio.sleep(pause)
+            held._note_overtaken()
             await held._loops.aclose()
             held._note_unsaved()
 

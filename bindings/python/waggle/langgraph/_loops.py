@@ -7,9 +7,19 @@ import os
 import sys
 import traceback
 import weakref
+from operator import attrgetter
 from typing import Any
 
 from ..errors import Denied
+
+
+def _is_known(loop: Any) -> bool:
+    try:
+        attrgetter("status", "durability", "is_nested", "checkpoint_pending_writes",
+                   "stack._exit_callbacks")(loop)
+        return all(isinstance(flags, tuple) for flags in loop.submit.__self__.tasks.copy().values())
+    except AttributeError:
+        return False
 
 
 class Loops:
@@ -19,6 +29,7 @@ class Loops:
         # The id of the frame of each loop's stream. The frame itself would keep the run alive.
         self._frames: dict[weakref.ref[Any], int] = {}
         self._process = os.getpid()  # a forked child leaves the runs to its parent
+        self._latest: weakref.ref[Any] | None = None  # not a subgraph's
 
     def add_caller(self) -> None:
         """Adds the loop that is reading its first checkpoint in this thread, if there is one."""
@@ -26,6 +37,18 @@ class Loops:
             if frame.f_code.co_qualname.endswith(("PregelLoop.__enter__", "PregelLoop.__aenter__")):
                 loop = weakref.ref(frame.f_locals["self"], self._frames.pop)
                 self._frames.setdefault(loop, id(frame.f_back))
+                if not getattr(loop(), "is_nested", False):
+                    self._latest = weakref.ref(frame.f_locals["self"])
+
+    def are_known(self) -> bool:
+        """False with a version of LangGraph whose loops this file cannot find or read."""
+        loops = [loop() for loop in self._frames.copy()]
+        return bool(self._latest or loops) and all(map(_is_known, filter(None, loops)))
+
+    def is_overtaken(self) -> bool:
+        """True if a run has started without the state that an open stream has yet to save."""
+        return any(not loop.is_nested and weakref.ref(loop) != self._latest
+                   for loop in self._saving_at_exit())
 
     def queued(self, kind: Any) -> int:
         """Counts the futures of that kind that may be saves, which can wait behind slow nodes."""
@@ -62,7 +85,7 @@ class Loops:
     def _open(self) -> list[Any]:
         loops: list[Any] = [loop() for loop in self._frames.copy() if self._process == os.getpid()]
         return [loop for loop in loops
-                if getattr(loop, "status", "input") != "input" and loop.stack._exit_callbacks]
+                if _is_known(loop) and loop.status != "input" and loop.stack._exit_callbacks]
 
     def _take_exits(self, loop: Any) -> Any:
         def refuse(kind: type | None, *_: object) -> None:
