@@ -62,12 +62,20 @@ class StoreTest(Case):
             self.assertEqual([item.value for item in store.search(NOTES)], [value, {"n": 1}])
             self.assertEqual(self.json("status")["swarms"][0]["state_bytes"] > 100_000, merges)
 
-    def test_reads_succeed_in_a_full_swarm_without_renewing(self):
+    def test_a_read_warns_if_its_renewal_is_denied(self):
+        self.store.put(NOTES, "tea", {}, ttl=10)
+        self.out("claim", "take", "langgraph/store/*")
+        with self.assertLogs("waggle", "WARNING"):
+            self.assertEqual(self.store.get(NOTES, "tea").value, {})
+
+    def test_reads_in_a_full_swarm_warn_of_each_item_that_is_not_renewed(self):
         self.serve("--memory", config='[limits]\nstate_bytes_max = "1MiB"\n')
         store = self.opened()
         for key in "ab":
             store.put(NOTES, key, {"text": "x" * 400_000}, ttl=10)
-        self.assertEqual([item.key for item in self.opened(timeout=3).search(NOTES)], ["a", "b"])
+        with self.assertLogs("waggle", "WARNING") as logs:
+            found = self.opened(timeout=3).search(NOTES)
+        self.assertEqual(([item.key for item in found], len(logs.output)), (["a", "b"], 2))
 
     def test_the_reads_of_a_batch_do_not_see_its_writes(self):
         ops = [PutOp(NOTES, "tea", {"n": 1}), PutOp(NOTES, "tea", {"n": 2}), GetOp(NOTES, "tea")]

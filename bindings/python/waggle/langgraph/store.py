@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import heapq
 import json
+import logging
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
@@ -21,11 +22,14 @@ from ._connection import (GROUP_BYTES, GROUP_KEYS, Connection, ConnectionOptions
                           despite_conflicts, stored_value, version_of)
 from ._matching import cosine_similarity, matches_filter, matches_path
 
+log = logging.getLogger("waggle")
+
 _LABELS_IN_KEY = 6  # deeper ones are only part of the namespace's digest
 _ITEMS = f"*={32 * '?'}/*"  # matches the keys of items below a folder
 _ATTACHED_LENGTH_MAX = 1024  # a longer item is detached
 _ITEM_BYTES_MAX = 1_048_000  # also sealed, it stays within 1 MiB; above that, a read gives a stub
 _REFRESH_PAUSE_SECONDS = 30
+_NOT_RENEWED = "the time to live of '%s' was not renewed: %s"
 
 _Vectors = dict[str, list[float]]  # by text
 
@@ -183,12 +187,17 @@ class WaggleStore(BaseStore):
 
     def _refresh(self, stored: Reply, item: dict[str, Any]) -> None:
         """A read succeeds even if the item has changed since, or cannot be written."""
-        if item["ttl"] is None or time.monotonic() < self._refreshes_resume:
+        if item["ttl"] is None:
             return
+        if time.monotonic() < self._refreshes_resume:
+            return log.warning(_NOT_RENEWED, stored["key"], "another renewal has just failed")
         try:
-            with contextlib.suppress(Conflict, Denied):
+            with contextlib.suppress(Conflict):
                 self._commit([_put_arguments(stored, stored["value"], item["ttl"])])
-        except (Timeout, Unavailable):  # each further one would take the whole timeout too
+        except Denied as error:
+            log.warning(_NOT_RENEWED, stored["key"], f"{error}; pass refresh_ttl=False")
+        except (Timeout, Unavailable) as error:  # each further one would take the whole timeout too
+            log.warning(_NOT_RENEWED, stored["key"], error)
             self._refreshes_resume = time.monotonic() + _REFRESH_PAUSE_SECONDS
 
     def _search(self, op: SearchOp, query: list[float] | None) -> list[SearchItem]:
