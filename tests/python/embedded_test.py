@@ -1,6 +1,7 @@
 """The classes that need no server."""
 
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from datetime import datetime
 from itertools import permutations
 
@@ -115,6 +116,10 @@ class EmbeddedTest(Case):
         first = resolve("k", [ada, bob])
         self.assertEqual([resolve("k", [first, other]).value
                           for other in (ada, later, eve, resolve("k", [bob, eve]))], [3, 6, 11, 11])
+        again = resolve("k", [replace(first, version=7, metadata=ada.metadata), later])
+        self.assertEqual((again.value, again.version), (6, 7))
+        with self.assertLogs("waggle", "WARNING"):
+            self.assertEqual(resolve("k", [replace(first, value=5), eve]).value, 13)
 
     def test_versions_of_one_agent_resolve_alike_in_any_order(self):
         def resolve(strategy, rows, **metadata):

@@ -1,8 +1,9 @@
 """Conflict resolution strategies."""
 
 import json
+import logging
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import InitVar, dataclass, field, replace
 from datetime import datetime, timezone
 from typing import Any, Literal, TypeAlias
 
@@ -10,6 +11,8 @@ from . import _native
 from .errors import Conflict, Rejected
 from .offers import Offer, offers_json
 from .values import to_json, value_of
+
+log = logging.getLogger("waggle")
 
 Strategy: TypeAlias = Literal["lww", "fww", "crdt", "vector", "quorum", "merge", "manual", "keep"]
 
@@ -25,6 +28,12 @@ class StateVersion:
     agent_id: str = ""
     metadata: Mapping[str, Any] = field(default_factory=dict)
     deleted: bool = False
+    # A resolved counter's value and the totals in it. replace() copies it, and asdict() omits it.
+    _sum: InitVar[Any] = None
+
+    def __post_init__(self, _sum: Any) -> None:
+        if _sum:
+            object.__setattr__(self, "_sum", _sum)
 
 
 def _offer(key: str, one: StateVersion) -> Offer:
@@ -34,6 +43,19 @@ def _offer(key: str, one: StateVersion) -> Offer:
 
 def _is_counter(one: StateVersion) -> bool:
     return one.metadata.get("crdt_type") == "counter"
+
+
+def _totals(one: StateVersion) -> Sequence[StateVersion]:
+    """The versions that an earlier result of a counter stands for, or else the version itself."""
+    if one.agent_id != "~coordinator" or one.deleted:
+        return [one]
+    value, totals = getattr(one, "_sum", None) or (None, None)
+    if totals and value == one.value:
+        return [*totals]
+    if totals or _is_counter(one):
+        log.warning("the totals in an earlier result of '%s' are unknown, so an agent may count "
+                    "twice; pass the agents' own versions", one.state_key)
+    return [one]
 
 
 def _check(versions: Sequence[StateVersion]) -> None:
@@ -74,8 +96,9 @@ class ConflictResolver:
         part, but only the latest has that agent's vote, or its total of a counter.
         """
         _check(versions)
+        newest = max(one.version for one in versions)
         if self.strategy == "crdt" or any(map(_is_counter, versions)):
-            versions = [part for one in versions for part in getattr(one, "_totals", [one])]
+            versions = [part for one in versions for part in _totals(one)]
         versions = sorted(versions, key=_age)
         offers = [_offer(state_key, one) for one in versions]
         result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
@@ -85,13 +108,12 @@ class ConflictResolver:
         if "type" not in result:
             cause = self._why_undecided(versions) or result.get("text", result["outcome"])
             raise Conflict(f"{self.strategy} cannot resolve '{state_key}': {cause}", result)
-        joined = StateVersion(state_key, value_of(result), max(one.version for one in versions),
-                              agent_id="~coordinator")
+        joined = StateVersion(state_key, value_of(result), newest, agent_id="~coordinator")
         if any(map(_is_counter, versions)):  # so that resolving it again counts no agent twice
             latest = {one.agent_id or at: one for at, one in enumerate(versions)}
-            object.__setattr__(joined, "_totals", [
+            return replace(joined, _sum=(joined.value, [
                 replace(one, metadata={**one.metadata, "crdt_type": "counter"})
-                for one in latest.values()])
+                for one in latest.values()]))
         return joined
 
     def _why_undecided(self, versions: Sequence[StateVersion]) -> str | None:
