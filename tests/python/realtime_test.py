@@ -107,6 +107,15 @@ class RealtimeTest(Case):
                              ["ada", True, ["k"], "default", repr(value), None])
         self.assertRaisesRegex(waggle.Rejected, "only until", scenes[0].get, "k")
 
+    def test_bytes_that_will_be_read_as_json_are_a_warning(self):
+        ada = self.join("ada", self.hive(lambda move, scene: move.value or scene.put("k", b"7")))
+        for value in b"7", 0:
+            waggle.values._warn_once.cache_clear()
+            with self.assertNoLogs("waggle", "WARNING"):
+                ada.realtime_input("game", "k", b"NaN")
+            with self.assertLogs("waggle", "WARNING"):
+                ada.realtime_input("game", "k", value)
+
     def test_an_exception_refuses_only_its_input_and_is_logged_once(self):
         def step(move, scene):
             scene.put("n", move.value)

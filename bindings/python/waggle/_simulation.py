@@ -8,7 +8,7 @@ from typing import Any
 
 from .errors import Rejected, WaggleError
 from .realtime import Input, Simulation
-from .values import to_json
+from .values import to_json, warn_if_json
 
 log = logging.getLogger("waggle")
 
@@ -28,7 +28,10 @@ def _decode(state: bytes) -> Any:
 
 
 def _encode(state: Any) -> bytes:
-    return bytes(state) if isinstance(state, (bytes, bytearray)) else to_json(state).encode()
+    if not isinstance(state, (bytes, bytearray)):
+        return to_json(state).encode()
+    warn_if_json(state)
+    return bytes(state)
 
 
 def _key(key: object) -> str:

@@ -1,13 +1,16 @@
 """Conversions between Python values and the JSON of the operation table."""
 
+import contextlib
 import json
 import keyword
+import logging
 import re
 from base64 import b64decode, b64encode
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta, tzinfo
 from decimal import Decimal
+from functools import cache
 from math import ceil, isfinite
 from os import PathLike
 from typing import IO, Any, NoReturn, TypeAlias
@@ -145,6 +148,8 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
             call[name] = _duration_text(call[name])
     value = call.pop("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
+        if op in ("realtime_set", "realtime_input"):
+            warn_if_json(value)
         is_large = op == "put" and len(value) > _REGISTER_BYTES and "type" not in call
         call.update({"value": Source(bytes(value))} if is_large else _binary(value))
     elif op == "offer" and isinstance(value, Decimal) and call.get("type", "json") == "json":
@@ -154,6 +159,19 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
         call["value"] = _without_rounding_error(value)
     elif value is not OMITTED:
         call["value"] = value
+
+
+def warn_if_json(state: bytes | bytearray) -> None:
+    """A real-time state has no type, so its readers take these bytes for JSON if they can."""
+    with contextlib.suppress(ValueError, RecursionError):
+        json.loads(state.decode(), parse_constant=int)  # which refuses NaN and Infinity
+        _warn_once("real-time bytes that are valid JSON are read as JSON; start binary data with "
+                   "a byte such as 0xff")
+
+
+@cache
+def _warn_once(text: str) -> None:
+    logging.getLogger("waggle").warning(text)
 
 
 def _is_one_item(name: str, value: object) -> bool:
