@@ -253,7 +253,7 @@ Status Store::recover_heads() {
     rolled_back_ =
         options_.path +
         (origin.remounted ? ": was mounted again, as after any reboot" : ": may be a copy") +
-        "; nothing is lost unless an older copy was put back";
+        "; a new epoch protects cursors in case it is an older one";
   needs_stamp_ = options_.checks_origin && (!first_epoch_ || !rolled_back_.empty());
   if (rolled_back_.empty()) return heads_.epoch ? update_origin() : Status();
   ended_epoch_ = recovered->epoch;

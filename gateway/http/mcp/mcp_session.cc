@@ -34,11 +34,11 @@ std::optional<std::string> path_below(const std::string& root, const std::string
 void warn_of_recent_restore(Revision head, mcp::Notices& notices) {
   const auto restored_millis = static_cast<std::int64_t>(head.value() / 1'000);
   if (std::abs(SystemClock().now().wall_millis - restored_millis) > kNewEpochNoticeMillis) return;
-  notices.add(
-      Json::object({{"event", "new_epoch"},
-                    {"text",
-                     "the store began a new epoch within the last hour, as it does after a "
-                     "restore; earlier writes may be gone, so read again what you rely on"}}));
+  notices.add(Json::object(
+      {{"event", "new_epoch"},
+       {"text",
+        "the store began a new epoch within the last hour, as it does after a "
+        "reboot or a restore; a restore can undo writes, so read again what you rely on"}}));
 }
 
 }  // namespace
