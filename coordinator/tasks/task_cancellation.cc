@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <deque>
 #include <functional>
+#include <map>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -18,6 +20,28 @@ namespace {
 
 // A commit must fit in one frame.
 constexpr std::size_t kCancellationBytes = std::size_t{256} << 10;
+constexpr std::size_t kInheritedDependenciesMax = 1'000'000;
+
+// An upper bound of the dependencies that "always" tasks inherit from these tasks, newest first.
+std::size_t inherited_dependencies(const TaskQueue::Slots& slots,
+                                   const std::vector<std::string>& cancelled) {
+  std::map<std::string_view, std::size_t> reached;
+  std::set<std::string_view> others;
+  std::size_t total = 0;
+  for (const std::string& id : cancelled | std::views::reverse) {
+    std::size_t count = 0;
+    for (const std::string& dependency : slots.at(id).waits_for) {
+      const auto earlier = reached.find(dependency);
+      if (earlier == reached.end()) others.insert(dependency);
+      count += earlier != reached.end() ? earlier->second : 1;
+    }
+    reached[id] = std::min(count, others.size());
+    total += reached[id] * static_cast<std::size_t>(std::ranges::count_if(
+                               slots.at(id).waited_for_by,
+                               [&](const auto& one) { return slots.at(one).task.always; }));
+  }
+  return total;
+}
 
 }  // namespace
 
@@ -47,10 +71,18 @@ Outcome TaskService::cancel(const Session& session, const Entry& entry, const st
         fmt::format("at most {} dependents of {} bytes together can be cancelled at once; cancel "
                     "later parts of the chain first",
                     limits::kCancelledDependents, limits::kCancelledDependentsBytes));
+  if (inherited_dependencies(queue_.slots(), dependents) > kInheritedDependenciesMax)
+    return ledger_.refusal(entry.key, Code::kRejected, Reason::kTooMany,
+                           fmt::format("the clean-ups of its dependents would have more than {} "
+                                       "dependencies; cancel some of them first",
+                                       kInheritedDependenciesMax));
   for (const std::string& other : dependents)
     if (auto denied = check_may_cancel(session, entry.key, active_.at(other)))
       return *std::move(denied);
 
+  note_cancelled(active_.at(id));
+  for (const std::string& other : dependents | std::views::reverse)
+    note_cancelled(active_.at(other));
   std::vector<Change> changes;
   std::size_t bytes = 0;
   for (const std::string& other : dependents) {
@@ -101,8 +133,21 @@ std::vector<std::string> TaskService::dependents_of(const std::string& id) const
   return ids;
 }
 
+// Its cancelled dependencies must have been noted before.
 void TaskService::note_cancelled(const Task& task) {
-  ended_.note_cancelled(task.id, {task.after, ready_at(step_.now(), stop_millis_left(task))});
+  constexpr std::size_t kInheritedMax = 16;
+  EndedTasks::Cancelled noted{task.after, ready_at(step_.now(), stop_millis_left(task))};
+  for (const std::string& id : task.after) {
+    const EndedTasks::Cancelled* const earlier = ended_.find_cancelled(id);
+    if (earlier != nullptr && earlier->awaited.size() <= kInheritedMax &&
+        claims_.table().find(task_key(id).value()) == nullptr) {
+      noted.awaited.insert(earlier->awaited.begin(), earlier->awaited.end());
+      noted.stopped_at = std::max(noted.stopped_at, earlier->stopped_at);
+    } else if (!done_.contains(id)) {
+      noted.awaited.insert(id);
+    }
+  }
+  ended_.note_cancelled(task.id, std::move(noted));
 }
 
 void TaskService::delay_clean_up(const std::string& waiter, std::set<std::string> after) {
@@ -111,7 +156,7 @@ void TaskService::delay_clean_up(const std::string& waiter, std::set<std::string
     queue_.wait_for_stop(waiter, ids.front(),
                          cancelled != nullptr ? cancelled->stopped_at : Instant{0});
     if (cancelled == nullptr) continue;
-    for (const std::string& id : cancelled->after)
+    for (const std::string& id : cancelled->awaited)
       if (after.insert(id).second) ids.push_back(id);
   }
 }
@@ -137,8 +182,7 @@ void TaskService::cancel_one(const std::string& id, const AgentId& by,
       deadline != deadlines_.end()
           ? std::optional(deadline->second + Millis{limits::kTaskStopMillis})
           : std::nullopt;
-  note_cancelled(found->second);
-  for (const std::string& waiter : queue_.slots().at(id).waited_for_by)
+  for (const std::string& waiter : std::set(queue_.slots().at(id).waited_for_by))
     delay_clean_up(waiter, {id});
   finish(found, TaskState::kCancelled, by, changes);
   if (!keeps_place) return queue_.finish(id, false);

@@ -186,13 +186,15 @@ void TaskService::restore() {
   wall_offset_millis_ = step_.wall_millis() - step_.now().millis;
   std::vector<std::pair<Revision, EndedTasks::Ended>> ended;
   std::vector<Task> open;
+  std::map<std::string, Task> cancelled;
   for (const Key& key : ledger_.state().keys_after(kTaskKeys, {}, SIZE_MAX)) {
     const RecordPtr record = ledger_.find(key);
     const std::optional<Register> document = register_of(record.get());
     if (!document) continue;
     Result<Task> task = recover_task(task_id_of(key.value()), document->bytes);
     if (task) by_age_.emplace(task->added, task->id);
-    if (task && task->state == TaskState::kCancelled) note_cancelled(*task);
+    if (task && task->state == TaskState::kCancelled)
+      cancelled.emplace(task->id, *task).first->second.body = {};
     if (!task) {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
@@ -211,6 +213,14 @@ void TaskService::restore() {
     } else {
       open.push_back(*std::move(task));
     }
+  }
+  std::set<std::string_view> older;  // any other dependency is gone, even if its id is in use again
+  for (const auto& [added, id] : by_age_) {
+    if (auto task = cancelled.extract(id)) {
+      std::erase_if(task.mapped().after, [&](const auto& one) { return !older.contains(one); });
+      note_cancelled(task.mapped());
+    }
+    if (!cancelled.empty()) older.insert(id);
   }
   std::ranges::stable_sort(ended, {}, [](const auto& one) { return one.first; });
   for (auto& [version, task] : ended) ended_.add(std::move(task));

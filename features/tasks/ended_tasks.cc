@@ -12,7 +12,19 @@ void EndedTasks::add(Ended task) {
 void EndedTasks::note_cancelled(const std::string& id, Cancelled task) {
   if (pins_.contains(id))
     for (const std::string& dependency : task.after) pin(dependency);
+  for (const std::string& dependency : task.after) edges_.emplace(dependency, id);
   cancelled_.emplace(id, std::move(task));
+}
+
+// The id can now be reused, and the new task is nobody's dependency.
+void EndedTasks::forget(const std::string& id) {
+  if (const auto task = cancelled_.extract(id))
+    for (const std::string& dependency : task.mapped().after) edges_.erase({dependency, id});
+  for (auto edge = edges_.lower_bound({id, {}}); edge != edges_.end() && edge->first == id;
+       edge = edges_.erase(edge)) {
+    cancelled_.at(edge->second).after.erase(id);
+    cancelled_.at(edge->second).awaited.erase(id);
+  }
 }
 
 const EndedTasks::Cancelled* EndedTasks::find_cancelled(const std::string& id) const {
@@ -52,7 +64,7 @@ std::vector<std::string> EndedTasks::take_due(std::int64_t ended_by, std::uint64
     if (pins_.contains(oldest.id)) {
       overdue_.emplace(oldest.id, oldest);
     } else {
-      cancelled_.erase(oldest.id);
+      forget(oldest.id);
       due.push_back(std::move(oldest.id));
     }
   }

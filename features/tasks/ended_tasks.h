@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/time.h"
@@ -26,6 +27,8 @@ class EndedTasks {
   struct Cancelled {
     std::set<std::string> after;
     Instant stopped_at;  // until then, its last attempt may still run
+    // `after`, with cancelled tasks replaced by their own, so that a long chain is not walked.
+    std::set<std::string> awaited = {};
   };
 
   // Tasks are deleted in the order in which they were added.
@@ -45,9 +48,11 @@ class EndedTasks {
 
  private:
   void push_dependencies(const std::string& id, std::deque<std::string>& ids) const;
+  void forget(const std::string& id);
 
   std::map<std::string, Cancelled> cancelled_;
-  std::deque<Ended> kept_;  // oldest first
+  std::set<std::pair<std::string, std::string>> edges_;  // from a dependency to a cancelled task
+  std::deque<Ended> kept_;                               // oldest first
   std::uint64_t bytes_ = 0;
   std::map<std::string, std::size_t> pins_;
   std::map<std::string, Ended> overdue_;  // were due while pinned

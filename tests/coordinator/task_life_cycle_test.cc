@@ -5,6 +5,7 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "features/tasks/ended_tasks.h"
 #include "features/tasks/limits.h"
 #include "protocol/claim_end.h"
 #include "tests/coordinator/task_bench.h"
@@ -134,6 +135,19 @@ BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_the_work_at_the_start_of_a_cancelled_c
       BOOST_TEST(bench->starts("tidy"));
     }
   }
+}
+
+BOOST_AUTO_TEST_CASE(a_reused_id_does_not_keep_cancelled_tasks_for_ever) {
+  EndedTasks ended;
+  ended.add({"a", 1});
+  ended.note_cancelled("b", {{"a"}, {}});
+  ended.add({"b", 2});
+  BOOST_TEST(ended.take_due(1, 0, 9).size() == 1U);
+  ended.pin("b");
+  ended.note_cancelled("a", {{"b"}, {}});
+  ended.unpin("b");
+  ended.add({"a", 3});
+  BOOST_TEST(ended.take_due(3, 0, 9).size() == 2U);
 }
 
 BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_the_other_dependencies_of_a_task_that_cannot_run) {
