@@ -33,6 +33,9 @@ struct ReceivedState {
   std::vector<std::pair<std::vector<std::string>, Revision>> field_units_at = {};
   OwnThrough first_derived = {};
   OwnThrough last_derived = {};
+  // The first own write that is based on a later read of one field. Only for keys outside the
+  // replica, of which it is unknown whether that write takes in the whole document.
+  OwnThrough first_field_write = {};
   OwnThrough last_put = {};      // or deletion, until it is answered
   std::uint32_t generation = 0;  // of the last use; see ReceivedVersions::prune()
   bool absent = false;

@@ -485,6 +485,7 @@ void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome
   received.seen = {link_.epoch(), std::max(received.seen.revision, outcome.revision)};
   received.version = outcome.changed ? outcome.revision : Revision();
   received.absent = std::holds_alternative<DeleteOp>(entry.op);
+  received.first_field_write = {};
   received.undone = false;
   received.units_at = {};
   received.collection.reset();
@@ -513,6 +514,17 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
   if (is_edit(entry.op) &&
       (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
     (void)state_of(entry.key);
+  if (const auto known =
+          entry.base.online && !overwrites(entry.op) ? keys_.find(entry.key) : keys_.end();
+      known != keys_.end()) {
+    const Received* const base = find(entry);
+    for (Received* state = &known->second; base != nullptr && state != nullptr;
+         state = state->before.get())
+      if (!base->field.empty() && state != base &&
+          state->seen.revision < std::min(base->version, base->seen.revision) &&
+          !state->first_field_write.seq)
+        state->first_field_write = {mutation.incarnation, mutation.seq};
+  }
   if (!overwrites(entry.op)) return;
   if (is_condition(entry)) add_recalled(entry.key);
   const auto found = keys_.find(entry.key);
@@ -581,6 +593,7 @@ void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mu
     if (found == keys_.end()) continue;
     for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
       if (state->last_put == old) state->last_put = now;
+      if (state->first_field_write == old) state->first_field_write = now;
       if (state->first_derived == old) state->first_derived = now;
       if (state->last_derived == old) mark_derived(*state, now);
     }
@@ -687,8 +700,12 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   } else if (unconditional && received->reads == 0) {
     basis.absent = true;
   }
-  if (!received->first_derived.seq) return basis;
-  basis.unknown_from = received->first_derived;
+  if (received->first_derived.seq) basis.unknown_from = received->first_derived;
+  if (const OwnThrough& write = received->first_field_write;
+      write.seq && (overwrites(entry.op) || is_condition(entry)) &&
+      (!basis.unknown_from || write.seq < basis.unknown_from->seq))
+    basis.unknown_from = write;
+  if (!basis.unknown_from) return basis;
   if (received->last_put.incarnation == view_.outbox().incarnation())
     basis.own_put = received->last_put.seq;
   return basis;
@@ -706,6 +723,7 @@ KnownVersion ReceivedVersions::known_version(const Key& key) const {
   }
   const Revision seen = received->seen.revision;
   KnownVersion known{.version = {}, .received = true};
+  if (received->first_field_write.seq) known.unknown_from = received->first_field_write;
   if (received->first_derived.seq) known.unknown_from = received->first_derived;
   if (received->absent) {
     known.absent_at = seen;

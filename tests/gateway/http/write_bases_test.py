@@ -56,7 +56,7 @@ class WriteRules:
         self.other("insert", "m", field="a", at=0, text="hello ")
         self.ask("get", key="m", field="b")
         self.write("insert", "m", field="a", at=5, text="!")
-        self.assertEqual(self.value("m"), {"a": "hello world!"})
+        self.assertEqual(self.ask("get", key="m")["fields"][0]["value"], "hello world!")
 
     def test_a_program_that_reads_only_one_field_can_retry_its_condition(self):
         self.other("put", "a", value={"x": 0})
