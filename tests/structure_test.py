@@ -50,14 +50,15 @@ COORDINATOR_ORDER = """
     state/version_chains state/earlier_versions state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/ledger
-    state/member_entry state/members state/write_jobs state/deferred_rows
+    state/member_entry state/members state/write_jobs state/deferred_rows state/stored_names
     rounds/spent_offers rounds/early_decisions
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/view_history
     admission/claim_rights admission/older_agents admission/commit_gate
     admission/dependencies admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
-    presence/markers presence/entity_table presence/entity_replacement presence/reply_stream
+    presence/markers presence/trail_gaps
+    presence/entity_table presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher claims/finished_requests claims/claim_service claims/claim_commits
@@ -66,7 +67,8 @@ COORDINATOR_ORDER = """
     mail/mailboxes mail/mail_service services/wait_service
     services/conflict_inbox services/conflict_service values/value_service
     services/object_resolver
-    services/tree_service services/ephemeral_keys services/ephemeral_service services/retention services/key_expiry
+    services/tree_service services/ephemeral_keys services/ephemeral_writers
+    services/ephemeral_service services/retention services/key_expiry
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents claims/claimants services/activity

@@ -28,7 +28,7 @@ inline constexpr int kFields<Hello> = 12;
 template <>
 inline constexpr int kFields<Resumption> = 3;
 template <>
-inline constexpr int kFields<Welcome> = 19;
+inline constexpr int kFields<Welcome> = 20;
 template <>
 inline constexpr int kFields<Refused> = 6;
 template <>
@@ -329,6 +329,9 @@ auto fields_of(T& value) {
   } else if constexpr (kCount == 16) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
+  } else if constexpr (kCount == 20) {
+    auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t] = value;
+    return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s, t);
   } else if constexpr (kCount == 19) {
     auto& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s] = value;
     return std::tie(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, r, s);
