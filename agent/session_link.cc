@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "protocol/epoch_family.h"
 #include "protocol/messages/ephemeral.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/messages/subscriptions.h"
@@ -204,15 +205,16 @@ void SessionLink::handle(const Welcome& welcome) {
 bool SessionLink::accept_store(const Welcome& welcome) {
   const Epoch held = replica_.cursor().epoch;
   const Level source = replica_.source_level();
-  // The last case is the return from a copy to the original.
-  const bool related = held == welcome.epoch ||
-                       std::ranges::count(welcome.lineage, held, &EpochEnd::epoch) > 0 ||
-                       std::ranges::count(welcome_.lineage, welcome.epoch, &EpochEnd::epoch) > 0;
+  const bool related =
+      held == welcome.epoch || std::ranges::count(welcome.lineage, held, &EpochEnd::epoch) > 0;
   if (!held || related || source == Level::kMemory || (replica_.keys() == 0 && outbox_.empty()))
     return true;
   const bool was_durable = source != Level::kNone || welcome.level > Level::kMemory;
-  if (!was_durable || !welcome.lineage.empty() || !step_.options().stored ||
-      step_.options().accept_new_store) {
+  const bool restored = same_family(held, welcome.epoch) ||
+                        std::ranges::any_of(welcome.lineage, [&](const EpochEnd& end) {
+                          return !same_family(end.epoch, welcome.epoch);
+                        });
+  if (!was_durable || restored || !step_.options().stored || step_.options().accept_new_store) {
     step_.deliver(Alarm{fmt::format(
         "the coordinator's store does not contain this agent's history; replacing the replica "
         "({} keys) with the coordinator's state",

@@ -175,6 +175,23 @@ class Rollback(program.Case):
                             ignore=shutil.ignore_patterns("IDENTITY", "ORIGIN"))
         self.check_whole_directory_put_back(put_back)
 
+    def test_a_reboot_does_not_make_an_unrelated_store_acceptable(self):
+        swarms = ("default", "other")
+        for swarm in swarms:
+            self.out("agent", "run", "--id", "ada", "--data", swarm, "--swarm", swarm, "--drain",
+                     "30s", input='{"op":"incr","key":"n"}\n{"op":"delta"}\n')
+        self.stop()
+        shutil.rmtree(self.data)
+        self.start_again()
+        for swarm in swarms:
+            self.out("state", "put", "unrelated", "v", "--swarm", swarm)
+        self.stop()
+        stamp = self.data / "ORIGIN"
+        stamp.write_text(stamp.read_text().replace(" ", " earlier-", 1))
+        self.start_again()
+        for swarm in swarms:
+            self.agent("ada", "--data", swarm, "--swarm", swarm).wait_for_message("is unrelated")
+
     def test_a_reboot_begins_an_epoch_in_which_cursors_and_agents_continue(self):
         agent = self.attached_agent("ada")
         self.settle(agent, "before")
