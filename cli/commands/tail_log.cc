@@ -66,6 +66,9 @@ class LogTail {
   Status catch_up() {
     const Result<QueryResult> now = executor_.query(GetQuery{});
     if (!now) return std::unexpected(now.error());
+    // A later cursor would hide the older keys that have become readable.
+    if (executor_.client().welcome().view != view_)
+      return failed(Code::kStale, "your read permissions have changed; read the whole state again");
     if (now->at == cursor_ && std::exchange(log_was_read_, true)) return {};
     if (now->at.epoch != cursor_.epoch)
       if (Status known = executor_.client().check_known(cursor_); !known) return known;
@@ -129,6 +132,7 @@ class LogTail {
   const CommandLine& line_;
   ClientExecutor& executor_;
   Signals& signals_;
+  const std::uint64_t view_ = executor_.client().welcome().view;
   Cursor cursor_;  // everything up to here is printed or buffered
   LineBuffer buffer_;
   std::uint64_t printed_ = 0;

@@ -26,7 +26,7 @@ class CursorRules(HttpCase):
         boss, reader = (self.out("token", "new", name, "--tokens", "tokens").strip()
                         for name in ("boss", "reader"))
         self.write_rules("a")
-        self.serve_http("--memory", "--http-tokens", "tokens", "--access-rules", "rules.toml")
+        self.serve_http("--http-tokens", "tokens", "--access-rules", "rules.toml")
         self.token = self.boss = boss
         for key in "ab":
             self.put(key)
@@ -76,6 +76,9 @@ class CursorRules(HttpCase):
 
     def test_running_feeds_get_the_keys_that_become_readable(self) -> None:
         tail = self.start("tail", "--json", "--from", "0", "--coordinator", self.endpoint)
+        log_tail = self.start("tail", "--json", "--every-change", "--from", "0",
+                              "--coordinator", self.endpoint)
+        log_tail.wait_for("change", key="a")
         tail.wait_for("change", key="a")
         with waggle.Agent("reader", self.endpoint) as agent:
             with agent.changes(since=0, timeout=program.PATIENCE) as feed:
@@ -84,6 +87,7 @@ class CursorRules(HttpCase):
                 self.assertIn("b", (change.key for change in feed))
         tail.wait_for("reset")
         tail.wait_for("change", key="b")
+        self.assertEqual(log_tail.wait(), 5)
 
     def test_a_cursor_from_a_live_feed_starts_over(self) -> None:
         with waggle.Agent("reader", self.endpoint) as agent:
