@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::size_t kSavedVersionBytesMax = std::size_t{4} << 20;
 constexpr std::size_t kSavedVersionOverhead = 160;
+// This row exists if the directory has stored versions from its start. Reserved keys have none.
+constexpr std::string_view kCompleteMark = "~";
 
 std::size_t saved_bytes(const Key& key, const EarlierVersion& version) {
   std::size_t bytes = kSavedVersionOverhead + key.value().size();
@@ -54,9 +56,12 @@ EarlierVersion decode_earlier_version(std::string_view bytes) {
 
 EarlierVersions::EarlierVersions(Step& step, const Cursor& replica,
                                  const std::vector<AuxRow>& stored)
-    : step_(step) {
+    : step_(step), any_dirty_(step.options().stored && !replica.epoch) {
+  bool marked = !replica.epoch;
   for (const AuxRow& row : stored) {
     if (row.table != AuxTable::kReceivedVersions) continue;
+    marked = marked || row.key == kCompleteMark;
+    if (row.key == kCompleteMark) continue;
     const EarlierVersion version = decode_earlier_version(row.value);
     if (row.key.empty()) {
       floor_ = stored_floor_ = version;
@@ -65,8 +70,8 @@ EarlierVersions::EarlierVersions(Step& step, const Cursor& replica,
     bytes_ += saved_bytes(Key(row.key), version);
     saved_.emplace(Key(row.key), Saved{version, version.seen});
   }
-  // The directory may be from a release that stored no versions.
-  if (replica.epoch && !floor_ && saved_.empty()) floor_ = {replica, true};
+  // Under a release that stored none, the application may have received any version.
+  if (!marked) lower_floor(floor_, {.seen = {}, .absent = true});
 }
 
 const EarlierVersion* EarlierVersions::find(const Key& key) const {
@@ -75,7 +80,6 @@ const EarlierVersion* EarlierVersions::find(const Key& key) const {
 }
 
 void EarlierVersions::save(const Key& key, EarlierVersion version) {
-  if (floor_) save_floor(*floor_);
   const auto [slot, is_new] = saved_.try_emplace(key);
   Saved& saved = slot->second;
   if (!is_new && saved.version == version) return;
@@ -134,6 +138,7 @@ void EarlierVersions::rebase(Epoch epoch, const std::function<Revision(Epoch)>& 
 
 void EarlierVersions::flush() {
   if (!std::exchange(any_dirty_, false)) return;
+  if (saved_.empty() && !floor_) write_row(Key(kCompleteMark), encode_earlier_version({}));
   for (auto& [key, saved] : saved_)
     if (saved.dirty) store(key, saved);
 }

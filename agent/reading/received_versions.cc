@@ -75,6 +75,7 @@ ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Fo
 
 // The application's pending puts of an earlier process still hide what has arrived since.
 void ReceivedVersions::start() {
+  earlier_.flush();
   for (const Key& key : view_.outbox().overlaid_keys())
     for (const Pending* write : view_.outbox().overlay(key))
       if (!write->is_chosen())
