@@ -61,7 +61,7 @@ void ViewHistory::record(StepContext& step, const AccessRulesPtr& rules) {
   if (!periods_.empty() && periods_.back().grants == grants) return;
   // SwarmRow::public_through covers the time before the first rules.
   const Revision after = periods_.empty() ? Revision() : ledger_.head();
-  if (after) ledger_.skip_revision();
+  if (after) ledger_.commit(std::vector<Change>());
   std::size_t bytes = grants.size();
   for (const Period& period : periods_) bytes += period.grants.size();
   while (!periods_.empty() && (periods_.size() >= kViewPeriodsMax || bytes > kViewPeriodBytesMax)) {

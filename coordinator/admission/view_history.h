@@ -3,7 +3,7 @@
 // Stores which read rules applied to which revisions of a swarm. A delta is complete only for a
 // reader that may read the same keys as at its cursor, and most cursors do not name the rules.
 //
-// Each change of the rules skips a revision, so that the cursors before and after it differ.
+// Each change of the rules is an empty commit, so that the cursors before and after it differ.
 
 #include <optional>
 #include <string>

@@ -102,8 +102,6 @@ class Ledger {
   }
   // Commits a record of the coordinator's own and erases the key's earlier versions.
   void commit_and_purge(Change change);
-  // Advances the head without a commit. Replicas notice the gap and fetch a delta.
-  void skip_revision() { state_.row().head = head().next(); }
   // Deletes every key in one commit.
   void clear(Applied by);
   // Stores a receipt after those of `current` and links `next` to it.
