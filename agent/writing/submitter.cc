@@ -81,7 +81,11 @@ void Submitter::on_welcome(const Welcome& welcome) {
   if (HlcClock::too_far_ahead(next, welcome.wall_millis))
     shift_clock(welcome.wall_millis - step_.clocks().wall_millis);
   // Without a state, no epoch shows a restore. The first state has all writes that were not lost.
-  if (!follower_.replica().holds_state()) outbox_.limit_decisions(welcome.head);
+  if (!follower_.replica().holds_state()) {
+    outbox_.limit_decisions(welcome.head);
+    report_lost(
+        [&](const Acknowledged& one) { return one.at.revision > link_.end_of(one.at.epoch); });
+  }
   sent_ = {};
   resend_millis_ = step_.options().resend_millis;
   answered_in_session_.clear();

@@ -157,6 +157,30 @@ BOOST_AUTO_TEST_CASE(a_write_before_the_first_state_has_not_seen_later_commits) 
   }
 }
 
+BOOST_FIXTURE_TEST_CASE(a_restore_before_the_first_state_reports_lost_writes, Receiver) {
+  put("x", {});
+  const Mutation queued = up<Submit>()->mutations.back();
+  AgentState stored;
+  stored.outbox.push_back({queued.incarnation, queued.seq, 1, queued});
+  AgentOptions next_process = options();
+  ++next_process.seed;
+  BoundsBench next(stored, next_process);
+  next.feed(Tick{});
+  next.receive(next.welcome_to(1, 2));
+  Outcome outcome;
+  outcome.code = Code::kCommitted;
+  outcome.changed = true;
+  outcome.revision = Revision(2);
+  next.receive(SubmitResult{SessionId(1), kEpoch, {{queued.incarnation, queued.seq, outcome}}});
+  next.receive(NoSession{SessionId(1)});
+  Welcome restored = next.welcome_to(2, 1);
+  restored.epoch = Epoch(9);
+  restored.lineage = {{kEpoch, Revision(1)}};
+  next.receive(restored);
+  BOOST_REQUIRE(next.told<WritesLost>() != nullptr);
+  BOOST_TEST(next.told<WritesLost>()->count() == 1U);
+}
+
 BOOST_FIXTURE_TEST_CASE(a_forgotten_version_still_counts_for_a_condition, Receiver) {
   get("x");
   other_deletes("x");
