@@ -19,6 +19,7 @@
 #include "ops/queries/history.h"
 #include "ops/record_json.h"
 #include "protocol/messages/session.h"
+#include "runtime/temporary_failure.h"
 
 namespace waggle::cli {
 namespace {
@@ -46,8 +47,7 @@ class LogTail {
       const Status read = catch_up();
       if (exit_) break;
       const Code code = read ? Code::kCommitted : read.error().code;
-      const bool passing =
-          code == Code::kUnavailable || code == Code::kTimeout || code == Code::kOverloaded;
+      const bool passing = is_temporary(code);
       if (passing && !lost) say(read.error().text + "; trying again");
       lost = passing;
       // A swarm does not exist before its first write.
