@@ -48,6 +48,16 @@ bool is_condition(const Entry& entry) {
   return std::holds_alternative<ExpectUnchanged>(entry.expect);
 }
 
+// If the write is based on the read of one field, marks the states that are older than that read.
+void mark_field_write(ReceivedState& newest, const Entry& entry, const OwnThrough& write) {
+  const ReceivedState* const base = newest.base_of(field_path(entry.op), is_condition(entry));
+  if (base == nullptr || base->field.empty()) return;
+  const Revision read = std::min(base->version, base->seen.revision);
+  for (ReceivedState* state = &newest; state != nullptr; state = state->before.get())
+    if (state->seen.revision < read && !state->first_field_write.seq)
+      state->first_field_write = write;
+}
+
 void set_last_put(ReceivedState& received, const OwnThrough& put) {
   for (ReceivedState* state = &received; state != nullptr; state = state->before.get())
     state->last_put = put;
@@ -515,18 +525,12 @@ void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) 
   if (is_edit(entry.op) &&
       (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
     (void)state_of(entry.key);
-  if (const auto known =
-          entry.base.online && !overwrites(entry.op) ? keys_.find(entry.key) : keys_.end();
-      known != keys_.end()) {
-    const Received* const base = find(entry);
-    for (Received* state = &known->second; base != nullptr && state != nullptr;
-         state = state->before.get())
-      if (!base->field.empty() && state != base &&
-          state->seen.revision < std::min(base->version, base->seen.revision) &&
-          !state->first_field_write.seq)
-        state->first_field_write = {mutation.incarnation, mutation.seq};
+  if (!overwrites(entry.op)) {
+    const auto known = entry.base.online ? keys_.find(entry.key) : keys_.end();
+    if (known != keys_.end())
+      mark_field_write(known->second, entry, {mutation.incarnation, mutation.seq});
+    return;
   }
-  if (!overwrites(entry.op)) return;
   if (is_condition(entry)) add_recalled(entry.key);
   const auto found = keys_.find(entry.key);
   const bool is_new =
