@@ -27,7 +27,7 @@ struct stat file_status(const fs::path& path) {
 }
 
 // Mount ids differ in each container and sandbox. A file system's entry in sysfs does not, and gets
-// a new inode number whenever the device is mounted anew.
+// a new inode number whenever the device is mounted again.
 std::string mount_identity(const fs::path& directory) {
   std::string identity;
   std::ifstream("/proc/sys/kernel/random/boot_id") >> identity;
