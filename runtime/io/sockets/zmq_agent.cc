@@ -39,6 +39,20 @@ Result<MessagePtr> decode_shared(std::string_view bytes) {
   return make_message(std::move(*message));
 }
 
+// A repeated hello opens a new session. If both answers arrive together, whatever the reader sent
+// in the replaced session would cross the link in vain, however large it is.
+void drop_replaced_welcomes(std::vector<Event>& events, std::size_t first) {
+  SessionId newest;
+  for (std::size_t index = events.size(); index-- > first;) {
+    const auto* received = get_if<Received>(&events[index]);
+    const auto* welcome = get_if<Welcome>(received != nullptr ? received->message.get() : nullptr);
+    if (welcome == nullptr) continue;
+    if (!newest) newest = welcome->session;
+    if (welcome->session != newest)
+      events.erase(events.begin() + static_cast<std::ptrdiff_t>(index));
+  }
+}
+
 }  // namespace
 
 // ---- opening -----------------------------------------------------------------------------------
@@ -173,6 +187,7 @@ void ZmqAgentTransport::receive(std::vector<Event>& events, std::size_t max) {
   }
   give_from(broadcasts_, true, events, (end - events.size() + 1) / 2);
   give_from(answers_, false, events, end - events.size());
+  drop_replaced_welcomes(events, end - max);
   if (locator_.enabled() && dealer_.is_open()) search_for_owner();
 }
 

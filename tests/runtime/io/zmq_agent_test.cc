@@ -284,6 +284,19 @@ BOOST_DATA_TEST_CASE(what_waited_for_a_stuck_coordinator_does_not_reach_the_next
   BOOST_TEST(coordinator.transport->counters().malformed == 0u);
 }
 
+BOOST_AUTO_TEST_CASE(of_two_welcomes_that_arrive_together_only_the_later_is_delivered) {
+  ZmqContext context;
+  RawSocket router(context.get().handle(), ZMQ_ROUTER);
+  AgentPump agent = agent_of(context, *parse_dial(router.bind("inproc://welcomes")));
+  const std::string name = raw_greet(router, agent);
+  Welcome welcome;
+  for (const std::uint64_t session : {1U, 2U}) {
+    welcome.session = SessionId(session);
+    router.send({name, encode(welcome)});
+  }
+  BOOST_TEST(get_as<Welcome>(*agent.wait_for_message<Welcome>().message).session.value() == 2U);
+}
+
 // Who asks a coordinator waits for what still comes.
 BOOST_AUTO_TEST_CASE(a_line_is_busy_while_something_comes_and_quiet_afterwards) {
   const ZmqContext context;
