@@ -33,15 +33,23 @@ std::string path_list_name(const std::map<std::string, bool>& paths) {
 
 // True for a shell's "{a,b}", "{1..3}" or "@(a|b)", which git matches literally.
 bool has_alternatives(std::string_view path) {
+  std::vector<std::string> open;  // each unclosed group, from its opening byte
   for (std::size_t at = 0; at < path.size(); at += path[at] == '\\' ? 2 : 1) {
-    if (path[at] != '{' && path[at] != '(') continue;
-    const bool braces = path[at] == '{';
-    const std::size_t end = path.find(braces ? '}' : ')', at);
-    const std::string_view inner = path.substr(at + 1, end - at - 1);
-    const bool range = inner.contains("..") && !inner.contains("...");
-    if (end != std::string_view::npos &&
-        (braces ? inner.contains(',') || range : inner.contains('|')))
-      return true;
+    const char byte = path[at];
+    if (const std::size_t end = byte == '[' ? path.find(']', at) : std::string_view::npos;
+        end != std::string_view::npos) {
+      if (has_alternatives(path.substr(at + 1, end - at - 1))) return true;
+      at = end;
+    } else if (byte == '{' || byte == '(') {
+      open.emplace_back(1, byte);
+    } else if (!open.empty() && byte == (open.back().front() == '{' ? '}' : ')')) {
+      const std::string& inner = open.back();
+      const bool range = inner.contains("..") && !inner.contains("...");
+      if (byte == '}' ? inner.contains(',') || range : inner.contains('|')) return true;
+      open.pop_back();
+    } else if (!open.empty()) {
+      open.back() += byte;
+    }
   }
   return false;
 }

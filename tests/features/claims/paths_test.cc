@@ -52,6 +52,14 @@ BOOST_AUTO_TEST_CASE(route_parameters_differ_but_sets_of_letters_overlap) {
   BOOST_TEST(overlap("[a-zA-Z].c", "[[:lower:]].c"));
 }
 
+BOOST_AUTO_TEST_CASE(alternatives_are_refused_unless_they_are_quoted) {
+  ClaimRequest request;
+  for (const char* path : {"{a,b}.c", "{{a},b}", "{[id],(b)}", "[{id,slug}]", "[{a,b}", "(a|b)"})
+    BOOST_TEST(!set_claimed_paths(request, {path}), path);
+  for (const char* path : {"r/[{]a,b}.c", "[{(]a|b)", "{a[,]b}", "{a\\,b}", "{a,b\\}", "(a,b)"})
+    BOOST_TEST(set_claimed_paths(request, {path}).has_value(), path);
+}
+
 BOOST_AUTO_TEST_CASE(a_list_has_one_name_however_it_is_written) {
   const std::string name = on_paths({"b.d", "a"}).pattern;
   BOOST_TEST(on_paths({":(file)./a", "b.d/", "a"}).pattern == name);
