@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
@@ -54,6 +55,30 @@ bool has_alternatives(std::string_view path) {
   return false;
 }
 
+// True if the text ends with an extension, or as a directory does.
+bool ends_like_path(std::string_view text) {
+  const std::size_t dot = text.find_last_not_of("abcdefghijklmnopqrstuvwxyz");
+  return text.ends_with('/') || text.ends_with("/*") || text.ends_with("**") ||
+         (dot < text.size() - 1 && text[dot] == '.');
+}
+
+// True for "a.c, b.c" and "src/a,src/b". A comma alone proves nothing, since files have names such
+// as "qcom,gcc.yaml" and "Smith, John.md".
+bool has_several_paths(std::string_view path) {
+  if (path.contains('\n') || (path.starts_with("[\"") && path.ends_with("\"]"))) return true;
+  const std::string_view directory = path.substr(0, path.find('/') + 1);
+  std::size_t complete = 0;
+  std::size_t in_directory = 0;
+  for (const auto between : std::views::split(path, ',')) {
+    std::string_view part(between);
+    while (part.starts_with(' ')) part.remove_prefix(1);
+    if (part.ends_with('\\') || part.contains(' ')) continue;
+    if (ends_like_path(part)) ++complete;
+    if (!directory.empty() && part.starts_with(directory)) ++in_directory;
+  }
+  return complete > 1 || in_directory > 1;
+}
+
 Status name_paths(ClaimRequest& request, const std::vector<std::string>& given) {
   if (given.empty() || given.size() > limits::kClaimPaths)
     return failed(
@@ -92,12 +117,19 @@ bool is_path_list(std::string_view name) {
 Status set_claimed_paths(ClaimRequest& request, const std::vector<std::string>& given) {
   if (Status named = name_paths(request, given); !named || request.verb != ClaimVerb::kTake)
     return named;
-  for (const std::string& path : given)
-    if (has_alternatives(path) && (!path.starts_with(kFileMark) || path.contains('*')))
+  for (const std::string& path : given) {
+    if (path.starts_with(kFileMark) && !path.contains('*')) continue;
+    if (has_alternatives(path))
       return failed(Code::kRejected,
                     fmt::format("the path '{}' has alternatives, which are not expanded; give a "
                                 "path for each, or put a backslash before a literal '{{' or '('",
                                 printable(path, 128)));
+    if (has_several_paths(path))
+      return failed(Code::kRejected,
+                    fmt::format("the path '{}' is a list inside a string; give the list itself, or "
+                                "repeat --path; if it is one file, put '{}' before it",
+                                printable(path, 128), kFileMark));
+  }
   return {};
 }
 

@@ -37,11 +37,6 @@ Status check_client_claim(const ClaimCommand& claim, const Arguments& arguments)
 Status name_claim(ClaimRequest& claim, const Arguments& arguments) {
   if (arguments.has("path")) {
     if (arguments.has("pattern")) return wrong(R"("path" excludes "pattern")");
-    for (const std::string& path : arguments.texts("path"))
-      if (claim.verb == ClaimVerb::kTake && path.starts_with("[\"") && path.ends_with("\"]"))
-        return wrong(fmt::format(
-            "the path '{}' is a list inside a string; give the list itself, or repeat --path",
-            printable(path, 128)));
     return set_claimed_paths(claim, arguments.texts("path"));
   }
   if (!arguments.has("pattern"))

@@ -296,7 +296,7 @@ class McpTest(McpCase):
             self.assertEqual(self.call("state_read", action="get", key="k")["value"], value)
 
     def test_paths_with_commas_get_a_warning(self):
-        self.assertIn("a list", self.call("claim", action="claim", path="a.c, b.c")["warning"])
+        self.assertIn("a list", self.call("claim", action="claim", path="src, tests")["warning"])
 
     def test_a_prefix_is_listed_or_explained(self):
         self.call("state_write", action="put", key="spec/a", value=1)

@@ -60,6 +60,18 @@ BOOST_AUTO_TEST_CASE(alternatives_are_refused_unless_they_are_quoted) {
     BOOST_TEST(set_claimed_paths(request, {path}).has_value(), path);
 }
 
+BOOST_AUTO_TEST_CASE(a_list_in_one_path_is_refused_but_a_name_can_have_commas) {
+  ClaimRequest request;
+  for (const char* path :
+       {"a.c, b.c", "*.c,*.h,", "src/, doc/**", "src/a,src/b", "a\nb", R"(["a"])"})
+    BOOST_TEST(!set_claimed_paths(request, {path}), path);
+  for (const char* path : {"dt/qcom,gcc.yaml", "cv/Smith, John.md", "lr=0.1,n=2/a.txt", "a.c,v",
+                           ",", "a.c\\,b.c", "src/a\\,src/b", ":(file)a.c, b.c"})
+    BOOST_TEST(set_claimed_paths(request, {path}).has_value(), path);
+  request.verb = ClaimVerb::kRelease;
+  BOOST_TEST(set_claimed_paths(request, {"a.c, b.c"}).has_value());
+}
+
 BOOST_AUTO_TEST_CASE(a_list_has_one_name_however_it_is_written) {
   const std::string name = on_paths({"b.d", "a"}).pattern;
   BOOST_TEST(on_paths({":(file)./a", "b.d/", "a"}).pattern == name);
