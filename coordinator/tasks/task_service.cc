@@ -111,6 +111,8 @@ void TaskService::set_deadline(const std::string& id, Instant at) {
 }
 
 void TaskService::reserve_slot(const Task& task, Instant until) {
+  // Its own retry waits too, even if the wall clock is set forward.
+  queue_.wait_for_stop(task.id, task.id, until);
   if (task.group.empty()) return;
   // No task can have this id.
   const std::string id = fmt::format("/stopping/{}", ++reservations_);

@@ -207,14 +207,17 @@ Outcome TaskService::reopen(Task& task, const Author& author) {
     return ledger_.refusal(
         task_key(id), Code::kConflict, Reason::kNone,
         fmt::format("the task '{}' is not dead; only dead tasks can be retried", id));
+  // An attempt that missed its deadline may still be running.
+  const std::int64_t stop_millis =
+      std::max<std::int64_t>((queue_.slots().at(id).stopped_at - step_.now()).count, 0);
   task.state = TaskState::kOpen;
   task.attempts = 0;
-  task.retry_after_millis = 0;
+  task.retry_after_millis = stop_millis;
   task.ended_wall_millis = 0;
   task.ended_by = {};
-  task.retry_wall_millis = 0;
+  task.retry_wall_millis = stop_millis > 0 ? step_.wall_millis() + stop_millis : 0;
   ledger_.commit({task_change(task)}, author);
-  queue_.give_back(id, Instant{0});
+  queue_.give_back(id, ready_at(step_.now(), stop_millis));
   --dead_count_;
   step_.count("tasks_reopened");
   Outcome outcome = ledger_.committed();

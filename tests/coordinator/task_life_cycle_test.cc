@@ -103,6 +103,24 @@ BOOST_AUTO_TEST_CASE(a_clean_up_waits_until_timed_out_work_has_stopped) {
   BOOST_TEST(bench.starts("tidy"));
 }
 
+BOOST_AUTO_TEST_CASE(a_retry_waits_until_timed_out_work_has_stopped) {
+  for (const bool manual : {false, true}) {
+    TaskBench before;
+    before.add("t", fmt::format(R"(,"deadline_ms":1000,"retries":{})", manual ? 0 : 1));
+    before.take("b", "~task/t");
+    before.pass(1'200);
+    if (manual) BOOST_TEST(before.put_json("a", "~task/t", R"({"state":"open"})").changed);
+    TaskBench restarted(CoreBench::defaults(), before.stored());
+    before.now.wall_millis += 60'000;
+    for (TaskBench* bench : {&before, &restarted}) {
+      bench->pass(limits::kTaskStopMillis - 1'000);
+      BOOST_TEST(!bench->starts("t"));
+      bench->pass(1'200);
+      BOOST_TEST(bench->starts("t"));
+    }
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_clean_up_waits_for_cancelled_work_across_a_restart) {
   TaskBench before;
   before.add("t");
