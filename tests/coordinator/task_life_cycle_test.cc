@@ -300,6 +300,27 @@ BOOST_AUTO_TEST_CASE(dependents_are_cancelled_only_on_request_and_within_a_bound
   BOOST_TEST(to_text(bench.task("0").state) == "open");
 }
 
+BOOST_AUTO_TEST_CASE(a_chain_is_not_cancelled_if_its_clean_ups_would_inherit_too_much) {
+  TaskBench bench;
+  bench.checks = false;
+  bench.add("link0");
+  for (int link = 0; link < 4; ++link) {
+    std::string after = fmt::format(R"("link{}")", link);
+    for (int i = link * 250; i < (link + 1) * 250; ++i) {
+      bench.add(std::to_string(i));
+      after += fmt::format(R"(,"{}")", i);
+    }
+    bench.add(fmt::format("link{}", link + 1), fmt::format(R"(,"after":[{}])", after));
+  }
+  for (int i = 0; i < 1'000; ++i)
+    bench.add(fmt::format("tidy{}", i), R"(,"after":["link4"],"always":true)");
+  BOOST_TEST((bench.cancel("link0", true).reason == Reason::kTooMany));
+  BOOST_TEST(to_text(bench.task("link4").state) == "open");
+  for (int i = 1; i < 1'000; ++i) bench.cancel(fmt::format("tidy{}", i));
+  BOOST_TEST(bench.cancel("link0", true).changed);
+  BOOST_TEST(!bench.starts("tidy0"));
+}
+
 BOOST_AUTO_TEST_CASE(a_withdrawn_grant_that_would_outlive_its_session_is_returned) {
   TaskBench bench;
   bench.add("t", R"(,"retries":0)");
