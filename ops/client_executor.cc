@@ -13,6 +13,7 @@
 #include "runtime/following_port.h"
 #include "runtime/io/random.h"
 #include "runtime/patch_key.h"
+#include "runtime/worktree_paths.h"
 
 namespace waggle::cli {
 namespace {
@@ -87,8 +88,10 @@ bool adopt_type(const Request& request, const Record& stored, Entry& entry) {
 }
 
 void ClientExecutor::run(Json call, const ReplyHandler& on_reply) {
-  const Result<Request> request = make_request(std::move(call));
+  Result<Request> request = make_request(std::move(call));
   if (!request) return on_reply(error_reply(request.error()));
+  if (auto* claim = request->command ? get_if<ClaimCommand>(&*request->command) : nullptr)
+    mark_directories(*claim);
   const Result<Reply> reply = execute(*request);
   on_reply(reply ? *reply : error_reply(reply.error()));
 }

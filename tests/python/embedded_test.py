@@ -1,6 +1,7 @@
 """The classes that need no server."""
 
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import chdir
 from dataclasses import replace
 from datetime import datetime
 from itertools import permutations
@@ -72,6 +73,17 @@ class EmbeddedTest(Case):
         self.join("ada")
         self.assertRaises(waggle.Rejected, StateSynchronizer, self.coordinator, None,
                           ConflictResolver("lww"))
+
+    def test_a_client_sees_that_a_dotted_path_is_a_directory(self) -> None:
+        for name in ".git", "chart.js":
+            (self.directory / name).mkdir()
+        self.open()
+        client, bob = self.coordinator.client("s"), self.join("bob")
+        with chdir(self.directory):
+            grant = client.claim(path="chart.js", ttl=600)
+        self.assertRaises(waggle.Conflict, bob.claim, path="**/*.md")
+        client.claim_release(path="chart.js", token=grant["token"])
+        bob.claim(path="**/*.md")
 
     def test_a_directory_keeps_state_and_persistent_memory(self):
         with self.open(self.directory) as hive:
