@@ -52,6 +52,7 @@ Status Channel::join(RequestId request, const JoinCall& call) {
     mirror_.emplace(context_.agent, call.simulation);
   }
   rate_ = call.rate;
+  binary_ = call.binary;
   if (joining_.empty()) join_deadline_ = context_.now + kCallTimeout;
   joining_.push_back(request);
   send_within(kAtOnce);
@@ -65,6 +66,7 @@ void Channel::leave(const Error& join_error) {
   mirror_.reset();
   results_.clear();
   rate_ = 0;
+  binary_ = false;
   send_within(kAtOnce);
 }
 
@@ -210,6 +212,7 @@ void Channel::deliver_change() {
 }
 
 void Channel::respond(RequestId request, Response response) {
+  response.binary = binary_;
   context_.deliveries.emplace_back(delivery(request, std::move(response)));
 }
 

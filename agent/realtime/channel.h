@@ -69,6 +69,7 @@ class Channel {
 
   std::optional<Mirror> mirror_;  // set while joined
   std::uint64_t rate_ = 0;
+  bool binary_ = false;
   std::vector<RequestId> joining_;  // wait for a frame
   std::vector<RequestId> viewing_;  // views that wait for those joins
   Instant join_deadline_;

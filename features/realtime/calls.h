@@ -17,6 +17,7 @@ namespace waggle::realtime {
 struct JoinCall {
   std::shared_ptr<const Simulation> simulation = std::make_shared<const Simulation>();
   std::uint64_t rate = kTicksPerSecond;
+  bool binary = false;  // for all responses until the agent leaves
 };
 struct LeaveCall {};
 struct ViewCall {};
@@ -32,6 +33,7 @@ struct Call {
 
 struct Response {
   std::variant<std::monostate, Answer, Snapshot, View, Change> what;
+  bool binary = false;  // a front end must not decode the states as JSON
 };
 
 [[nodiscard]] inline RealtimeCommand command(Call call, RequestId request = {}) {

@@ -212,8 +212,9 @@ void report_to(RequestTable& requests, const RealtimeDelivery& delivery) {
   if (!delivery.request) return requests.emit(realtime_event_json(*delivery.response));
   const OpenRequest* const request = requests.find(delivery.request);
   if (request == nullptr) return;
-  requests.reply(delivery.request, realtime_reply(event_json(request->operation->name, request->id),
-                                                  *delivery.response));
+  requests.reply(delivery.request,
+                 realtime_reply(event_json(request->operation->name, request->id),
+                                *delivery.response, request->arguments.flag("binary")));
 }
 
 void report_to(RequestTable& requests, const PresenceDelivery& delivery) {

@@ -14,8 +14,10 @@ namespace waggle::cli {
 inline constexpr std::array<std::string_view, 4> kRealtimeStrategies = {"last_write_wins", "merge",
                                                                         "keep_old", "manual"};
 
-// Appends the response to `body`. The reply fails if an update was not applied.
-[[nodiscard]] Reply realtime_reply(Json body, const realtime::Response& response);
+// Appends the response to `body`. The reply fails if an update was not applied. With `binary`,
+// here or in the response, every state appears as "base64".
+[[nodiscard]] Reply realtime_reply(Json body, const realtime::Response& response,
+                                   bool binary = false);
 [[nodiscard]] Json realtime_event_json(const realtime::Response& change);
 
 }  // namespace waggle::cli

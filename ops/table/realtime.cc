@@ -7,6 +7,7 @@
 
 #include "base/base64.h"
 #include "features/realtime/checks.h"
+#include "features/realtime/interpolation.h"
 #include "features/realtime/packets.h"
 #include "ops/client_executor.h"
 #include "ops/op_fields.h"
@@ -112,8 +113,12 @@ Result<realtime::UpdateReply> ask_realtime(ClientExecutor& executor, const std::
 }
 
 Status build_realtime_watch(Request& request) {
-  return set_realtime_command(request,
-                              realtime::JoinCall{.rate = request.arguments.natural("rate")});
+  realtime::JoinCall join{.rate = request.arguments.natural("rate"),
+                          .binary = request.arguments.flag("binary")};
+  if (join.binary)
+    join.simulation = std::make_shared<const realtime::Simulation>(
+        realtime::Simulation{.interpolate = realtime::hold_state});
+  return set_realtime_command(request, std::move(join));
 }
 
 Status build_realtime_unwatch(Request& request) {
@@ -130,8 +135,9 @@ Result<Reply> call_realtime(ClientExecutor& executor, const Request& request) {
   Result<realtime::UpdateReply> reply =
       ask_realtime(executor, call.category, std::get<realtime::Update>(call.what));
   if (!reply) return std::unexpected(reply.error());
-  if (reply->snapshot) return realtime_reply({}, {*std::move(reply->snapshot)});
-  return realtime_reply({}, {std::move(reply->answer)});
+  const bool binary = request.arguments.flag("binary");
+  if (reply->snapshot) return realtime_reply({}, {*std::move(reply->snapshot)}, binary);
+  return realtime_reply({}, {std::move(reply->answer)}, binary);
 }
 
 }  // namespace
@@ -147,6 +153,8 @@ std::vector<Operation> realtime_rows() {
                           "Any other version is a conflict; 0 for an absent key"};
   const Parameter clock{"clock", kNumberMap, "--clock AGENT=N",
                         "The key's vector clock as last seen; a difference is a conflict"};
+  const Parameter binary{"binary", kFlag, "--binary",
+                         "Return every state as its exact bytes, in base64"};
   const Parameter strategy{"strategy", kString, "--strategy", "How to resolve a conflict"};
   const Parameter on_conflict =
       strategy.one_of({"last_write_wins", "merge", "keep_old", "manual", "lww", "keep"})
@@ -169,7 +177,8 @@ std::vector<Operation> realtime_rows() {
                       {"confidence", kNumber, "--confidence X",
                        "Confidence in the prediction, from 0 to 1"},
                       {"predicted_for", kDuration, "--predicted-for TIME",
-                       "When the prediction expires, up to 5m"}},
+                       "When the prediction expires, up to 5m"},
+                      binary},
        .example = R"({"category":"position","key":"ada","value":{"x":3,"y":4}})",
        .cli_example = "position ada '[3,4]'",
        .cli_help =
@@ -182,7 +191,7 @@ std::vector<Operation> realtime_rows() {
        .command = "realtime rm",
        .summary = "Remove a real-time key",
        .effect = Effect::kWrite,
-       .parameters = {category, key_parameter(), version, clock, on_conflict, tick},
+       .parameters = {category, key_parameter(), version, clock, on_conflict, tick, binary},
        .example = R"({"category":"position","key":"ada"})",
        .cli_example = "position ada",
        .build = build_update<UpdateKind::kRemove>,
@@ -196,7 +205,8 @@ std::vector<Operation> realtime_rows() {
                       value,
                       base64_parameter(),
                       tick,
-                      {"view_tick", kNumber, "--view-tick T", "The time to rewind to"}},
+                      {"view_tick", kNumber, "--view-tick T", "The time to rewind to"},
+                      binary},
        .example = R"({"category":"arena","key":"ada","value":1})",
        .cli_example = "arena ada 1",
        .build = build_update<UpdateKind::kInput>,
@@ -208,7 +218,8 @@ std::vector<Operation> realtime_rows() {
        .parameters =
            {category, key_parameter(),
             Parameter{"conflict", kPositive, "CONFLICT", "Conflict id"}.required(),
-            strategy.one_of({"last_write_wins", "merge", "keep_old", "lww", "keep"}).required()},
+            strategy.one_of({"last_write_wins", "merge", "keep_old", "lww", "keep"}).required(),
+            binary},
        .example = R"({"category":"position","key":"ada","conflict":1,"strategy":"keep_old"})",
        .cli_example = "position ada 1 --strategy keep_old",
        .cli_help = "last_write_wins applies the parked update, and keep_old discards it.",
@@ -217,7 +228,7 @@ std::vector<Operation> realtime_rows() {
       {.name = "realtime_snapshot",
        .command = "realtime snapshot",
        .summary = "Show the keys and parked conflicts of a real-time category",
-       .parameters = {category},
+       .parameters = {category, binary},
        .example = R"({"category":"position"})",
        .cli_example = "position",
        .build = build_update<UpdateKind::kSnapshot>,
@@ -231,7 +242,7 @@ std::vector<Operation> realtime_rows() {
            {category,
             Parameter{"rate", kPositive, "--rate HZ", "Maximum frames a second, up to 60"}
                 .defaults_to(60),
-            Parameter{"count", kPositive, "--count N", "Stop after N lines"}.cli_only(),
+            binary, Parameter{"count", kPositive, "--count N", "Stop after N lines"}.cli_only(),
             Parameter{"agent", kString, "", "The observer that the command starts"}.cli_only()},
        .example = R"({"category":"position"})",
        .cli_example = "position --count 1",

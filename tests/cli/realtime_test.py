@@ -20,6 +20,17 @@ class Realtime(program.Case):
     def put(self, agent, value, **fields):
         return self.ask(agent, "set", **{"key": "k", "value": value, **fields})
 
+    def test_a_binary_reader_gets_the_exact_bytes_of_valid_json(self):
+        ada, bob = self.swarm("ada", "bob")
+        data = "IDEuMAo="  # b" 1.0\n"
+        states = [self.ask(ada, "set", key="k", base64=data, binary=True)]
+        bob.send({"op": "realtime_watch", "category": "c", "binary": True})
+        states += [self.ask(bob, "view")["predicted"]["k"], *bob.wait_for("realtime")["entities"],
+                   *self.json("realtime", "snapshot", "c", "--binary")["entities"]]
+        self.assertEqual([state.get("base64") for state in states], [data] * 4)
+        self.ask(bob, "unwatch")
+        self.assertEqual(self.ask(bob, "snapshot")["entities"][0]["value"], 1)
+
     def test_a_watcher_follows_sets_removals_and_a_clear(self):
         ada, bob = self.swarm("ada", "bob")
         self.put(ada, {"x": 1})

@@ -107,6 +107,15 @@ class RealtimeTest(Case):
                              ["ada", True, ["k"], "default", repr(value), None])
         self.assertRaisesRegex(waggle.Rejected, "only until", scenes[0].get, "k")
 
+    def test_a_binary_simulation_reads_bytes_that_are_valid_json(self):
+        def append(move, scene):
+            scene.put("k", scene.get("k", b"") + move.value)
+
+        ada = self.join("ada", self.hive(append, binary=True))
+        ada.realtime_join("game", rules(append, binary=True))
+        ada.realtime_input("game", "k", b"1")
+        self.assertEqual(ada.realtime_input("game", "k", b"2 ").base64, "MTIg")
+
     def test_bytes_that_will_be_read_as_json_are_a_warning(self):
         ada = self.join("ada", self.hive(lambda move, scene: move.value or scene.put("k", b"7")))
         for value in b"7", 0:

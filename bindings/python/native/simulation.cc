@@ -10,6 +10,7 @@
 #include "base/mutex.h"
 #include "base/text.h"
 #include "features/realtime/checks.h"
+#include "features/realtime/interpolation.h"
 
 namespace waggle::python {
 
@@ -112,6 +113,7 @@ NativeSimulation::NativeSimulation(const std::string& text)
   value_or_throw(realtime::check_timing(timing_));
   steps_ = given.flag("step");
   blends_ = given.flag("interpolate");
+  binary_ = given.flag("binary");
 }
 
 realtime::SimulationPtr NativeSimulation::start() {
@@ -126,6 +128,7 @@ realtime::SimulationPtr NativeSimulation::start() {
       if (!done) return std::unexpected(done.error());
       return {};
     };
+  if (binary_) simulation.interpolate = realtime::hold_state;
   if (blends_)
     simulation.interpolate = [calls](std::string_view from, std::string_view to, double fraction) {
       Blend blend{std::string(from), std::string(to), fraction};

@@ -41,6 +41,7 @@ class NativeSimulation : public ProcessBound {
   realtime::Timing timing_;
   bool steps_;
   bool blends_;
+  bool binary_;
   std::shared_ptr<SimulationCalls> calls_;
 };
 

@@ -119,7 +119,8 @@ class AgentBase(FileOperations[R]):
         if not isinstance(simulation, Simulation):
             raise Rejected(f"expected a waggle.Simulation, not {type(simulation).__name__}")
         return self._call("realtime_watch",
-                          {"category": category, "rate": rate, "simulation": simulation})
+                          {"category": category, "rate": rate, "simulation": simulation,
+                           "binary": bool(simulation.binary)})
 
     @abstractmethod
     def get(self, key: str, default: Any = None) -> Any:

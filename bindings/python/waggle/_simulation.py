@@ -20,20 +20,6 @@ def _not_json(constant: str) -> None:
 _DECODER = json.JSONDecoder(parse_constant=_not_json)
 
 
-def _decode(state: bytes) -> Any:
-    try:
-        return _DECODER.decode(state.decode())
-    except ValueError:
-        return state
-
-
-def _encode(state: Any) -> bytes:
-    if not isinstance(state, (bytes, bytearray)):
-        return to_json(state).encode()
-    warn_if_json(state)
-    return bytes(state)
-
-
 def _key(key: object) -> str:
     if not isinstance(key, str):
         raise TypeError(f"a key must be a string, not {type(key).__name__}")
@@ -49,6 +35,7 @@ class SimulationThread(threading.Thread):
         self._category = category
         self._step: Any = simulation.step
         self._interpolate: Any = simulation.interpolate
+        self._binary = simulation.binary
         self._logged: set[object] = set()
 
     def run(self) -> None:
@@ -58,9 +45,22 @@ class SimulationThread(threading.Thread):
             else:
                 self.native.finish(self.blend(*call[1:]))
 
+    def decode(self, state: bytes) -> Any:
+        try:
+            return state if self._binary else _DECODER.decode(state.decode())
+        except ValueError:
+            return state
+
+    def encode(self, state: Any) -> bytes:
+        if not isinstance(state, (bytes, bytearray)):
+            return to_json(state).encode()
+        if not self._binary:
+            warn_if_json(state)
+        return bytes(state)
+
     def blend(self, old: bytes, new: bytes, fraction: float) -> bytes:
         try:
-            return _encode(self._interpolate(_decode(old), _decode(new), fraction))
+            return self.encode(self._interpolate(self.decode(old), self.decode(new), fraction))
         except BaseException as error:
             self._log_once("interpolate", error)
             return old
@@ -69,7 +69,7 @@ class SimulationThread(threading.Thread):
         scene = _Scene(self)
         try:
             try:
-                self._step(Input(agent, key, _decode(data), tick), scene)
+                self._step(Input(agent, key, self.decode(data), tick), scene)
             finally:
                 scene.thread = None
         except BaseException as error:  # even SystemExit costs only this input
@@ -106,22 +106,23 @@ class _Scene:
 
     def get(self, key: str, default: Any = None) -> Any:
         state = self._running().native.get(_key(key))
-        return default if state is None else _decode(state)
+        return default if state is None else self._running().decode(state)
 
     def rewound(self, key: str, default: Any = None) -> Any:
-        old, new, fraction = self._running().native.rewound(_key(key))
+        thread = self._running()
+        old, new, fraction = thread.native.rewound(_key(key))
         if old is None:
             return default
-        return _decode(old if new is None else self._running().blend(old, new, fraction))
+        return thread.decode(old if new is None else thread.blend(old, new, fraction))
 
     def put(self, key: str, state: Any) -> None:
-        self._running().native.write(_key(key), _encode(state))
+        self._running().native.write(_key(key), self._running().encode(state))
 
     def remove(self, key: str) -> None:
         self._running().native.write(_key(key), None)
 
     def reply(self, output: Any) -> None:
-        self._running().native.reply(_encode(output))
+        self._running().native.reply(self._running().encode(output))
 
     def _running(self) -> SimulationThread:
         if self.thread is None:

@@ -47,6 +47,7 @@ class Simulation:
     They must be deterministic, have no side effects, and not block. `step` applies one input; if
     it raises, nothing changes. `interpolate(old, new, fraction)` blends two states; by default
     their numbers are blended linearly. The authority's durations apply to all players.
+    With `binary`, states and inputs are read as their exact bytes, and by default not blended.
     """
 
     step: Callable[[Input, Scene], object] | None = None
@@ -54,6 +55,7 @@ class Simulation:
     interpolation_delay: Duration = 0.1
     max_rewind: Duration = 0.5
     max_input_age: Duration = 2
+    binary: bool = False
 
     def __post_init__(self) -> None:
         for name, function in (("step", self.step), ("interpolate", self.interpolate)):
@@ -66,7 +68,7 @@ class Simulation:
         self._to_native()
 
     def _to_native(self) -> _native.Simulation:
-        options: dict[str, object] = {"step": self.step is not None,
+        options: dict[str, object] = {"step": self.step is not None, "binary": bool(self.binary),
                                       "interpolate": self.interpolate is not None}
         timing = {name: _millis(name, getattr(self, name))
                   for name in ("interpolation_delay", "max_rewind", "max_input_age")}

@@ -148,7 +148,7 @@ def _convert_arguments(call: Call, durations: Collection[str]) -> None:
             call[name] = _duration_text(call[name])
     value = call.pop("value", OMITTED)
     if isinstance(value, (bytes, bytearray)):
-        if op in ("realtime_set", "realtime_input"):
+        if op in ("realtime_set", "realtime_input") and not call.get("binary"):
             warn_if_json(value)
         is_large = op == "put" and len(value) > _REGISTER_BYTES and "type" not in call
         call.update({"value": Source(bytes(value))} if is_large else _binary(value))
@@ -165,8 +165,8 @@ def warn_if_json(state: bytes | bytearray) -> None:
     """A real-time state has no type, so its readers take these bytes for JSON if they can."""
     with contextlib.suppress(ValueError, RecursionError):
         json.loads(state.decode(), parse_constant=int)  # which refuses NaN and Infinity
-        _warn_once("real-time bytes that are valid JSON are read as JSON; start binary data with "
-                   "a byte such as 0xff")
+        _warn_once("real-time bytes that are valid JSON are read as JSON by default; pass "
+                   "binary=True to the calls and simulations that use binary states")
 
 
 @cache

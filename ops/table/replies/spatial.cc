@@ -106,7 +106,7 @@ EntityLostEvent: The agent no longer owns one of its entities
 
 RealtimeState: The state of a real-time key
   value? any: The state, if it is JSON
-  base64? string: The state, if it is not
+  base64? string: The state, if it is not JSON or the reader gave binary
 
 RealtimePrediction: The mark of a state that its sender guessed
   confidence number: The sender's confidence, from 0 to 1
