@@ -11,8 +11,8 @@ namespace {
 constexpr std::size_t kAbsentKeysKept = 50'000;
 // No key is empty. This note has the latest timestamp of a forgotten one.
 constexpr std::string_view kForgottenWriters = {};
-// An entry's age does not include its time in transit.
-constexpr std::int64_t kLongestTransitMillis = 10'000;
+// A note may have its timestamp from another node's clock.
+constexpr std::int64_t kWriterClockSkewMillis = 10'000;
 
 // Commands never republish, so they count as one writer.
 std::uint64_t ephemeral_writer_of(const Session& session) {
@@ -23,12 +23,15 @@ std::uint64_t ephemeral_writer_of(const Session& session) {
 
 bool EphemeralWriters::is_superseded(const Session& session, const EphemeralEntry& entry) const {
   if (!entry.republished && !entry.resent) return false;
-  const std::int64_t written = step_.wall_millis() - entry.age_millis;
+  // The earliest time at which it can have been written. Its age does not include the time in
+  // transit, but was measured after the session opened.
+  const std::int64_t written =
+      step_.wall_millis() - (step_.now() - session.opened).count - entry.age_millis;
   if (const auto* last = writers_.find(entry.key.value()))
     return last->number != ephemeral_writer_of(session) &&
-           written - (entry.republished ? kLongestTransitMillis : 0) <= last->wall_millis;
+           written - (entry.republished ? kWriterClockSkewMillis : 0) <= last->wall_millis;
   const auto* forgotten = writers_.find(kForgottenWriters);
-  return forgotten != nullptr && written - kLongestTransitMillis <= forgotten->wall_millis;
+  return forgotten != nullptr && written - kWriterClockSkewMillis <= forgotten->wall_millis;
 }
 
 void EphemeralWriters::on_applied(const Session& session, const EphemeralEntry& entry) {

@@ -27,6 +27,7 @@ AgentId Session::holder_id() const {
 }
 
 Session& Sessions::open(Session session) {
+  session.opened = session.heard;
   if (const auto before = by_peer_.find(session.peer); before != by_peer_.end())
     close(SessionId(before->second));
   if (session.role != Role::kClient) {

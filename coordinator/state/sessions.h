@@ -61,6 +61,7 @@ struct Session {
   bool wrote_all = false;  // its newest beat lists no writer: what it wrote can't come again
   int beats_behind = 0;    // beats in a row with its broadcast leg behind
   bool leg_lost = false;   // so that it is not attached any more
+  Instant opened;
   Instant heard;
   std::uint64_t heartbeat_number = 0;
   Cursor cursor;

@@ -378,6 +378,7 @@ BOOST_AUTO_TEST_CASE(only_the_last_writer_republishes_a_key) {
   EphemeralEntry unanswered = entry("here/a", "again");
   unanswered.resent = true;
   unanswered.age_millis = 101;
+  place.wait(500);  // in transit
   BOOST_TEST(place.refused("bee", bee, 2, unanswered).contains("deleted"));
   unanswered.age_millis = 99;
   BOOST_TEST(place.refused("bee", bee, 3, unanswered).empty());
