@@ -34,8 +34,19 @@ Key marker_of(const std::string& space, const presence::Move& move,
   return privacy_marker(space, move.entity, owner_name(profile.owner.agent));
 }
 
+bool has_privacy(const presence::SettingsPtr& settings) {
+  return settings && settings->privacy && *settings->privacy != presence::Privacy{};
+}
+
 bool has_privacy(const presence::Profile& profile) {
-  return profile.settings->privacy && *profile.settings->privacy != presence::Privacy{};
+  return has_privacy(profile.settings);
+}
+
+// True if the entity comes from a restored store, or was created there, without the privacy
+// settings that its agent remembers. Generation 0 means that it is still as it was stored.
+bool has_lost_privacy(const presence::Entity& entity, const presence::Update& update) {
+  return has_privacy(update.remembered) &&
+         (entity.generation == 0 || !entity.profile->settings->privacy);
 }
 
 // Stands for an owner with a block that did not fit. All its new entities need privacy settings.
@@ -405,7 +416,7 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
       continue;
     }
     presence::SettingsPtr current = entity != nullptr ? entity->real_profile()->settings : nullptr;
-    if (entity == nullptr || update.reapply || restore)
+    if (entity == nullptr || update.reapply || restore || has_lost_privacy(*entity, update))
       current = presence::merged(current, update.remembered);
     had_trail = entity == nullptr && current && current->trail > presence::Duration() &&
                 (space == nullptr || !space->trails().tracks().contains(move->entity));

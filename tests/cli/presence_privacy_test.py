@@ -89,6 +89,23 @@ class EntitiesOfAgents(PresenceCase):
         self.assertEqual([one["position"] for one in self.near(bob)],
                          [[50, 50], [12, 34], [12, 34]])
 
+    def test_a_restore_does_not_make_the_entities_of_a_running_agent_public(self):
+        ada, = self.swarm("ada")
+        self.put(ada, "stored", 1, 1, durable=True, privacy={})
+        snapshot, restored = self.directory / "old.wsnap", self.directory / "restored"
+        self.out("snapshot", "save", snapshot, "--store", self.directory / "coordinator")
+        self.out("snapshot", "restore", snapshot, "--store", restored)
+        self.succeed(ada, "presence_remove", entity="stored")
+        for name in "new", "stored":
+            self.put(ada, name, 12, 34, privacy={"precision": 100})
+        self.coordinator.end()
+        self.serve("--data", restored, listen=self.endpoint)
+        ada.wait_for("entity_lost", entity="stored")
+        self.ask(ada, "presence_set", entity="stored", at=[13, 34])
+        self.assertEqual([one["position"] for one in self.near(ada)], [[50, 50], [1, 1]])
+        self.put(ada, "stored", 13, 34, durable=False)
+        self.assertEqual([one["position"] for one in self.near(ada)], [[50, 50], [50, 50]])
+
     def test_moves_of_a_private_entity_commit_nothing(self):
         ada, = self.swarm("ada")
         self.put(ada, "a", 0, 0, privacy={"precision": 100})
