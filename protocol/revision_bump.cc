@@ -13,6 +13,8 @@ constexpr std::int64_t kEarliestBumpMillis = 1'577'836'800'000;
 constexpr std::int64_t kLatestBumpMillis = 7'258'118'400'000;
 constexpr std::uint64_t kFallbackSpread = std::uint64_t{1} << 40;
 
+}  // namespace
+
 std::uint64_t next_base(std::uint64_t highest, std::int64_t wall_millis) {
   const std::uint64_t micros = static_cast<std::uint64_t>(wall_millis) * kMicrosPerMilli;
   if (wall_millis >= kEarliestBumpMillis && wall_millis <= kLatestBumpMillis && micros > highest)
@@ -20,8 +22,6 @@ std::uint64_t next_base(std::uint64_t highest, std::int64_t wall_millis) {
   // The clock is wrong, or was at an earlier bump. It still tells repeated restores apart.
   return highest + kMinRevisionBump + micros % kFallbackSpread;
 }
-
-}  // namespace
 
 void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t wall_millis) {
   std::uint64_t highest = store.revision_base.value();

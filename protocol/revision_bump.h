@@ -18,6 +18,8 @@ namespace waggle {
 // Every bump leaves the revisions above this.
 inline constexpr std::uint64_t kMinRevisionBump = 1'000'000'000;
 
+// The number from which a counter continues, given the highest one that is known.
+[[nodiscard]] std::uint64_t next_base(std::uint64_t highest, std::int64_t wall_millis);
 // Call after begin_epoch(), so that the lineage has the heads from before the bump.
 void bump_revisions(StoreRow& store, std::vector<SwarmRow>& swarms, std::int64_t wall_millis);
 // Raises the counters of one swarm to the store's base. A new swarm needs this too, because a

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/realtime/category.h"
+#include "protocol/revision_bump.h"
 
 namespace waggle::coord {
 
@@ -17,12 +18,11 @@ RealtimeService::RealtimeService(StepContext& step, const Ledger& ledger, Access
 RealtimeService::~RealtimeService() = default;
 
 // Versions are not stored. If an earlier coordinator or a deleted swarm may have issued some, they
-// continue from the wall clock in microseconds, like revisions in protocol/revision_bump.h.
+// continue from the wall clock in microseconds, like revisions.
 void RealtimeService::restore() {
   if (!step_.has_predecessor() && !ledger_.head() && step_.options().level != Level::kMemory)
     return;
-  const auto millis = static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 1));
-  closed_version_ = millis * 1'000 + step_.start_id().value() % 1'000;
+  closed_version_ = next_base(0, step_.wall_millis()) + step_.start_id().value() % 1'000;
 }
 
 Instant RealtimeService::since_start(Instant instant) const {
