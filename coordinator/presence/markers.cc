@@ -68,7 +68,7 @@ bool Markers::has_key(const Key& marker) const {
 
 bool Markers::is_due(const Edit& edit) const {
   if (const auto* row = overflow_.find(edit.marker.value()))
-    return !edit.present || (step_.wall_millis() - row->wall_millis >= kRenewMillis &&
+    return !edit.present || (row->wall_millis <= step_.wall_millis() - kRenewMillis &&
                              step_.writable() && !ledger_.full());
   const RecordPtr record = ledger_.find(edit.marker);
   if (!record || !record->live()) return edit.present;

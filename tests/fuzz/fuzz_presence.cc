@@ -1,5 +1,6 @@
 // Any bytes as a region name and as each presence payload. Calls that decode are run by a
-// coordinator, whose replies must decode in turn.
+// coordinator, whose replies must decode in turn. A coordinator must also start from the bytes as
+// each stored row of presence and ephemeral keys.
 
 #include <cstddef>
 #include <cstdint>
@@ -7,10 +8,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/check.h"
 #include "features/presence/codec.h"
 #include "features/presence/region.h"
+#include "protocol/messages/ephemeral.h"
 #include "protocol/messages/presence.h"
 #include "tests/coordinator/bench_of_core.h"
 #include "tests/fuzz/target.h"
@@ -47,6 +50,45 @@ void run_calls(const std::vector<Call>& calls) {
     WAGGLE_CHECK(reply->request ? decode_responses(reply->payload).has_value()
                                 : decode_events(reply->payload).has_value());
   }
+}
+
+// Reads and writes a marker, a block, a trail summary and an ephemeral key's writer. Returns the
+// state with the rows that were written.
+CoordinatorState use_rows(CoordinatorState state) {
+  CoordinatorOptions options = CoreBench::defaults();
+  Policy here;
+  here.prefix = "here/";
+  here.ephemeral = true;
+  WAGGLE_CHECK(options.policies.add(here).has_value());
+  const bool is_new = state.aux.empty();
+  CoreBench bench(std::move(options), std::move(state));
+  const SessionId session = bench.join("a").session;
+  const EphemeralEntry deletion{Key("here/k"), std::nullopt, {}, 0, true};
+  bench.receive("a", EphemeralWrite{session, 1, {deletion}});
+  if (is_new) bench.feed(SpaceChanged{false, "full", true});  // markers become rows
+  const auto settings = std::make_shared<const Settings>(
+      Settings{.privacy = Privacy{.noise = 9}, .trail = Duration(900)});
+  const Call set{SetCall{"s", {{{"e", Position::xy(1, 2)}}}, settings}};
+  const Call block{BlockCall{"s", {"b"}}};
+  bench.receive("a",
+                PresenceRequest{session, RequestId(1), writes_in(set) + writes_in(block),
+                                encode(set) + encode(block) + encode(Call{TrailQuery{"s", "e"}})});
+  bench.close();
+  CoordinatorState stored = bench.stored();
+  for (const AuxRow* row : bench.rows<AuxRow>())
+    if (row->table == AuxTable::kPresenceMarkers || row->table == AuxTable::kBlockedEntities ||
+        row->table == AuxTable::kTrailGaps || row->table == AuxTable::kEphemeralWriters)
+      stored.aux.push_back(*row);
+  bench.wait(100'000'000);  // rows are swept daily
+  return stored;
+}
+
+void start_from_rows(std::string_view value) {
+  static const CoordinatorState stored = use_rows({});
+  WAGGLE_CHECK(stored.aux.size() == 4, "a table has no row to damage");
+  CoordinatorState state = stored;
+  for (AuxRow& row : state.aux) row.value = value;
+  use_rows(std::move(state));
 }
 
 std::string session_seed(const Position& at, const Settings& settings) {
@@ -112,11 +154,13 @@ Seeds seeds() {
       {"seed_response", presence::encode(Response{.matches = {{seen, seen}}})},
       {"seed_events",
        presence::encode(std::vector<WatchEvent>{{EventKind::kEnter, "w", {}, seen}})},
+      {"seed_row", std::string(65, 'x')},
       {"seed_region", "~region/s/wgs84-box:-1.5,170,2e1,-170"}};
 }
 
 void try_input(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
+  start_from_rows(input);
   if (const auto calls = decode_calls(input)) run_calls(*calls);
   if (const auto responses = decode_responses(input))
     WAGGLE_CHECK(decode_responses(encode(responses->front())).has_value());
