@@ -15,8 +15,8 @@
 //         \--> while a sync runs: kept, written after it
 //
 // Safety: publish() is called only with heads whose batch was synced before, so the marker is never
-// ahead of the store; it may lag by about a second after a power failure, by nothing after a crash
-// of the process. publish() never waits for the disk: a thread of its own syncs.
+// ahead of the store; it may lag by about a second after a power failure, by one of its syncs
+// after a crash of the process. publish() never waits for the disk: a thread of its own syncs.
 //
 // publish() and close() are for one thread; the syncing thread is the object's own.
 

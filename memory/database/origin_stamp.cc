@@ -1,6 +1,7 @@
 #include "memory/database/origin_stamp.h"
 
 #include <cerrno>
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
 
@@ -19,6 +20,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
+// An empty file that tells a copy without its stamp from the store of an older release.
+constexpr const char* kStampedMark = "db/STAMPED";
+
 // All zero if the file is missing.
 struct stat file_status(const fs::path& path) {
   struct stat status{};
@@ -27,24 +31,41 @@ struct stat file_status(const fs::path& path) {
 }
 
 // Mount ids differ in each container and sandbox. A file system's entry in sysfs does not, and gets
-// a new inode number whenever the device is mounted again.
-std::string mount_identity(const fs::path& directory) {
-  std::string identity;
-  std::ifstream("/proc/sys/kernel/random/boot_id") >> identity;
+// a new inode number whenever the device is mounted again. Empty if a rollback could go unnoticed.
+std::string disk_identity(const fs::path& directory) {
+  struct statfs info{};
+  (void)statfs(directory.c_str(), &info);
+  const auto type = static_cast<std::uint32_t>(info.f_type);
+  if (type == TMPFS_MAGIC) return "/memory";
+  // The device numbers of these name no disk, so every disk that may hold them counts.
+  const bool any_disk = type == BTRFS_SUPER_MAGIC || type == OVERLAYFS_SUPER_MAGIC;
+  if (!any_disk && type != EXT4_SUPER_MAGIC && type != XFS_SUPER_MAGIC && type != F2FS_SUPER_MAGIC)
+    return {};
   const dev_t device = file_status(directory).st_dev;
   std::error_code ignored;
   const fs::path disk =
       fs::read_symlink(fmt::format("/sys/dev/block/{}:{}", major(device), minor(device)), ignored);
-  for (const char* driver : {"/sys/fs/ext4", "/sys/fs/xfs", "/sys/fs/f2fs"})
-    identity += fmt::format("/{}", disk.empty() ? 0 : file_status(driver / disk.filename()).st_ino);
-  // The device numbers of Btrfs name no disk.
-  if (struct statfs type{};
-      statfs(directory.c_str(), &type) == 0 && type.f_type == BTRFS_SUPER_MAGIC) {
-    identity += fmt::format("/{}", device);
-    for (const auto& entry : fs::directory_iterator("/sys/fs/btrfs", ignored))
-      identity += fmt::format("/{}", file_status(entry).st_ino);
+  std::string identity;
+  for (const char* driver : {"/sys/fs/btrfs", "/sys/fs/ext4", "/sys/fs/xfs", "/sys/fs/f2fs"}) {
+    for (const auto& entry : fs::directory_iterator(driver, ignored))
+      if (any_disk || entry.path().filename() == disk.filename())
+        identity += fmt::format("/{}", file_status(entry).st_ino);
+    if (type == BTRFS_SUPER_MAGIC && !identity.empty())
+      return fmt::format("{}/{}", identity, device);
   }
+  // Without sysfs, Linux 6.8 and later still have a mount id that is never reused.
+  constexpr unsigned kUniqueMountId = 0x4000;
+  if (struct statx mount{}; identity.empty() &&
+                            statx(AT_FDCWD, directory.c_str(), 0, kUniqueMountId, &mount) == 0 &&
+                            (mount.stx_mask & kUniqueMountId) != 0)
+    return fmt::format("/{}", mount.stx_mnt_id);
   return identity;
+}
+
+std::string mount_identity(const fs::path& directory) {
+  std::string boot = "unknown";
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
+  return boot + disk_identity(directory);
 }
 
 // RocksDB writes this file only once.
@@ -59,18 +80,22 @@ bool is_backdated(const fs::path& path) {
   return file.st_mtim.tv_sec != file.st_ctim.tv_sec || file.st_mtim.tv_nsec != file.st_ctim.tv_nsec;
 }
 
-bool can_roll_back_while_mounted(const fs::path& directory) {
-  constexpr int kZfsMagic = 0x2fc12fc1;
-  struct statfs type{};
-  (void)statfs(directory.c_str(), &type);
-  return type.f_type == kZfsMagic || type.f_type == NFS_SUPER_MAGIC;
+Status write_synced_file(const fs::path& path, const std::string& text) {
+  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
+  const bool written =
+      file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) && fsync(file) == 0;
+  const int error = errno;
+  if (file >= 0) ::close(file);
+  if (!written) return failed(Code::kUnavailable, system_text(path, "cannot be written", error));
+  return sync_directory(path.parent_path());
 }
 
 }  // namespace
 
 StoreOrigin read_origin(const std::string& directory) {
   const fs::path root = directory;
-  if (access((root / StoreDirectory::kOrigin).c_str(), F_OK) != 0) return {};
+  if (access((root / StoreDirectory::kOrigin).c_str(), F_OK) != 0)
+    return {.copied = access((root / kStampedMark).c_str(), F_OK) == 0};
   std::string epoch;
   std::string mount;
   std::string files;
@@ -78,23 +103,17 @@ StoreOrigin read_origin(const std::string& directory) {
   return {.first_epoch = Epoch(parse_hex_id(epoch).value_or(0)),
           .remounted = mount != mount_identity(root),
           .copied = files != files_identity(root) || is_backdated(root / StoreDirectory::kMarker) ||
-                    can_roll_back_while_mounted(root)};
+                    disk_identity(root).empty()};
 }
 
 // A torn stamp matches nothing, which only costs an epoch.
 Status stamp_origin(const std::string& directory, Epoch first_epoch) {
   const fs::path root = directory;
-  const fs::path path = root / StoreDirectory::kOrigin;
   const std::string line = fmt::format("{} {} {}\n", to_hex(first_epoch.value()),
                                        mount_identity(root), files_identity(root));
   (void)utimensat(AT_FDCWD, (root / StoreDirectory::kMarker).c_str(), nullptr, 0);
-  const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0640);
-  const bool written =
-      file >= 0 && ::write(file, line.data(), line.size()) == std::ssize(line) && fsync(file) == 0;
-  const int error = errno;
-  if (file >= 0) ::close(file);
-  if (!written) return failed(Code::kUnavailable, system_text(path, "cannot be written", error));
-  return sync_directory(directory);
+  const Status stamped = write_synced_file(root / StoreDirectory::kOrigin, line);
+  return stamped ? write_synced_file(root / kStampedMark, {}) : stamped;
 }
 
 }  // namespace waggle

@@ -14,11 +14,11 @@
 
 namespace waggle {
 
-// The defaults describe a store without a stamp.
+// The defaults describe a store that has never had a stamp.
 struct StoreOrigin {
   Epoch first_epoch = {};  // since the store was created, restored from a snapshot or rolled back
   bool remounted = false;  // also after a reboot or a power failure
-  bool copied = false;     // also if the file system can be rolled back while it is mounted
+  bool copied = false;     // also if a rollback of the file system could go unnoticed
 };
 
 [[nodiscard]] StoreOrigin read_origin(const std::string& directory);

@@ -167,6 +167,19 @@ class Rollback(program.Case):
             copy.rename(self.data)
         self.check_whole_directory_put_back(put_back)
 
+    def test_a_copy_without_its_stamp_does_not_reuse_cursors(self):
+        def put_back(copy):
+            shutil.rmtree(self.data)
+            (copy.rename(self.data) / "ORIGIN").unlink()
+        self.check_whole_directory_put_back(put_back)
+
+    def test_a_copy_of_a_restored_store_has_its_own_epoch(self):
+        self.out("snapshot", "save", "saved", "--store", self.data)
+        self.out("snapshot", "restore", "saved", "--store", "restored")
+        shutil.copytree(self.directory / "restored", self.directory / "copy")
+        self.assertNotEqual(self.serve("--data", "restored").ready["epoch"],
+                            self.serve("--data", "copy").ready["epoch"])
+
     def test_copying_back_only_the_changed_files_does_not_reuse_cursors(self):
         def put_back(copy):
             for file in (self.data / "db").glob("[0M]*"):
@@ -245,7 +258,7 @@ class PowerFailure(program.Case):
         server = self.start_on("store")
         self.out("state", "put", "plan", "north")
         shutil.copytree(self.directory / "store", self.directory / "left",
-                        ignore=shutil.ignore_patterns("*.sock", "ORIGIN"))
+                        ignore=shutil.ignore_patterns("*.sock", "ORIGIN", "STAMPED"))
         version = self.json("state", "put", "owner", "ada")["revision"]
         server.end()
         return server.ready["epoch"], version

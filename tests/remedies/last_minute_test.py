@@ -57,7 +57,8 @@ class SlowChecks(DatabaseCase, RemedyCase):
         self.put("plan", "north")
         self.stop(server)
         self.copy_store("first", "second")
-        (self.directory / "second/ORIGIN").unlink()  # so that the copy goes unnoticed
+        for stamp in ("ORIGIN", "db/STAMPED"):  # so that the copy goes unnoticed
+            (self.directory / "second" / stamp).unlink()
         server = self.serve("--data", "first", **options)
         self.put("plan", "west")
         agent = self.attached_agent("ada", "--data", "ada")
