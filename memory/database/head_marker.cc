@@ -15,6 +15,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "memory/database/store_directory.h"
+#include "protocol/epoch_family.h"
 #include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
 
@@ -172,8 +173,10 @@ std::string lost_since(const Heads& marker, const RecoveredHeads& recovered) {
     // The marker may be of an epoch that was ended on purpose, with less than it says. One that the
     // swarm never went through is of a later history than the recovered one.
     bool known = false;
+    const Epoch own = own_epoch(marker.epoch, swarm);
     for (const EpochEnd& end : found->second.lineage)
-      known |= end.epoch == marker.epoch || end.epoch == own_epoch(marker.epoch, swarm);
+      known |= end.epoch == marker.epoch ||
+               (own != marker.epoch && end.epoch == in_family_of(end.epoch, own));
     if (!known) return have;
   }
   return {};

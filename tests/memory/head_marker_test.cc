@@ -5,6 +5,8 @@
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/epoch_family.h"
+#include "protocol/swarm_epoch.h"
 #include "tests/memory/scratch.h"
 
 namespace waggle::test {
@@ -110,6 +112,11 @@ BOOST_AUTO_TEST_CASE(an_epoch_that_was_ended_on_purpose_may_have_reached_more) {
   BOOST_TEST(
       !lost_since(heads_at(7, 100), recovered_at(8, 500, {{Epoch(6), Revision(50)}})).empty());
   BOOST_TEST(!lost_since(heads_at(8, 10), recovered_at(7, 50)).empty());
+}
+
+BOOST_AUTO_TEST_CASE(a_marker_may_lag_by_an_epoch_in_which_a_swarm_kept_its_family) {
+  const Epoch own = in_family_of(Epoch(6), own_epoch(Epoch(7), SwarmId("bees")));
+  BOOST_TEST(lost_since(heads_at(7, 5), recovered_at(8, 5, {{own, Revision(5)}})).empty());
 }
 
 BOOST_AUTO_TEST_CASE(an_ended_epoch_must_not_go_on) {
