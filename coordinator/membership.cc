@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "features/claims/limits.h"
 #include "protocol/actor.h"
+#include "protocol/epoch_family.h"
 #include "protocol/interval.h"
 #include "protocol/round_time.h"
 #include "protocol/shape.h"
@@ -93,6 +94,18 @@ Lineage announced_lineage(const SwarmRow* row, Revision base) {
   Lineage lineage = row != nullptr ? ended_epochs(*row) : Lineage();
   if (lineage.empty() && base) lineage.emplace_back();
   return lineage;
+}
+
+// True if the agent comes from another store, but would take this lineage as a sign of a restore.
+// Every agent does so for the unknown epoch, and one that predates epoch families for any epoch.
+bool mistakes_for_restore(const Hello& hello, const Welcome& welcome) {
+  const Epoch held = hello.cursor.epoch;
+  if ((hello.features & kFeatureStoredOutbox) == 0 || !held || same_family(held, welcome.epoch))
+    return false;
+  const bool knows_families = (hello.features & kFeatureOfferFates) != 0;  // the same release
+  return std::ranges::all_of(welcome.lineage, [&](const EpochEnd& end) {
+    return !end.epoch || (!knows_families && same_family(end.epoch, welcome.epoch));
+  });
 }
 
 bool stores_outbox(const Session& session) {
@@ -327,6 +340,7 @@ void Membership::welcome(const Received& received, const Hello& hello, Swarm* sw
   welcome.revision_base =
       row != nullptr ? revision_base_of(step_.store(), *row) : step_.store().revision_base;
   welcome.lineage = announced_lineage(row, welcome.revision_base);
+  if (step_.options().never_restored && mistakes_for_restore(hello, welcome)) welcome.lineage = {};
   welcome.view = session.rights->view();
   if (row != nullptr && welcome.view != 0) welcome.public_through = row->public_through;
   if (swarm != nullptr) {

@@ -65,6 +65,8 @@ struct CoordinatorOptions {
   std::size_t inline_work_bytes = std::size_t{64} << 10;
   // The wall clock for protocol/revision_bump.h. If set, a new epoch also bumps the revisions.
   std::optional<std::int64_t> bump_wall_millis;
+  // The store began all of its epochs by itself, as after a reboot; see protocol/epoch_family.h.
+  bool never_restored = false;
   // Fingerprints of the authorized keys; unset if keys are not used or not loaded yet.
   std::optional<std::set<std::string>> keys;
   // The same for the ids of HTTP tokens.

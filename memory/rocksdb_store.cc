@@ -138,7 +138,7 @@ class Store final : public RocksdbStore {
   std::optional<Epoch> ended_epoch_;  // see RocksdbStore::rolled_back(): must not go on
   bool unsynced_mark_current_ = false;
   bool needs_stamp_ = false;
-  Epoch first_epoch_;          // see StoreOrigin
+  StoreOrigin origin_;         // empty after an accepted rollback
   std::uint64_t batches_ = 0;  // of an agent: those that asked for a sync, ever
 
   rocksdb::WriteBatch batch_;               // empty between commits; keeps its memory
@@ -245,7 +245,9 @@ Status Store::recover_heads() {
     if (!at.deleted) heads_.heads[swarm] = at.head;
   if (database_->read_only()) return {};
   const StoreOrigin origin = options_.checks_origin ? read_origin(options_.path) : StoreOrigin();
-  if (rolled_back_.empty()) first_epoch_ = origin.first_epoch;
+  if (rolled_back_.empty()) origin_ = origin;
+  if (rolled_back_.empty() && !origin.first_epoch)
+    origin_.never_restored = !load_store(*database_).value_or(StoreRow()).revision_base;
   if (rolled_back_.empty() && has_unsynced_mark(options_.path))
     rolled_back_ = options_.path +
                    ": was not closed, so the last commits under durability \"written\" may be lost";
@@ -254,7 +256,7 @@ Status Store::recover_heads() {
         options_.path +
         (origin.remounted ? ": was mounted again, as after any reboot" : ": may be a copy") +
         "; a new epoch protects cursors in case it is an older one";
-  needs_stamp_ = options_.checks_origin && (!first_epoch_ || !rolled_back_.empty());
+  needs_stamp_ = options_.checks_origin && (!origin_.first_epoch || !rolled_back_.empty());
   if (rolled_back_.empty()) return heads_.epoch ? update_origin() : Status();
   ended_epoch_ = recovered->epoch;
   if (!options_.accept_rollback) return {};  // the mark stays until the new epoch is written
@@ -265,7 +267,8 @@ Status Store::recover_heads() {
 
 Status Store::update_origin() {
   if (!std::exchange(needs_stamp_, false)) return {};
-  return stamp_origin(options_.path, first_epoch_ ? first_epoch_ : heads_.epoch);
+  return stamp_origin(options_.path, origin_.first_epoch ? origin_.first_epoch : heads_.epoch,
+                      origin_.never_restored);
 }
 
 Status Store::recover_batch_count() {

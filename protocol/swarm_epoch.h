@@ -12,6 +12,7 @@
 #include <iterator>
 #include <vector>
 
+#include "protocol/epoch_family.h"
 #include "protocol/row.h"
 
 namespace waggle {
@@ -40,10 +41,14 @@ inline constexpr std::uint64_t kKeptEpochFlag = std::uint64_t{1} << 61;
   return {swarm.lineage.begin(), std::prev(swarm.lineage.end(), has_kept_epoch(swarm) ? 1 : 0)};
 }
 
-// The epoch that a swarm gets in a store with the epoch `of_store`.
+// The epoch that a swarm gets in a store with the epoch `of_store`. Its family depends only on the
+// store's, so agents also recognize a copy of the store from before the swarm was created.
 [[nodiscard]] inline Epoch own_epoch(Epoch of_store, const SwarmId& swarm) {
   if (swarm.value() == "default") return of_store;
-  return Epoch(hash128(to_hex(of_store.value()) + swarm.value()).low | 1);
+  const auto derive = [&](std::uint64_t bits) {
+    return Epoch(hash128(to_hex(bits) + swarm.value()).low | 1);
+  };
+  return in_family_of(derive(of_store.value() & kEpochFamilyMask), derive(of_store.value()));
 }
 
 // For a swarm that has given out no cursor in the current epoch of `store`.

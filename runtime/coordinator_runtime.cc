@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "memory/database/origin_stamp.h"
 #include "memory/database/store_directory.h"
 #include "memory/memory_store.h"
 #include "memory/rocksdb_store.h"
@@ -220,6 +221,7 @@ Status CoordinatorRuntime::Parts::start() {
     if (!opened) return std::unexpected(std::move(opened.error()));
     service.on_disk = opened->get();
     service.store = std::move(*opened);
+    core.never_restored = !options.accept_rollback && read_origin(options.data).never_restored;
     if (const std::string lost = service.on_disk->rolled_back(); !lost.empty()) {
       core.new_epoch = true;
       told = fmt::format("{}starting a new epoch: {}",

@@ -99,18 +99,20 @@ StoreOrigin read_origin(const std::string& directory) {
   std::string epoch;
   std::string mount;
   std::string files;
-  std::ifstream(root / StoreDirectory::kOrigin) >> epoch >> mount >> files;
+  bool never_restored = false;
+  std::ifstream(root / StoreDirectory::kOrigin) >> epoch >> mount >> files >> never_restored;
   return {.first_epoch = Epoch(parse_hex_id(epoch).value_or(0)),
           .remounted = mount != mount_identity(root),
           .copied = files != files_identity(root) || is_backdated(root / StoreDirectory::kMarker) ||
-                    disk_identity(root).empty()};
+                    disk_identity(root).empty(),
+          .never_restored = never_restored};
 }
 
 // A torn stamp matches nothing, which only costs an epoch.
-Status stamp_origin(const std::string& directory, Epoch first_epoch) {
+Status stamp_origin(const std::string& directory, Epoch first_epoch, bool never_restored) {
   const fs::path root = directory;
-  const std::string line = fmt::format("{} {} {}\n", to_hex(first_epoch.value()),
-                                       mount_identity(root), files_identity(root));
+  const std::string line = fmt::format("{} {} {} {:d}\n", to_hex(first_epoch.value()),
+                                       mount_identity(root), files_identity(root), never_restored);
   (void)utimensat(AT_FDCWD, (root / StoreDirectory::kMarker).c_str(), nullptr, 0);
   const Status stamped = write_synced_file(root / StoreDirectory::kOrigin, line);
   return stamped ? write_synced_file(root / kStampedMark, {}) : stamped;

@@ -19,10 +19,12 @@ struct StoreOrigin {
   Epoch first_epoch = {};  // since the store was created, restored from a snapshot or rolled back
   bool remounted = false;  // also after a reboot or a power failure
   bool copied = false;     // also if a rollback of the file system could go unnoticed
+  bool never_restored = false;  // `first_epoch` is the one that the store was created with
 };
 
 [[nodiscard]] StoreOrigin read_origin(const std::string& directory);
 // Durable on return. Any new epoch must have been committed before.
-[[nodiscard]] Status stamp_origin(const std::string& directory, Epoch first_epoch);
+[[nodiscard]] Status stamp_origin(const std::string& directory, Epoch first_epoch,
+                                  bool never_restored = false);
 
 }  // namespace waggle

@@ -258,6 +258,25 @@ BOOST_AUTO_TEST_CASE(a_new_epoch_keeps_the_old_one_in_the_lineage) {
   BOOST_TEST(welcome.lineage[0].last.value() == 12u);
 }
 
+BOOST_AUTO_TEST_CASE(an_older_agent_of_another_store_gets_no_lineage_after_a_reboot) {
+  CoordinatorState state;
+  state.store.epoch = Epoch(5);
+  state.swarms.emplace_back().swarm = SwarmId("s");
+  CoordinatorOptions options = CoreBench::defaults();
+  options.new_epoch = options.never_restored = true;
+  CoreBench bench(options, state);
+  bench.join("first");
+  for (const Epoch held : {Epoch(5), Epoch(6)}) {
+    const std::string name = "of" + std::to_string(held.value());
+    Hello hello = bench.hello(name);
+    hello.features = (kFeatures & ~kFeatureOfferFates) | kFeatureStoredOutbox;
+    hello.cursor.epoch = held;
+    bench.receive(name, hello);
+    bench.close();
+    BOOST_TEST(bench.to<Welcome>(name)->lineage.empty() == (held == Epoch(6)));
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_round_asks_the_roster_takes_the_greatest_offer_and_names_the_missing) {
   CoreBench bench;
   const Welcome a = bench.join("a");

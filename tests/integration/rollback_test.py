@@ -189,14 +189,14 @@ class Rollback(program.Case):
         self.check_whole_directory_put_back(put_back)
 
     def test_a_reboot_does_not_make_an_unrelated_store_acceptable(self):
-        swarms = ("default", "other")
+        swarms = ("default", "other", "absent")
         for swarm in swarms:
             self.out("agent", "run", "--id", "ada", "--data", swarm, "--swarm", swarm, "--drain",
                      "30s", input='{"op":"incr","key":"n"}\n{"op":"delta"}\n')
         self.stop()
         shutil.rmtree(self.data)
         self.start_again()
-        for swarm in swarms:
+        for swarm in swarms[:2]:
             self.out("state", "put", "unrelated", "v", "--swarm", swarm)
         self.stop()
         stamp = self.data / "ORIGIN"
@@ -204,6 +204,17 @@ class Rollback(program.Case):
         self.start_again()
         for swarm in swarms:
             self.agent("ada", "--data", swarm, "--swarm", swarm).wait_for_message("is unrelated")
+
+    def test_an_agent_follows_a_copy_from_before_its_swarm_was_created(self):
+        self.out("state", "put", "k", "v")
+        self.stop()
+        shutil.copytree(self.data, self.directory / "copy")
+        self.start_again()
+        options = ("--data", "ada", "--swarm", "later")
+        self.out("agent", "run", "--id", "ada", *options, "--drain", "30s",
+                 input='{"op":"incr","key":"n"}\n{"op":"delta"}\n')
+        self.serve("--data", "copy")
+        self.attached_agent("ada", *options)
 
     def test_a_reboot_begins_an_epoch_in_which_cursors_and_agents_continue(self):
         agent = self.attached_agent("ada")
