@@ -95,6 +95,7 @@ Status ClusterNode::join(const Endpoint& listen) {
   if (!shortage) return std::unexpected(shortage.error());
   if (!shortage->empty()) node_.alarm(*shortage);
   done = finish_admission(database_, node_);
+  if (done) done = DatabaseOrigin::create_table(database_);
   if (done) done = catalog_.ensure_shards(node_.cluster.shards);
   if (done && node_.runtime.accept_rollback) {
     done = catalog_.accept_rollback();
@@ -177,6 +178,8 @@ Result<ClusterView> ClusterNode::exchange_state() {
     reported_ = std::move(self);
     next_report_ = monotonic_now() + Millis{node_.lease().count / kReportsPerLease};
   }
+  if (const Status followed = node_.origin->follow(database_); !followed)
+    return std::unexpected(followed.error());
   return catalog_.read_view();
 }
 

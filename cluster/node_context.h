@@ -9,6 +9,7 @@
 #include "cluster/copy_registry.h"
 #include "cluster/directory.h"
 #include "cluster/options.h"
+#include "cluster/postgres/database_origin.h"
 #include "memory/encryption/store_key.h"
 #include "memory/replicated/shard_copy.h"
 #include "runtime/coordinator_runtime.h"
@@ -27,6 +28,7 @@ struct NodeContext {
   std::shared_ptr<ServerKeys> keys;
   std::unique_ptr<Directory> directory;
   std::unique_ptr<CopyRegistry> copies = std::make_unique<CopyRegistry>();
+  std::unique_ptr<DatabaseOrigin> origin = std::make_unique<DatabaseOrigin>();
 
   [[nodiscard]] Millis lease() const { return {cluster.lease_millis}; }
   [[nodiscard]] std::string shard_path(std::int64_t shard) const {

@@ -26,13 +26,26 @@ ShardOwner::~ShardOwner() {
   lease_.end({Code::kUnavailable, "the term is over"});
 }
 
+// The store's first commit begins any new epoch.
+Status ShardOwner::append(std::int64_t seq, std::string_view body) {
+  Status appended = lease_.append(log_, seq, body);
+  if (!appended || !std::exchange(needs_stamp_, false)) return appended;
+  return lease_.confirm(
+      [&](Fence fence) { return DatabaseOrigin::stamp(database_, row_.id, fence); });
+}
+
 Status ShardOwner::bind_store() {
-  auto store = copy_.open_store(
-      row_.term, row_.generation, node_.runtime.history,
-      [this](std::int64_t seq, std::string_view body) { return lease_.append(log_, seq, body); });
+  const Result<bool> outdated = node_.origin->is_outdated(database_, row_.id);
+  if (!outdated) return std::unexpected(outdated.error());
+  needs_stamp_ = *outdated;
+  if (needs_stamp_)
+    node_.inform(fmt::format(
+        "shard {}: starting a new epoch: the database was restarted or restored", row_.id));
+  auto store = copy_.open_store(row_.term, row_.generation, node_.runtime.history,
+                                std::bind_front(&ShardOwner::append, this));
   if (!store) return std::unexpected(store.error());
   binding_ = {.store = std::move(*store),
-              .new_epoch = copy_.position().generation < row_.generation,
+              .new_epoch = needs_stamp_ || copy_.position().generation < row_.generation,
               .keys = node_.keys,
               .confirm_ownership = [this] { return lease_.renew(log_); },
               .lease_lapsed = [this] { return !lease_.check_current(); },
@@ -63,6 +76,7 @@ Status ShardOwner::load(AccessRulesPtr rules) {
   CoordinatorRuntimeOptions options = node_.runtime;
   options.data = node_.shard_path(row_.id);
   options.core.access = std::move(rules);
+  options.core.never_restored = row_.generation == 0;
   options.shard = &binding_;
   options.core.schedules.clear();
   for (const Schedule& schedule : node_.runtime.core.schedules) {

@@ -42,6 +42,7 @@ class ShardOwner {
   }
 
  private:
+  [[nodiscard]] Status append(std::int64_t seq, std::string_view body);
   [[nodiscard]] Status bind_store();
   [[nodiscard]] Status discard_unfinished_move();
   [[nodiscard]] std::optional<Status> screen(const SwarmId& swarm, Directory::Moment moment) const;
@@ -50,10 +51,11 @@ class ShardOwner {
 
   const NodeContext& node_;
   const ShardRow row_;
-  // These three belong to the commit thread while the runtime runs.
+  // These four belong to the commit thread while the runtime runs.
   Connection& database_;
   ShardLog log_;
   std::optional<std::int64_t> misplaced_;  // stored swarms whose names lead elsewhere
+  bool needs_stamp_ = false;               // see DatabaseOrigin
   ShardCopy& copy_;
   Lease lease_;
   ShardBinding binding_;

@@ -173,6 +173,33 @@ class Storage(DatabaseCase):
         self.serve("--data", "a/shard-0.before-rollback-1", "--accept-rollback")
         self.assertEqual(self.get("key"), "lost")
 
+    def test_a_database_that_is_restored_without_any_newer_copy_begins_a_new_epoch(self):
+        node = self.node("a")
+        self.put("key", "kept")
+        kept = self.json("state", "get", "key")["cursor"]
+        self.stop(node)
+        backup, original = self.database, self.join
+        self.use_new_database(template=backup)
+        restored, self.join = self.join, original
+        node = self.node("a")
+        self.put("key", "lost")
+        lost = self.json("state", "get", "key")["cursor"]
+        self.stop(node)
+
+        self.join = restored
+        node = self.node("b")
+        self.put("new", "value")
+        self.assertIn("--or-snapshot", self.expect(5, "delta", "--since", lost).stderr)
+        self.assertEqual(self.json("delta", "--since", kept)["changes"][0]["key"], "new")
+        epoch = self.epoch()
+        # This changes the database's identity as a restart does, but under a running node.
+        self.sql("VACUUM FULL waggle.origin")
+        wait_until(lambda: self.sql("SELECT 1 FROM waggle.origin "
+                                    "WHERE stamp = waggle.current_stamp()"), "the new stamp")
+        self.stop(node)
+        self.node("c")
+        self.assertEqual(self.epoch(), epoch)
+
     def test_a_copy_that_missed_the_rollback_is_kept_too(self):
         node = self.node("a")
         self.put("key", "kept")
