@@ -146,13 +146,21 @@ void observe_changes(Observed& observed, const RequestClient::Delta& delta,
     observed.listing = {{prefix + '*'}, {}, delta.to};
 }
 
-Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
+Result<RequestClient::Delta> fetch_changes(ClientExecutor& executor, const Request& request) {
   const Arguments& arguments = request.arguments;
   const auto since = executor.client().parse_cursor(arguments.text("since"), /*resumes=*/true);
   if (!since) return std::unexpected(since.error());
-  const auto delta =
-      executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
-                              executor.options().timeout_millis, request.page);
+  return executor.client().delta(*since, arguments.text("prefix"), arguments.flag("or_snapshot"),
+                                 executor.options().timeout_millis, request.page);
+}
+
+Result<Reply> call_changes(ClientExecutor& executor, const Request& request) {
+  const Arguments& arguments = request.arguments;
+  const SessionId session = executor.client().welcome().session;
+  auto delta = fetch_changes(executor, request);
+  // The cursor was refused under the rules and epochs of a session that had ended.
+  if (delta && !delta->text.empty() && executor.client().welcome().session != session)
+    delta = fetch_changes(executor, request);
   if (!delta) return std::unexpected(delta.error());
   Json out;
   const Welcome& reader = executor.client().welcome();

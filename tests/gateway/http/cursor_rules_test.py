@@ -74,6 +74,13 @@ class CursorRules(HttpCase):
         self.token = self.boss
         self.assertEqual(self.call("/v1/changes", {"since": first})["changes"], [])
 
+    def test_a_running_agent_accepts_a_cursor_of_the_new_rules(self) -> None:
+        agent = self.attached_agent("reader")
+        agent.ask(op="changes", since=0, id=1)
+        self.allow("b", ["b"])
+        reply = agent.ask(op="changes", since=self.call("/v1/changes", {"since": 0})["to"], id=2)
+        self.assertEqual((reply["result"]["reset"], reply["result"]["changes"]), (False, []))
+
     def test_running_feeds_get_the_keys_that_become_readable(self) -> None:
         tail = self.start("tail", "--json", "--from", "0", "--coordinator", self.endpoint)
         log_tail = self.start("tail", "--json", "--every-change", "--from", "0",
