@@ -504,6 +504,25 @@ BOOST_AUTO_TEST_CASE_TEMPLATE(a_random_agent_stream_gives_what_the_table_gives, 
   }
 }
 
+BOOST_AUTO_TEST_CASE(a_lineage_forgets_old_idle_epochs_and_then_the_oldest) {
+  StoreRow store;
+  store.epoch = Epoch(1);
+  std::vector<SwarmRow> swarms(2);
+  for (std::uint64_t epoch = 2; epoch <= 300; ++epoch) {
+    swarms[0].head = std::max(store.revision_base, Revision(1));
+    swarms[1].head = Revision(store.revision_base.value() + 1);
+    begin_epoch(store, swarms, Epoch(epoch));
+    store.revision_base = Revision(epoch * 10);
+  }
+  const Lineage& idle = swarms[0].lineage;
+  BOOST_TEST(idle.size() == 65U);
+  BOOST_TEST(idle.front().epoch.value() == 1U);
+  const Lineage& busy = swarms[1].lineage;
+  BOOST_TEST(busy.size() == 256U);
+  BOOST_TEST(busy.front().epoch.value() == 44U);
+  BOOST_TEST(busy.front().first.value() == 0U);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace waggle::test

@@ -107,6 +107,20 @@ class CursorRules(HttpCase):
                 self.assertTrue(next(feed).reset)
                 self.assertEqual(next(feed).key, "b")
 
+    def test_a_cursor_from_any_page_resumes_without_a_gap(self) -> None:
+        self.allow("p*", [])
+        keys = [f"p{number}" for number in range(6)]
+        with waggle.Agent("boss", self.endpoint) as boss:
+            for key in keys:
+                boss.put(key, key * 400_000)
+        with waggle.Agent("reader", self.endpoint) as agent:
+            with agent.changes(since=0, timeout=program.PATIENCE) as feed:
+                changes = [next(feed) for _ in keys]
+        self.assertEqual([change.key for change in changes], keys)
+        for read in (2, 4):
+            rest = self.json("delta", "--since", changes[read - 1].cursor)["changes"]
+            self.assertLessEqual(set(keys[read:]), {one["key"] for one in rest})
+
     def test_such_a_cursor_also_names_a_revision(self) -> None:
         delta = self.call("/v1/changes", {"since": 0})
         read = self.call("/v1/get", {"key": "a", "at": delta["to"]})
