@@ -12,8 +12,9 @@
 namespace waggle::sim {
 namespace {
 
+// The epochs of one family differ only in their high bits.
 std::string short_id(std::uint64_t id) {
-  return fmt::format("{:04x}", (id >> 8) & 0xffff);
+  return fmt::format("{:04x}", ((id >> 8) ^ (id >> 32)) & 0xffff);
 }
 
 std::string text_of(const Op& op) {
