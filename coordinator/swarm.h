@@ -59,7 +59,7 @@ struct Swarm {
   EarlyDecisions early_decisions;
   WriteJobs jobs;
   ReadFilter filter;
-  ViewHistory views{ledger};
+  ViewHistory views{ledger, deferred_rows};
   OlderAgents older_agents;
   Publisher publisher;
   PresenceService presence;

@@ -46,7 +46,7 @@ AccessRules decode_grants(std::string_view grants) {
 }  // namespace
 
 void ViewHistory::restore() {
-  for (const AuxRow& row : ledger_.take_restored(AuxTable::kReadRules))
+  for (const AuxRow& row : rows_.restore(AuxTable::kReadRules))
     for (ByteReader in("read rules", row.value); !in.at_end() && !in.failed();) {
       const Revision after(in.number());
       const std::string grants(in.string(row.value.size()));
@@ -74,7 +74,8 @@ void ViewHistory::record(StepContext& step, const AccessRulesPtr& rules) {
     out.number(period.after.value());
     out.string(period.grants);
   }
-  step.rows().emplace_back(AuxRow{ledger_.id(), AuxTable::kReadRules, "periods", out.take()});
+  rows_.put(AuxTable::kReadRules, "periods", out.take());
+  rows_.force();
 }
 
 Revision ViewHistory::other_view_through(const Session& session) const {

@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/state/ledger.h"
+#include "coordinator/state/deferred_rows.h"
 
 namespace waggle::coord {
 
 class ViewHistory {
  public:
-  explicit ViewHistory(Ledger& ledger) : ledger_(ledger) {}
+  ViewHistory(Ledger& ledger, DeferredRows& rows) : ledger_(ledger), rows_(rows) {}
 
   void restore();
   // Records that these rules apply from now on. Null rules allow everything.
@@ -32,6 +32,7 @@ class ViewHistory {
   };
 
   Ledger& ledger_;
+  DeferredRows& rows_;
   std::vector<Period> periods_;  // oldest first; empty until there are rules
   std::optional<AccessRulesPtr> recorded_;
 };
