@@ -148,13 +148,9 @@ OfferBases::Base OfferBases::base_of(const OfferCommand& command) {
   const KnownVersion known = received_.known_version(command.key);
   Base base{known.version,
             {known.received ? Source::kReceived : Source::kReplica, known.absent_at}};
-  if (base.basis.source == Source::kReplica && !follower_.covers(command.key)) {
-    // As with a replica, the latest revision counts as seen.
-    if (step_.options().remote_application)
-      base.basis.source = Source::kReceived;
-    else
-      base.basis.absent_at = link_.head();
-  }
+  // As with a replica, the latest revision counts as seen.
+  if (!known.received && !follower_.covers(command.key) && !step_.options().remote_application)
+    base.basis.absent_at = link_.head();
   base.basis.own = last_own_write(command.key);
   if (known.unknown_from) exclude(*known.unknown_from, base.basis);
   // The replica has not yet followed a restore.
@@ -176,7 +172,8 @@ OfferBases::Base OfferBases::report_base(const OfferCommand& command, const Stat
   Base base = repeated && !command.base ? *known : base_of(command);
   // For a key that the application has not read, the start of the round counts as seen, whether the
   // replica is behind it or ahead.
-  if (!repeated && base.basis.source == OfferBasis::Source::kReplica) {
+  if (!repeated && base.basis.source == OfferBasis::Source::kReplica &&
+      (follower_.covers(command.key) || !step_.options().remote_application)) {
     base.based_on = std::min(base.based_on, request.head);
     base.basis.absent_at = request.head;
   }

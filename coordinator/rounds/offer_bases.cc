@@ -1,6 +1,7 @@
 #include "coordinator/rounds/offer_bases.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace waggle {
 namespace {
@@ -60,11 +61,12 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
   if (offer.basis.source == Source::kExplicit &&
       (!reported || *register_in(earlier.get()) != offer.value))
     return nullptr;
-  Author since = author;
-  if (offer.basis.source == Source::kReplica) since.seen = {};
-  if (earlier->version <= since.seen) return nullptr;
-  if (since.own(present.writer)) return present.version <= earlier->version ? earlier : nullptr;
-  const RecordPtr written = history.known_to(key, since);
+  // A put counts as receiving the key, so the author's writes since are patches.
+  if (offer.basis.source == Source::kReplica)
+    return history.with_own_patches(key, std::move(earlier), present, author);
+  if (earlier->version <= author.seen) return nullptr;
+  if (author.own(present.writer)) return present.version <= earlier->version ? earlier : nullptr;
+  const RecordPtr written = history.known_to(key, author);
   return written && written->version > earlier->version ? nullptr : earlier;
 }
 

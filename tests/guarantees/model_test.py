@@ -78,6 +78,12 @@ class AllowedResultsTest(program.Case):
             ("bob", "offer", {"value": {"a": 0, "b": 1}}), ("bob", "sync", {}),
             ("ada", "put", {"value": {"a": 2, "b": 0}})), [{"a": 2, "b": 1}])
 
+    def test_an_offer_is_merged_from_the_offer_and_the_patches_before_it(self):
+        self.assertEqual(self.results(
+            "merge", ("eve", "offer", {"value": {"a": 0, "b": 0}}), ("bob", "sync", {}),
+            ("bob", "put", {"value": {"a": 1, "b": 0}}), ("eve", "patch", {"patch": {"b": 1}}),
+            ("eve", "offer", {"value": {"a": 0, "b": 2}}), ("bob", "sync", {})), [{"a": 1, "b": 2}])
+
     def test_a_changed_report_beats_a_repeated_one(self):
         calm, fire, sync = {"value": {"a": 0}}, {"value": {"a": 1}}, ("eve", "sync", {})
         self.assertEqual(self.results(
@@ -122,6 +128,20 @@ class ScenarioTest(program.Case):
         steps = [Step(number, one[0], one[1:]) for number, one in enumerate(script, 1)]
         actors = (Actor("ada", "json_lines"), Actor("bob", "typescript"))
         self.assertIsNone(compare(Setup((key,), actors, network_seed=1), steps).error)
+
+    def test_an_offer_after_a_patch_does_not_undo_a_write_that_its_author_never_read(self):
+        key = "app/open/merge"
+        offer, sync = {"op": "offer", "key": key}, {"op": "sync", "keys": [key], "timeout": "10m"}
+        script = [("eve", {**offer, "value": {"a": 0, "b": 0}}), ("bob", sync),
+                  ("bob", {"op": "put", "key": key, "value": {"a": 1, "b": 0}}),
+                  ("eve", {"op": "patch", "key": key, "patch": {"b": 1}}),
+                  ("eve", {**offer, "value": {"a": 0, "b": 2}}), ("bob", sync),
+                  ("bob", {"op": "get", "key": key})]
+        steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
+        for front_end in "json_lines", "typescript":
+            with self.subTest(front_end):
+                actors = (Actor("bob", "json_lines"), Actor("eve", front_end))
+                self.assertIsNone(compare(Setup((key,), actors), steps, finish=False).error)
 
 
 class ReadsBeforeEachPut(LiveSwarm):

@@ -9,6 +9,7 @@ from . import strategies
 from .strategies import Offer
 from .swarm import DONE
 from .values import OVERWRITES, Record, Refused, Seen, shown
+from .writes import knows_only_its_offer, patched
 
 COORDINATOR = "~coordinator"
 
@@ -29,6 +30,9 @@ def base_of(swarm, member, key, view):
     # A queued put or deletion of a key that was never received is based on the view.
     if key in member.bases and not (overwrites and member.holds(key) and base is unread):
         base = member.bases[key].then(*overwrites)
+        if not overwrites and knows_only_its_offer(member, key):
+            for patch in member.queued(key):  # it may yet be refused, or applied again
+                base = swarm.choose([patched(base, patch), base])
     # Behind a patch of a version that was not received, only the earlier writes are certain.
     for at, one in enumerate(base.own[:-1]):
         if one.call["op"] == "patch" and one.seen and one.seen.record != base.record:

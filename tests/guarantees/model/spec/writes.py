@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from ..keys import kind_of, may_read
 from ..steps import is_conditional, keys_of
 from .swarm import DONE, Swarm
-from .values import EDITS, OVERWRITES, Entry, Refused, apply, resolve, shown
+from .values import EDITS, OVERWRITES, Entry, Refused, Seen, apply, resolve, shown
 
 
 @dataclass
@@ -102,6 +102,15 @@ def flush(swarm, member, count):
         member.outbox.pop(0)
 
 
+def knows_only_its_offer(member, key):
+    return key in member.weighed and key in member.bases and not (
+        key in member.received or key in member.wrote_last)
+
+
+def patched(base, patch):
+    return Seen(replace(base.record, value=base.then(patch).value(positions=True)))
+
+
 def note_outcome(member, entry):
     key, op = entry.call["key"], entry.call["op"]
     if entry.state == "refused":
@@ -110,6 +119,8 @@ def note_outcome(member, entry):
                 member.queued(key) or (member.remote and op == "append"))
             member.doubts[key] = len(entry.left) if simple else None
         return
+    if op == "patch" and entry.state == "committed" and knows_only_its_offer(member, key):
+        member.bases[key] = patched(member.bases[key], entry)
     if op in OVERWRITES:
         member.bases.pop(key, None)
         member.unconfirmed.pop(key, None)
