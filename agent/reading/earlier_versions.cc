@@ -54,8 +54,8 @@ EarlierVersion decode_earlier_version(std::string_view bytes) {
   return in.failed() ? EarlierVersion() : version;
 }
 
-EarlierVersions::EarlierVersions(Step& step, const Cursor& replica,
-                                 const std::vector<AuxRow>& stored)
+EarlierVersionStore::EarlierVersionStore(Step& step, const Cursor& replica,
+                                         const std::vector<AuxRow>& stored)
     : step_(step), any_dirty_(step.options().stored && !replica.epoch) {
   bool marked = !replica.epoch;
   for (const AuxRow& row : stored) {
@@ -74,12 +74,12 @@ EarlierVersions::EarlierVersions(Step& step, const Cursor& replica,
   if (!marked) lower_floor(floor_, {.seen = {}, .absent = true});
 }
 
-const EarlierVersion* EarlierVersions::find(const Key& key) const {
+const EarlierVersion* EarlierVersionStore::find(const Key& key) const {
   if (const auto found = saved_.find(key); found != saved_.end()) return &found->second.version;
   return floor_ ? &*floor_ : nullptr;
 }
 
-void EarlierVersions::save(const Key& key, EarlierVersion version) {
+void EarlierVersionStore::save(const Key& key, EarlierVersion version) {
   const auto [slot, is_new] = saved_.try_emplace(key);
   Saved& saved = slot->second;
   if (!is_new && saved.version == version) return;
@@ -99,18 +99,18 @@ void EarlierVersions::save(const Key& key, EarlierVersion version) {
   if (bytes_ > kSavedVersionBytesMax) forget_older_half();
 }
 
-void EarlierVersions::save_floor(const EarlierVersion& version) {
+void EarlierVersionStore::save_floor(const EarlierVersion& version) {
   if (step_.options().stored && lower_floor(stored_floor_, version))
     write_row({}, encode_earlier_version(stored_floor_.value_or(version)));
 }
 
-void EarlierVersions::forget(const Key& key, const EarlierVersion& version) {
+void EarlierVersionStore::forget(const Key& key, const EarlierVersion& version) {
   if (saved_.contains(key)) return;
   lower_floor(floor_, version);
   save_floor(version);
 }
 
-void EarlierVersions::forget_older_half() {
+void EarlierVersionStore::forget_older_half() {
   std::vector<std::map<Key, Saved>::iterator> by_age;
   for (auto one = saved_.begin(); one != saved_.end(); ++one) by_age.push_back(one);
   std::ranges::stable_sort(by_age, {}, [](auto one) { return one->second.version.seen.revision; });
@@ -122,7 +122,7 @@ void EarlierVersions::forget_older_half() {
   }
 }
 
-void EarlierVersions::rebase(Epoch epoch, const std::function<Revision(Epoch)>& end_of) {
+void EarlierVersionStore::rebase(Epoch epoch, const std::function<Revision(Epoch)>& end_of) {
   const auto move_to_epoch = [&](Cursor& seen) {
     seen = {epoch, seen.revision <= end_of(seen.epoch) ? seen.revision : Revision()};
   };
@@ -136,20 +136,20 @@ void EarlierVersions::rebase(Epoch epoch, const std::function<Revision(Epoch)>& 
   write_row({}, encode_earlier_version(*stored_floor_));
 }
 
-void EarlierVersions::flush() {
+void EarlierVersionStore::flush() {
   if (!std::exchange(any_dirty_, false)) return;
   if (saved_.empty() && !floor_) write_row(Key(kCompleteMark), encode_earlier_version({}));
   for (auto& [key, saved] : saved_)
     if (saved.dirty) store(key, saved);
 }
 
-void EarlierVersions::store(const Key& key, Saved& saved) {
+void EarlierVersionStore::store(const Key& key, Saved& saved) {
   saved.stored = saved.version.seen;
   saved.dirty = false;
   write_row(key, encode_earlier_version(saved.version));
 }
 
-void EarlierVersions::write_row(const Key& key, std::string value) {
+void EarlierVersionStore::write_row(const Key& key, std::string value) {
   step_.rows().emplace_back(
       AuxRow{step_.options().swarm, AuxTable::kReceivedVersions, key.value(), std::move(value)});
 }

@@ -31,10 +31,10 @@ struct EarlierVersion {
 // Invalid bytes give revision 0, which no existing key satisfies.
 [[nodiscard]] EarlierVersion decode_earlier_version(std::string_view bytes);
 
-class EarlierVersions {
+class EarlierVersionStore {
  public:
   // `replica`: the cursor of the stored replica.
-  EarlierVersions(Step& step, const Cursor& replica, const std::vector<AuxRow>& stored);
+  EarlierVersionStore(Step& step, const Cursor& replica, const std::vector<AuxRow>& stored);
 
   // Null if the application cannot have received the key.
   [[nodiscard]] const EarlierVersion* find(const Key& key) const;

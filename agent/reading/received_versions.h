@@ -5,8 +5,8 @@
 //
 // A key is received by a read, by a change that was handed over, or by the application's own put or
 // delete if that takes effect. For any other key, the view counts, except that `if_unchanged`
-// also refers to what the agent has forgotten; see EarlierVersions. A read of one field counts only
-// for that field.
+// also refers to what the agent has forgotten; see EarlierVersionStore. A read of one field counts
+// only for that field.
 //
 // Keys outside the subscriptions are remembered too. Offers refer to them, and so do the writes of
 // a remote application, which reads them from the coordinator.
@@ -173,7 +173,7 @@ class ReceivedVersions final : public Component, public DeliveryFilter {
   Revision tree_changes_received_;
   Epoch held_epoch_;  // of the replica when the session began
   KeptValues values_;
-  EarlierVersions earlier_;
+  EarlierVersionStore earlier_;
   std::size_t prune_at_;
   std::size_t added_key_bytes_ = 0;  // since the last pruning
   Instant prune_by_ = Instant::never();

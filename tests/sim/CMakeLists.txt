@@ -26,7 +26,7 @@ waggle_test(NAME sim_test SPLIT sim SOURCES ${tests} LIBS waggle_sim_world LABEL
 # Bugs in the cores themselves: copies of these sources with the mutations of mutants.py, linked before
 # the libraries that hold the originals. A longer run: ./dev mutants
 set(mutated_sources
-  agent/following/full_follower.cc agent/writing/outbox.cc coordinator/reads.cc
+  agent/agent.cc agent/following/full_follower.cc agent/writing/outbox.cc coordinator/reads.cc
   coordinator/claims/claim_service.cc coordinator/services/key_writer.cc
   coordinator/proposals/proposal_service.cc coordinator/services/write_pipeline.cc
   coordinator/state/ledger.cc coordinator/state/step_context.cc coordinator/state/swarm_state.cc
@@ -36,8 +36,7 @@ set(mutated_sources
   agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc
   agent/reading/received_versions.cc agent/writing/submitter.cc
   coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc features/tree/rules.cc
-  agent/following/partial_follower.cc features/realtime/store.cc
-  agent/agent.cc)  # last, because its using-directive would reach the others
+  agent/following/partial_follower.cc features/realtime/store.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")
 file(MAKE_DIRECTORY "${mutated_dir}")
 set(mutated_copies "")
