@@ -2,11 +2,9 @@
 
 #include <algorithm>
 #include <iterator>
-#include <ranges>
 
 #include "protocol/keyspace.h"
 #include "protocol/tree_keys.h"
-#include "resolver/apply.h"
 #include "resolver/update.h"
 
 namespace waggle::agent_core {
@@ -20,56 +18,14 @@ constexpr std::size_t kListingsKept = 128;  // the last two of each range
 constexpr std::size_t kListingBytesKept = std::size_t{1} << 20;
 constexpr Millis kSweepEvery{60'000};
 constexpr Millis kFlushVersionsEvery{1'000};
-constexpr std::size_t kOwnCommitsKept = 4'096;
-constexpr std::size_t kFieldsKept = 256;
-
-bool removes_a_part(const Op& op) {
-  const Op& inner = op_at_path(op);
-  return is_one_of<SetRemoveOp, FlagOp>(inner) ||
-         (&inner != &op && std::holds_alternative<DeleteOp>(inner));
-}
-
-const Sequence* nonempty_sequence(const Value* value) {
-  const Sequence* const sequence = sequence_in(value);
-  return sequence != nullptr && sequence->size() > 0 ? sequence : nullptr;
-}
-
-bool has_units(const Record& record, const Op& edit) {
-  const ValueType type = std::get<EditOp>(op_at_path(edit)).type;
-  return nonempty_sequence(value_at(&record, field_path(edit), type)) != nullptr;
-}
 
 bool may_have_units(const Record& record) {
-  return record.live() && (type_of(*record.value) == ValueType::kMap ||
-                           nonempty_sequence(&*record.value) != nullptr);
-}
-
-bool is_condition(const Entry& entry) {
-  return std::holds_alternative<ExpectUnchanged>(entry.expect);
-}
-
-// If the write is based on the read of one field, marks the states that are older than that read.
-void mark_field_write(ReceivedState& newest, const Entry& entry, const OwnThrough& write) {
-  const ReceivedState* const base = newest.base_of(field_path(entry.op), is_condition(entry));
-  if (base == nullptr || base->field.empty()) return;
-  const Revision read = std::min(base->version, base->seen.revision);
-  for (ReceivedState* state = &newest; state != nullptr; state = state->before.get())
-    if (state->seen.revision < read && !state->first_field_write.seq)
-      state->first_field_write = write;
-}
-
-void set_last_put(ReceivedState& received, const OwnThrough& put) {
-  for (ReceivedState* state = &received; state != nullptr; state = state->before.get())
-    state->last_put = put;
+  if (!record.live()) return false;
+  const Sequence* const sequence = sequence_in(&*record.value);
+  return type_of(*record.value) == ValueType::kMap || (sequence != nullptr && sequence->size() > 0);
 }
 
 }  // namespace
-
-bool depends_on_version(const Entry& entry) {
-  const Op& op = op_at_path(entry.op);
-  return is_condition(entry) ||
-         is_one_of<PutOp, DeleteOp, EditOp, SetRemoveOp, FlagOp, ResetOp>(op);
-}
 
 ReceivedVersions::ReceivedVersions(Step& step, const SessionLink& link, const Follower& follower,
                                    const View& view, const std::vector<AuxRow>& stored)
@@ -337,38 +293,6 @@ void ReceivedVersions::remember_view(const Key& key, Revision read_as, const Pat
   save(key);
 }
 
-// A restore can undo the own writes that a read has shown, and keep the record underneath them.
-void ReceivedVersions::note_overlay(const Key& key, Received& received) const {
-  for (const Pending* write : view_.outbox().overlay(key)) {
-    if (view_.in_replica(*write, key)) continue;
-    const Entry& entry = *write->entry_of(key);
-    if (write->committed && write->decided_at)
-      note_commit(entry, *write->decided_at, received);
-    else if (overwrites(entry.op))
-      received.version = {};
-  }
-}
-
-// An earlier state counts again if the later ones are taken back.
-void ReceivedVersions::note_commit(const Entry& entry, Revision at, Received& received) {
-  const std::vector<std::string>& path = field_path(entry.op);
-  for (Received* state = &received; state != nullptr; state = state->before.get()) {
-    if (at <= state->seen.revision) continue;
-    state->version = std::max(state->version, at);
-    // An edit that has passed the check of its base shows that the value is still the same one.
-    const bool confirms = is_edit(entry.op) && entry.base.counted_at;
-    if (path.empty() && is_edit(entry.op) && (confirms || !state->units_at)) state->units_at = at;
-    const bool removes = is_removal(entry.op);
-    if (!state->units_at || !(removes || (confirms && !path.empty()))) continue;
-    std::erase_if(state->field_units_at,
-                  [&](const auto& field) { return is_within(field.first, path); });
-    if (!path.empty() && state->field_units_at.size() < kFieldsKept)
-      state->field_units_at.emplace_back(path, removes ? Revision() : at);
-    else if (removes)
-      state->units_at = {};
-  }
-}
-
 void ReceivedVersions::note(const ReceivedCommand& command) {
   for (const ReceivedCommand::Item& item : command.items) {
     if (item.note)
@@ -437,72 +361,6 @@ void ReceivedVersions::apply_note(ReceivedNote note, Revision at) {
   }
 }
 
-bool ReceivedVersions::filter(Delivery& delivery) {
-  auto* const settled = get_if<WriteSettled>(&delivery);
-  const Pending* const write =
-      settled != nullptr ? view_.outbox().find(settled->incarnation, settled->seq) : nullptr;
-  if (write == nullptr) return true;
-  const Outcome& outcome = settled->outcome;
-  const bool lost = outcome.code == Code::kCommitted
-                        ? !outcome.changed && outcome.conflict != ConflictKind::kNone
-                        : outcome.final();
-  for (const Entry& entry : write->mutation.entries) {
-    const auto found = keys_.find(entry.key);
-    if (found == keys_.end()) continue;
-    Received& received = found->second;
-    if (write->committed && (outcome.changed || outcome.code == Code::kDuplicate))
-      note_commit(entry, outcome.revision, received);
-    if (const Received* whole = received.base_of({}, false);
-        whole != nullptr && whole->first_derived.seq && !write->is_chosen())
-      settled->takes_in_unseen = true;
-    if (!overwrites(entry.op) || !write->is_chosen()) {
-      const bool missed_nothing = (is_condition(entry) && write->is_chosen()) ||
-                                  overwrites(entry.op) || entry.base.of_document;
-      if (missed_nothing && outcome.changed && outcome.key.empty() && !received.first_derived.seq)
-        save(entry.key, outcome.revision);
-      continue;
-    }
-    if (!lost) {
-      note_overwrite(entry, outcome, received);
-      save(entry.key);
-    }
-    if (received.last_put != OwnThrough{settled->incarnation, settled->seq}) continue;
-    set_last_put(received, {});
-    if (!received.read_as && !received.recalled) keys_.erase(found);
-  }
-  return true;
-}
-
-// The application has received its own value, unless that was merged or its fate is unknown.
-void ReceivedVersions::note_overwrite(const Entry& entry, const Outcome& outcome,
-                                      Received& received) {
-  const bool committed = outcome.code == Code::kCommitted;
-  if (committed && received.seen.revision <= outcome.revision) received.ambiguous = false;
-  if (committed && received.seen.revision >= outcome.revision && received.reads > 0 &&
-      outcome.changed)
-    return;
-  received.keep_whole();
-  received.recalled = false;
-  received.reads = 0;
-  received.read_as = kSeenEverything;
-  if (!committed) return;
-  // It has replaced the values that patches were derived from, unless one has taken in more.
-  const OwnThrough& derived = received.last_derived;
-  const Pending* const patch = view_.outbox().find(derived.incarnation, derived.seq);
-  if (patch == nullptr || patch->answered ||
-      revision_seen(patch->mutation, *patch->entry_of(entry.key)) < outcome.revision)
-    received.first_derived = received.last_derived = {};
-  if (!outcome.key.empty()) return;
-  received.seen = {link_.epoch(), std::max(received.seen.revision, outcome.revision)};
-  received.version = outcome.changed ? outcome.revision : Revision();
-  received.absent = std::holds_alternative<DeleteOp>(entry.op);
-  received.first_field_write = {};
-  received.undone = false;
-  received.units_at = {};
-  received.collection.reset();
-  received.field_units_at.clear();
-}
-
 // An earlier read has missed nothing only if its key is really absent.
 void ReceivedVersions::on_state_loaded() {
   if (!std::exchange(read_without_state_, false)) return;
@@ -512,234 +370,6 @@ void ReceivedVersions::on_state_loaded() {
     received.seen = {first.seen.epoch, first.absent ? first.seen.revision : Revision()};
     received.read_at = received.seen.revision;
   }
-}
-
-void ReceivedVersions::on_own_commit(Revision revision) {
-  own_commits_.insert(revision);
-  if (own_commits_.size() > kOwnCommitsKept) own_commits_.erase(own_commits_.begin());
-}
-
-void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) {
-  if (!mutation.context.epoch || !tracks(entry.key)) return;
-  // Later positions count this edit on top of the absence that a listing has shown.
-  if (is_edit(entry.op) &&
-      (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
-    (void)state_of(entry.key);
-  if (!overwrites(entry.op)) {
-    const auto known = entry.base.online ? keys_.find(entry.key) : keys_.end();
-    if (known != keys_.end())
-      mark_field_write(known->second, entry, {mutation.incarnation, mutation.seq});
-    return;
-  }
-  if (is_condition(entry)) add_recalled(entry.key);
-  const auto found = keys_.find(entry.key);
-  const bool is_new =
-      found == keys_.end() || found->second.base_of({}, is_condition(entry)) == nullptr;
-  Received& received = is_new ? add(entry.key) = {} : found->second;
-  if (is_new) {
-    // The write hides whatever arrives after it, so later writes share its base.
-    const bool blind = !follower_.covers(entry.key) && !entry.base.online;
-    received.seen = {mutation.context.epoch, blind ? Revision() : revision_seen(mutation, entry)};
-    received.absent = entry.saw_absent && !blind;
-  }
-  set_last_put(received, {mutation.incarnation, mutation.seq});
-  received.generation = generation_;
-}
-
-void ReceivedVersions::note_derived(const Mutation& mutation, const Entry& entry,
-                                    const Record* base) {
-  if (!mutation.context.epoch || !tracks(entry.key)) return;
-  add_recalled(entry.key);
-  if (!keys_.contains(entry.key))
-    if (const Received* listed = find({entry.key, {}, DeleteOp{}, {}});
-        listed == nullptr || is_current(*listed, base))
-      return;
-  // Otherwise a pending put hides the record.
-  const bool takes_in =
-      base != nullptr ? base->version <= revision_seen(mutation, entry) : entry.saw_absent;
-  for (Received* state = state_of(entry.key); state != nullptr; state = state->before.get())
-    if ((takes_in || state->first_derived.seq) &&
-        !(base != nullptr ? is_current(*state, base) : state->absent))
-      mark_derived(*state, {mutation.incarnation, mutation.seq});
-}
-
-Revision ReceivedVersions::counted_at(const Entry& entry) const {
-  const std::vector<std::string>& path = field_path(entry.op);
-  if (view_.outbox().has_removal(entry.key))
-    for (const Pending* write : view_.outbox().hoped_for(entry.key))
-      if (const Op& op = write->entry_of(entry.key)->op;
-          is_removal(op) && is_within(path, field_path(op)))
-        return {};
-  const auto found = keys_.find(entry.key);
-  const Received* const base = found != keys_.end() ? found->second.base_of(path, false) : nullptr;
-  if (base == nullptr || !base->read_as) {
-    const RecordPtr held = view_.replica().find(entry.key);
-    return held && has_units(*held, entry.op) ? held->version : Revision();
-  }
-  const Received& received = *base;
-  const RecordPtr collection = received.collection.lock();
-  for (const auto& [field, at] : received.field_units_at | std::views::reverse)
-    if (at ? field == path : is_within(path, field)) return at;
-  return collection && !has_units(*collection, entry.op) ? Revision() : received.units_at;
-}
-
-// A rebuilt write may be older than those that are marked already.
-void ReceivedVersions::mark_derived(Received& received, const OwnThrough& write) {
-  OwnThrough& first = received.first_derived;
-  OwnThrough& last = received.last_derived;
-  if (first.incarnation != write.incarnation || write.seq < first.seq) first = write;
-  if (last.incarnation != write.incarnation || write.seq > last.seq) last = write;
-}
-
-void ReceivedVersions::note_renumbered(const OwnThrough& old, const Mutation& mutation) {
-  const OwnThrough now{mutation.incarnation, mutation.seq};
-  for (const Entry& entry : mutation.entries) {
-    const auto found = keys_.find(entry.key);
-    if (found == keys_.end()) continue;
-    for (Received* state = &found->second; state != nullptr; state = state->before.get()) {
-      if (state->last_put == old) state->last_put = now;
-      if (state->first_field_write == old) state->first_field_write = now;
-      if (state->first_derived == old) state->first_derived = now;
-      if (state->last_derived == old) mark_derived(*state, now);
-    }
-  }
-}
-
-bool ReceivedVersions::is_current(const Received& received, const Record* held) const {
-  if (held == nullptr) return received.absent && !received.last_put.seq;
-  if (!received.undone && held->version <= received.seen.revision) return true;
-  // The application's own put has replaced whatever came before it.
-  if (type_of(*held->value) != ValueType::kRegister) return false;
-  const Writer& writer = held->writer;
-  const OwnThrough& derived = received.last_derived;
-  return own_commits_.contains(held->version) ||
-         (writer.incarnation == view_.outbox().incarnation() &&
-          (writer.incarnation != derived.incarnation || writer.seq > derived.seq));
-}
-
-// Such a removal cannot refer to the received version, so the application knows more than that.
-bool ReceivedVersions::removes_nothing(const Entry& entry, const Received& received) const {
-  if (!removes_a_part(entry.op)) return false;
-  const RecordPtr collection = received.collection.lock();
-  if (!collection) return received.absent;
-  const Author author{step_.options().agent, {}, {}, {}, received.seen.revision, {}};
-  const std::optional<Value> after = apply_locally(entry.op, collection->value, author, 0);
-  return after && content_hash(*after) == collection->content;
-}
-
-// False if the write acts on the current value instead.
-bool ReceivedVersions::refers_to_received(const Entry& entry, const Received& received,
-                                          const Record* held) const {
-  const bool covered = follower_.covers(entry.key);
-  if (!covered && !step_.options().remote_application) return false;
-  // A key may have been created and deleted again, which only the coordinator knows.
-  if (is_condition(entry)) return held == nullptr || !is_current(received, held);
-  if (covered ? is_current(received, held)
-              : step_.options().explicit_tokens || !(received.seen.revision || received.absent))
-    return false;
-  if (is_edit(entry.op)) return true;
-  // An old base can get any addition to a remove-wins set refused.
-  const auto* add = std::get_if<SetAddOp>(&op_at_path(entry.op));
-  if (add != nullptr && add->type != ValueType::kOrSet) return false;
-  // An addition or a write of a field replaces the changes that its writer has seen. Based on the
-  // replica, it would let a later removal drop an unreceived change with it.
-  if (covered && !depends_on_version(entry))
-    return held != nullptr &&
-           (add != nullptr || !field_path(entry.op).empty() || register_in(held) != nullptr);
-  if (!std::holds_alternative<std::monostate>(entry.expect)) return true;
-  // Writing a key again after it was deleted or has expired overwrites nothing.
-  const bool recreates = covered && held == nullptr && (received.reads == 0 || received.absent);
-  return !recreates && !removes_nothing(entry, received);
-}
-
-Basis ReceivedVersions::replica_basis(const Key& key, const Record* held) const {
-  const Cursor& cursor = view_.replica().cursor();
-  const std::optional<Revision> at = follower_.cursor_of(key);
-  return {.seen = {cursor.epoch, at.value_or(cursor.revision)},
-          .absent = held == nullptr && at && !follower_.incomplete() && follower_.covers(key)};
-}
-
-Basis ReceivedVersions::view_basis(const Key& key) const {
-  const Pending* const hiding = view_.hiding_write(key);
-  if (hiding == nullptr) return replica_basis(key, view_.replica().find(key).get());
-  const Mutation& mutation = hiding->mutation;
-  const Entry& entry = *hiding->entry_of(key);
-  return {{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
-}
-
-// Positions and removals cannot refer to a key that a listing has omitted.
-const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) const {
-  if (const auto found = keys_.find(entry.key); found != keys_.end())
-    return found->second.base_of(field_path(entry.op), is_condition(entry));
-  if (!overwrites(entry.op) && !is_condition(entry)) return nullptr;
-  const auto listing = std::ranges::find_if(
-      listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
-  return listing != listings_.end() ? &listing->absence : nullptr;
-}
-
-bool ReceivedVersions::is_ambiguous(const Entry& entry) const {
-  const Received* const received = find(entry);
-  return received != nullptr && received->ambiguous;
-}
-
-std::optional<Revision> ReceivedVersions::tree_read_at(const Key& key) const {
-  const auto found = keys_.find(key);
-  if (found == keys_.end() || !found->second.read_at) return std::nullopt;
-  return std::max(*found->second.read_at, tree_changes_received_);
-}
-
-Basis ReceivedVersions::received_basis(const Entry& entry) const {
-  const RecordPtr held = view_.replica().find(entry.key);
-  const Basis current = replica_basis(entry.key, held.get());
-  const Received* received = tracks(entry.key) ? find(entry) : nullptr;
-  const std::optional<Received> recalled =
-      received == nullptr && is_condition(entry) ? recall(entry.key) : std::nullopt;
-  if (recalled) received = &*recalled;
-  if (received == nullptr || !refers_to_received(entry, *received, held.get())) return current;
-  const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
-  Basis basis{
-      {current.seen.epoch, received->seen.revision}, received->absent, true, received->undone};
-  if (follower_.covers(entry.key)) {
-    basis.seen.revision = std::min(basis.seen.revision, current.seen.revision);
-    basis.absent = !held && (received->absent || unconditional);
-  } else if (unconditional && received->reads == 0) {
-    basis.absent = true;
-  }
-  if (received->first_derived.seq) basis.unknown_from = received->first_derived;
-  if (const OwnThrough& write = received->first_field_write;
-      write.seq && (overwrites(entry.op) || is_condition(entry)) &&
-      (!basis.unknown_from || write.seq < basis.unknown_from->seq))
-    basis.unknown_from = write;
-  if (!basis.unknown_from) return basis;
-  if (received->last_put.incarnation == view_.outbox().incarnation())
-    basis.own_put = received->last_put.seq;
-  return basis;
-}
-
-KnownVersion ReceivedVersions::known_version(const Key& key) const {
-  const Entry overwrite{key, {}, DeleteOp{}, {}};
-  const Received* const received = tracks(key) ? find(overwrite) : nullptr;
-  const RecordPtr held = view_.replica().find(key);
-  const bool covered = follower_.covers(key);
-  if (received == nullptr || (covered && !refers_to_received(overwrite, *received, held.get()))) {
-    const Basis current = replica_basis(key, held.get());
-    return {held ? held->version : Revision(), current.absent ? current.seen.revision : Revision(),
-            received != nullptr};
-  }
-  const Revision seen = received->seen.revision;
-  KnownVersion known{.version = {}, .received = true};
-  if (received->first_field_write.seq) known.unknown_from = received->first_field_write;
-  if (received->first_derived.seq) known.unknown_from = received->first_derived;
-  if (received->absent) {
-    known.absent_at = seen;
-    return known;
-  }
-  known.version = received->version ? std::min(received->version, seen) : seen;
-  // After an own put, a deletion up to now counts as seen.
-  if (!covered && known.version && received->reads == 0 &&
-      link_.supports(kFeatureIncompleteAnswers))
-    known.absent_at = link_.head();
-  return known;
 }
 
 // The history now ends at `end`. Whatever follows it is new to the application.

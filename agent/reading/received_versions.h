@@ -10,6 +10,9 @@
 //
 // Keys outside the subscriptions are remembered too. Offers refer to them, and so do the writes of
 // a remote application, which reads them from the coordinator.
+//
+// received_versions.cc records reads, received_writes.cc records own writes, and received_basis.cc
+// answers the queries.
 
 #include <cstddef>
 #include <cstdint>
@@ -59,6 +62,8 @@ enum class Reception : std::uint8_t {
   kTakenBack,  // an earlier read has not reached it after all
 };
 
+// True for a write with `if_unchanged`.
+[[nodiscard]] bool is_condition(const Entry& entry);
 // False for operations that mean the same whatever the writer has seen, such as increments.
 [[nodiscard]] bool depends_on_version(const Entry& entry);
 

@@ -34,7 +34,7 @@ set(mutated_sources
   coordinator/swarm_map.cc crdt/rules/author.cc crdt/rules/merge_small.cc crdt/rules/merge_type.cc
   crdt/value_parts.cc runtime/io/host.cc resolver/concurrent.cc resolver/round.cc
   agent/claims/claim_client.cc agent/following/interval_schedule.cc agent/presence/watch_views.cc
-  agent/reading/received_versions.cc agent/writing/submitter.cc
+  agent/reading/received_basis.cc agent/writing/submitter.cc
   coordinator/realtime/peer_stream.cc coordinator/services/subscription_service.cc features/tree/rules.cc
   agent/following/partial_follower.cc features/realtime/store.cc)
 set(mutated_dir "${CMAKE_CURRENT_BINARY_DIR}/mutated")

@@ -170,7 +170,7 @@ MUTANTS = [
          "false")],
      "plan.guarantees"),
     ("a write is checked against the replica, not the last read", "", [
-        ("agent/reading/received_versions.cc", "refers_to_received(entry, *received, held.get())",
+        ("agent/reading/received_basis.cc", "refers_to_received(entry, *received, held.get())",
          "false")],
      "plan.guarantees"),
     ("callers of one agent share a claim", "", [
