@@ -27,23 +27,20 @@ bool has_expired(const Record* record) {
          record->writer.agent.value() == kCoordinatorName;
 }
 
-// True if the key was deleted again after the author's write, and the author has not read it since
-// the first deletion. That one may be the author's own, or an expiry.
-bool deleted_again_after(const Author& author, const Record* record) {
-  return record != nullptr && !record->live() && record->version > author.seen &&
-         record->stamp() > record->hlc && record->stamp().millis() > author.hlc.millis();
-}
-
 // The entries of MergeState::stamps with the swarm's revision and the time at which a write last
 // repeated the value. They are part of the store format, and no field has these paths.
 constexpr PathHash kRepeatedAtPath = 1;
 constexpr PathHash kRepeatedTimePath = 2;
 
-// True if a later write than the author's has repeated the value. That made no version, but an
-// author that has seen a later revision has certainly written after it.
+// True if a later write than the author's has repeated the record's value or deletion. That made no
+// version, so it counts as seen by an author that has seen a later revision or the key's absence.
 bool repeated_after(const Author& author, const Record* record) {
-  return record != nullptr && record->merge_state && author.seen <= repeated_at(*record) &&
-         record->merge_state->stamp_or(kRepeatedTimePath, {}).millis() > author.hlc.millis();
+  if (record == nullptr || !record->merge_state) return false;
+  const bool live = record->live();
+  const Hlc time = record->merge_state->stamp_or(live ? kRepeatedTimePath : kRootPath, {});
+  return time.millis() > author.hlc.millis() &&
+         (live ? author.seen <= repeated_at(*record)
+               : author.seen < record->version && time > record->hlc);
 }
 
 using Kind = Verdict::Kind;
@@ -192,7 +189,7 @@ Verdict judge_put(const Situation& s, const PutOp& put, bool expected) {
                            Stamp{s.current()->stamp(), s.current()->writer.agent};
     return later ? Verdict::applies(std::move(value)) : Verdict::nothing();
   }
-  if (!expected && (s.concurrent() || deleted_again_after(s.author, s.current())))
+  if (!expected && (s.concurrent() || (!s.live() && repeated_after(s.author, s.current()))))
     return settle_register(s, std::move(value));
   if (!expected && s.live() && s.policy.strategy == Strategy::kFww)
     return Verdict::conflicts(
@@ -252,7 +249,8 @@ std::optional<Author> better_informed(const Entry& entry, const Record* current,
   const bool follows_put =
       base.own_put && current->writer == Writer{author.agent, author.incarnation, base.own_put};
   const bool unconditional = std::holds_alternative<std::monostate>(entry.expect);
-  if (unconditional && deleted_again_after(author, current) && register_in(entry.op))
+  // The first deletion may be the author's own, or an expiry.
+  if (unconditional && !current->live() && repeated_after(author, current) && register_in(entry.op))
     return std::nullopt;
   // A writer that has seen nothing cannot have missed a deletion before its write.
   const bool knows_absence =
@@ -330,7 +328,7 @@ Verdict judge(const Entry& entry, const Standing& standing, const Author& author
   const Situation s{entry, standing, informed ? *informed : author, policies, policy};
   if (std::optional<Verdict> verdict = check_expected(s)) return *std::move(verdict);
   if (!expected && is_one_of<PutOp, DeleteOp>(entry.op) && policy.strategy == Strategy::kLww &&
-      repeated_after(author, s.current()) && !s.concurrent() &&
+      s.live() && repeated_after(author, s.current()) && !s.concurrent() &&
       register_in(entry.op) != register_of(s.current()))
     return Verdict::conflicts(
         ConflictKind::kConcurrentUpdate,

@@ -74,6 +74,30 @@ BOOST_AUTO_TEST_CASE(a_write_that_repeats_a_deletion_or_value_counts_with_its_ti
   check_every_order(Strategy::kFww, {"a", "b", "c"}, {"one", "two", "one"}, "one");
 }
 
+BOOST_AUTO_TEST_CASE(a_delete_of_an_absent_key_changes_nothing_and_precedes_its_creation) {
+  for (const bool has_tombstone : {false, true}) {
+    RoundBench bench({"a", "b"}, ConflictBench::with_policies());
+    std::map<std::string, std::uint64_t> seqs;
+    const auto write = [&](const std::string& agent, const std::string& value,
+                           std::uint64_t millis) {
+      const Welcome& welcome = bench.welcomes.at(agent);
+      Mutation mutation = bench.put(++seqs[agent], "x", value, welcome, bench.head());
+      if (value.empty()) mutation.entries.front().op = DeleteOp{};
+      mutation.hlc = Hlc::of(mutation.hlc.millis() + millis, 0);
+      (void)bench.submit(agent, welcome, {std::move(mutation)});
+    };
+    if (has_tombstone) {
+      write("a", "old", 0);
+      write("a", "", 100);
+    }
+    const auto head = bench.head();
+    write("a", "", 300);
+    BOOST_TEST(bench.head() == head);
+    write("b", "new", 200);
+    BOOST_TEST(bench.value("x") == "new");
+  }
+}
+
 // ---- parking -----------------------------------------------------------------------------------
 
 BOOST_AUTO_TEST_CASE(a_concurrent_write_parks_and_the_key_keeps_its_value) {
