@@ -1,11 +1,13 @@
 #include "resolver/three_way.h"
 
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/limits.h"
 #include "resolver/json/json_merge.h"
+#include "resolver/moved_parts.h"
 #include "resolver/text/character_merge.h"
 #include "resolver/text/diff3.h"
 #include "resolver/text/moves.h"
@@ -33,6 +35,13 @@ Result<Json> parse_side(const Register& side, const MergeRule& rule) {
       !rule.legacy_json && (side.bytes.contains("e+") || side.bytes.contains("-0"));
   if (document && respell) document = parse_json(document->canonical());
   return document;
+}
+
+void add_dispute(MoveDispute dispute, const Register& favored, ThreeWay& result) {
+  if (dispute == MoveDispute::kUnresolved)
+    result = {favored, {"the whole (a part was moved)"}};
+  else if (dispute == MoveDispute::kFavoredSideWon && result.conflicts.empty())
+    result.conflicts.emplace_back("a moved part");
 }
 
 std::optional<ThreeWay> merge_documents(const Register& base, const Register& ours,
@@ -66,6 +75,10 @@ std::optional<ThreeWay> merge_documents(const Register& base, const Register& ou
   }
   for (const JsonConflict& conflict : merged.conflicts)
     if (!rule.unite || !is_united(conflict)) result.conflicts.push_back(name_of(conflict));
+  if (rule.unite || rule.legacy_moves) return result;
+  std::array versions{&*began, &*first, &*second, &merged.value};
+  if (favors_theirs) std::swap(versions[1], versions[2]);
+  add_dispute(check_moved_items(versions, rule), favors_theirs ? theirs : ours, result);
   return result;
 }
 
@@ -80,6 +93,12 @@ ThreeWay merge_texts(const Register& base, const Register& ours, const Register&
   options.ignores_moves = rule.legacy_moves;
   if (rule.unite && !by_character) options.favor = TextFavor::kUnion;
   TextMerge merged = merge_text(base.bytes, ours.bytes, theirs.bytes, options);
+  const Register& favored = options.keeps_theirs ? theirs : ours;
+  const Register& other = options.keeps_theirs ? ours : theirs;
+  const auto dispute_in = [&](std::string_view text) {
+    if (rule.legacy_moves || options.favor == TextFavor::kUnion) return MoveDispute::kNone;
+    return check_moved_words({base.bytes, favored.bytes, other.bytes, text});
+  };
   const auto mishandles_move = [&](std::string_view text) {
     return !rule.legacy_moves &&
            (reorders_lines(base.bytes, ours.bytes) || reorders_lines(base.bytes, theirs.bytes)) &&
@@ -87,12 +106,13 @@ ThreeWay merge_texts(const Register& base, const Register& ours, const Register&
   };
   if (by_character && !merged.conflicts.empty())
     if (auto text = merge_characters(base.bytes, ours.bytes, theirs.bytes);
-        text && !mishandles_move(*text))
+        text && !mishandles_move(*text) && dispute_in(*text) == MoveDispute::kNone)
       return {{ContentType::kText, *std::move(text)}, {}};
   ThreeWay result;
   for (const TextConflict& conflict : merged.conflicts)
     result.conflicts.push_back(fmt::format("line {}", conflict.ours_line));
   result.value = {ContentType::kText, std::move(merged.text)};
+  add_dispute(dispute_in(result.value.bytes), favored, result);
   return result;
 }
 

@@ -136,6 +136,8 @@ RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Recor
   });
   MergeRule rule;
   rule.favor = MergeFavor::kTheirs;
+  // A disputed move would take all of `to`, including the changes that the author has not seen.
+  rule.legacy_moves = true;
   for (const auto& [from, to] : patches | std::views::reverse) {
     if (register_in(to) == nullptr) break;
     const std::optional<ThreeWay> patched =

@@ -55,7 +55,7 @@ struct MergeSettings {
   // Arrays of JSON objects that are told apart by a member, by pointer (RFC 6901); "*" is any item:
   // {"/tasks", "id"}, {"/tasks/*/steps", "name"}.
   std::map<std::string, std::string> array_keys = {};
-  // Merges texts by character, so that only moved lines can conflict. Overrides `by_token`.
+  // Merges texts by character, so that only moved text can conflict. Overrides `by_token`.
   bool by_character = false;
 };
 

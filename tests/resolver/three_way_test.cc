@@ -1,5 +1,6 @@
 #include "resolver/three_way.h"
 
+#include <array>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -102,6 +103,54 @@ BOOST_AUTO_TEST_CASE(a_merge_by_character_does_not_bring_back_a_moved_line) {
   BOOST_TEST(!merge_three_way(text("a\ndig\nsow\n"), text("a\n"), text("a\nsow\ndig\n"),
                               {.unit = TextUnit::kCharacter})
                   ->conflicts.empty());
+}
+
+// Each case is a base and two sides, of which the favored one must be the result.
+void check_disputed(ContentType content, TextUnit unit,
+                    const std::vector<std::array<std::string_view, 3>>& cases) {
+  for (const auto& [base, one, other] : cases)
+    for (const auto& [ours, theirs] : {std::pair(one, other), std::pair(other, one)})
+      for (const MergeFavor favor : {MergeFavor::kNone, MergeFavor::kTheirs}) {
+        BOOST_TEST_INFO_SCOPE(ours << " | " << theirs);
+        const ThreeWay merged = merge_three_way(of(content, base), of(content, ours),
+                                                of(content, theirs), {.unit = unit, .favor = favor})
+                                    .value();
+        BOOST_TEST(!merged.conflicts.empty());
+        BOOST_TEST(merged.value.bytes == (favor == MergeFavor::kNone ? ours : theirs));
+      }
+}
+
+BOOST_AUTO_TEST_CASE(an_item_is_followed_into_another_array_and_through_an_edit) {
+  check_disputed(ContentType::kJson, TextUnit::kLine,
+                 {{R"({"a":[1,2],"b":[]})", R"({"a":[2],"b":[1]})", R"({"a":[2],"b":[]})"},
+                  {R"({"a":[1,2]})", R"({"a":[2],"b":[1]})", R"({"a":[2],"c":[1]})"},
+                  {R"({"a":[1],"b":[]})", R"({"a":[],"b":[1]})", R"({"a":[1],"b":[2]})"},
+                  {R"([{"id":7,"s":"open"},1,2])", R"([1,2,{"id":7,"s":"done"}])", "[1,2]"},
+                  {R"(["dig a hole",1,2])", R"([1,2,"dig a deep hole"])", "[1,2]"}});
+}
+
+BOOST_AUTO_TEST_CASE(words_are_followed_within_a_line_and_through_an_edit) {
+  for (const TextUnit unit : {TextUnit::kLine, TextUnit::kToken, TextUnit::kCharacter})
+    check_disputed(ContentType::kText, unit,
+                   {{"milk eggs rice tea", "tea milk eggs rice", "milk eggs rice"},
+                    {"milk, eggs, tea", "tea, eggs, milk", "milk, eggs"},
+                    {"milk tea\nx\neggs\n", "milk\nx\neggs tea\n", "milk\nx\neggs\n"},
+                    {"dig a hole\nw x\ny z\n", "w x\ny z\ndig a deep hole\n", "w x\ny z\n"}});
+}
+
+BOOST_AUTO_TEST_CASE(a_removed_word_or_value_may_recur_in_something_new) {
+  const auto includes = [](std::string_view base, std::string_view ours, std::string_view theirs) {
+    return Row{base, ours, theirs, theirs};
+  };
+  check_rows(ContentType::kText,
+             {includes("feed the cat\nx\ny\n", "x\ny\n", "x\ny\nwalk the dog\n"),
+              includes("now 2\nx\nold 1\n", "now 3\nx\nold 1\n", "now 3\nx\nold 1 2\n")});
+  check_rows(
+      ContentType::kJson,
+      {includes(R"({"p":[1,2],"v":[5]})", R"({"p":[3,2],"v":[5]})", R"({"p":[3,2],"v":[1]})"),
+       includes(R"([{"by":"ada","n":7},1,2])", "[1,2]", R"([1,2,{"by":"ada","n":8}])"),
+       includes(R"([{"id":7,"t":["x"]},1,2])", "[1,2]", R"([1,2,{"id":8,"t":["x"]}])"),
+       includes(R"({"a":[1,2],"b":[]})", R"({"a":[2],"b":[1]})", R"({"a":[2,3],"b":[1]})")});
 }
 
 BOOST_AUTO_TEST_CASE(documents_merge_by_path) {

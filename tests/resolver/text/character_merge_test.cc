@@ -13,6 +13,7 @@
 
 #include "base/prng.h"
 #include "base/text.h"
+#include "resolver/moved_parts.h"
 #include "resolver/text/moves.h"
 #include "resolver/text/text_edits.h"
 #include "resolver/three_way.h"
@@ -98,7 +99,8 @@ BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
     const ThreeWay by_line = merged_by(TextUnit::kLine, base, ours, theirs).value();
     const ThreeWay result = merged_by(TextUnit::kCharacter, base, ours, theirs).value();
     if (!result.conflicts.empty()) {
-      BOOST_REQUIRE(reorders_lines(base, ours) || reorders_lines(base, theirs));
+      BOOST_REQUIRE(reorders_lines(base, ours) || reorders_lines(base, theirs) ||
+                    check_moved_words({base, ours, theirs, merged}) != MoveDispute::kNone);
       continue;
     }
     BOOST_REQUIRE_EQUAL(result.value.bytes,
