@@ -130,8 +130,9 @@ class EmbeddedTest(Case):
                           for other in (ada, later, eve, resolve("k", [bob, eve]))], [3, 6, 11, 11])
         again = resolve("k", [replace(first, version=7, metadata=ada.metadata), later])
         self.assertEqual((again.value, again.version), (6, 7))
-        with self.assertLogs("waggle", "WARNING"):
-            self.assertEqual(resolve("k", [replace(first, value=5), eve]).value, 13)
+        self.assertEqual(resolve("k", [replace(first, value=5), eve]).value, 13)
+        for opaque in replace(first, value=5), waggle.StateVersion("k", 3, agent_id=first.agent_id):
+            self.assertRaisesRegex(waggle.Rejected, "already include", resolve, "k", [opaque, ada])
 
     def test_versions_of_one_agent_resolve_alike_in_any_order(self):
         def resolve(strategy, rows, **metadata):

@@ -1,7 +1,6 @@
 """Conflict resolution strategies."""
 
 import json
-import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import InitVar, dataclass, field, replace
 from datetime import datetime, timezone
@@ -11,8 +10,6 @@ from . import _native
 from .errors import Conflict, Rejected
 from .offers import Offer, offers_json
 from .values import to_json, value_of
-
-log = logging.getLogger("waggle")
 
 Strategy: TypeAlias = Literal["lww", "fww", "crdt", "vector", "quorum", "merge", "manual", "keep"]
 
@@ -50,12 +47,19 @@ def _totals(one: StateVersion) -> Sequence[StateVersion]:
     if one.agent_id != "~coordinator" or one.deleted:
         return [one]
     value, totals = getattr(one, "_sum", None) or (None, None)
-    if totals and value == one.value:
-        return [*totals]
-    if totals or _is_counter(one):
-        log.warning("the totals in an earlier result of '%s' are unknown, so an agent may count "
-                    "twice; pass the agents' own versions", one.state_key)
-    return [one]
+    return [*totals] if totals and value == one.value else [one]
+
+
+def _check_counted_once(versions: Sequence[StateVersion]) -> None:
+    """A sum that could not be split into its totals must not meet one of them."""
+    agents = {one.agent_id for one in versions} - {"~coordinator", ""}
+    for one in versions:
+        if agents and one.agent_id == "~coordinator" and not one.deleted:
+            _, totals = getattr(one, "_sum", None) or (None, [one])
+            if any(part.agent_id in agents or part.agent_id == one.agent_id for part in totals):
+                raise Rejected(f"an earlier result of '{one.state_key}' may already include these "
+                               "agents' totals; pass the agents' own versions, or give it another "
+                               "agent_id to add it as a separate total")
 
 
 def _check(versions: Sequence[StateVersion]) -> None:
@@ -99,6 +103,8 @@ class ConflictResolver:
         newest = max(one.version for one in versions)
         if self.strategy == "crdt" or any(map(_is_counter, versions)):
             versions = [part for one in versions for part in _totals(one)]
+        if any(map(_is_counter, versions)):
+            _check_counted_once(versions)
         versions = sorted(versions, key=_age)
         offers = [_offer(state_key, one) for one in versions]
         result = json.loads(_native.resolve(to_json(self._policy()), offers_json(offers),
