@@ -54,7 +54,8 @@ def read_report(path, request):
 def run(agent, calls, nowait):
     try:
         if len(calls) == 1 and not nowait:
-            method = get_value if calls[0]["op"] == "get" and "at" not in calls[0] else invoke
+            is_plain_get = calls[0]["op"] == "get" and not calls[0].keys() & {"at", "field"}
+            method = get_value if is_plain_get else invoke
             answer(calls[0], functools.partial(method, agent, **calls[0]))
             return
         futures = [invoke(agent.nowait, **call) for call in calls]

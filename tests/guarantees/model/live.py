@@ -2,6 +2,7 @@
 
 import datetime
 import json
+import shutil
 import time
 
 from drivers import FRONT_ENDS, McpHttpDriver, TypeScriptDriver
@@ -119,6 +120,8 @@ class Participant:
     def go_offline(self, call):
         self.link = "offline"
         self.driver.leave()
+        if "as_new" in call:
+            shutil.rmtree(self.driver.data)
         self.driver.restart(f"ipc://{self._report.parent}/nobody")
 
 

@@ -4,6 +4,7 @@ Calls are those of docs/reference/operations.md, or one of the EVENTS. They name
 times by the step after which they held, so they keep their meaning when other steps are removed.
 The application aborts a write that is marked "aborted" while the network holds its request, which
 reaches the server only at the end of the step. The mark says what happens to its connection.
+An agent that goes offline "as_new" loses its data directory, so it has never connected.
 """
 
 import json

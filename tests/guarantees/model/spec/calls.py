@@ -67,6 +67,10 @@ def do_get(swarm, member, call):
         return {**DONE, "value": shown(key, swarm.at(key, call["at"].step).value)}
     if not member.can_read(key):
         raise Refused("rejected")
+    if "field" in call:  # writes of anything else still refer to the version received before
+        assert key in member.received, "the model has no received versions of single fields"
+        value = shown(key, swarm.view(member, key).value())
+        return {**DONE, "value": {call["field"]: value[call["field"]]}}
     return {**DONE, "value": read(swarm, member, key)}
 
 
@@ -170,6 +174,8 @@ def do_join(swarm, member, call):
 
 
 def do_go_offline(swarm, member, call):
+    """A new agent has seen an empty swarm. Which earlier commits count depends on latency."""
+    assert "as_new" not in call or not swarm.state()
     do_restart(swarm, member, call)
     do_pause(swarm, swarm.members[member.name], call)
     swarm.members[member.name].link = "offline"
