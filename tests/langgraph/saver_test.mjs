@@ -328,6 +328,27 @@ scenario("a run that pauses after its thread has expired can be resumed", async 
   await assert.rejects(oneStep(saver, Deltas, ask).invoke({ messages: ["a"] }, config), NotFound);
 });
 
+scenario("a subgraph restores a freed thread but not a deleted one", async ({ open }) => {
+  const saver = open({ threadTtl: "1h" });
+  async function pauseAfter(...steps) {
+    async function slow() {
+      await put(saver, "0", "is queued behind the run's saves");
+      for (const step of steps) await step();
+    }
+    const inner = new StateGraph(State).addSequence({ slow, send: () => ({}) });
+    const paused = inner.addEdge(START, "slow").compile({ interruptBefore: ["send"] });
+    await oneStep(saver, State, paused).invoke({ messages: [] }, { ...CONFIG, durability: "sync" });
+    return (await oneStep(saver).getState(CONFIG)).next;
+  }
+  const expire = () => saver.connection.client.delete("langgraph/thread/t");
+  const remove = () => saver.deleteThread("t");
+  assert.deepEqual(await pauseAfter(expire, () => saver.sweep()), ["node"]);
+  for (const steps of [[remove], [expire, remove]]) {
+    await assert.rejects(pauseAfter(...steps), NotFound);
+    assert.deepEqual(await listed(saver, CONFIG), []);
+  }
+});
+
 scenario("an interrupt does not bring a deleted thread back", async ({ open }) => {
   const saver = open({ threadTtl: "1h" });
   const graph = oneStep(saver, State, async () => {

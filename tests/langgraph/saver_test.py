@@ -686,6 +686,22 @@ class CleanUpTest(SaverCase):
         state = graph.get_state(CONFIG)
         self.assertEqual((state.values, state.next), ({"messages": ["early"]}, ("node",)))
 
+    def test_a_subgraph_restores_a_freed_thread_but_not_a_deleted_one(self):
+        def pause_after(node):
+            inner = StateGraph(State).add_sequence([("slow", node), ("send", lambda state: {})])
+            inner = inner.add_edge(START, "slow").compile(interrupt_before=["send"])
+            graph = one_step(self.opened(thread_ttl="1h"), inner)
+            graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
+            return graph.get_state(CONFIG).next
+
+        self.assertEqual(pause_after(lambda _: self.expire(_) or self.saver.sweep()), ("node",))
+        for node in (lambda _: self.saver.delete_thread("t"),
+                     lambda _: self.expire(_) or self.saver.delete_thread("t")):
+            self.assertRaises(waggle.NotFound, pause_after, node)
+            self.assertEqual([*self.saver.list(None)], [])
+        self.serve("--memory")  # it has no history
+        self.assertEqual(pause_after(lambda _: self.expire(_) or self.opened().sweep()), ("node",))
+
     def test_an_interrupt_does_not_bring_a_deleted_thread_back(self):
         def ask(state):
             interrupt(self.saver.delete_thread("t"))

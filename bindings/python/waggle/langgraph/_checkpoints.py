@@ -140,14 +140,18 @@ def in_order(connection: Connection, keys: Iterable[str], thread_named: Callable
 
 def put_checkpoint(thread: Thread, head: Record, versions: Mapping[str, Version],
                    changed: Iterable[str], serialize: Callable[[str], Typed | None],
-                   checkpoint: Typed, metadata: Typed, *, is_new: bool = False) -> None:
+                   checkpoint: Typed, metadata: Typed, *, is_new: bool = False,
+                   check: Callable[[Thread], None] | None = None) -> None:
     """`head` has the ids. A channel that has not `changed` shares its value with the parent.
 
     A checkpoint that `is_new` must have the ancestors that it needs. A copy may be of a pruned one.
+    `check` runs before each attempt, once a loss of the thread has been noticed.
     """
     unchanged = versions.keys() - set(changed)
 
     def prepare(known: Known) -> Draft:
+        if check:
+            check(thread)
         chunks: Chunks = {}
         parent = _parent(thread, head, known) if unchanged or head["deltas"] else {}
         inherited = parent.get("channels", {})

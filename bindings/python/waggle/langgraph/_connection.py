@@ -9,7 +9,7 @@ from typing import Any, TypedDict
 from .._agent_base import AgentBase, Path, connection_options
 from .._extension import _native
 from ..coordinator import SwarmCoordinator
-from ..errors import Conflict, Denied, NotFound, Rejected, Unavailable
+from ..errors import Conflict, Denied, NotFound, Rejected, Stale, Unavailable, Unsupported
 from ..operations import Operations
 from ..values import Duration, Reply, checked, make_call, to_json, value_of
 
@@ -19,7 +19,7 @@ GROUP_KEYS = 250
 _DETACH = {"~detach": "true"}  # the flag `detach`, as metadata that an older coordinator ignores
 _IDLE_CLIENTS_MAX = 8
 _KEYS_PER_READ = 256
-_REPEATABLE = ("get", "list", "claim_renew", "claim_release")
+_REPEATABLE = ("get", "list", "log", "changes", "claim_renew", "claim_release")
 _PREFIX_BYTES_MAX = 128
 
 Coordinator = str | SwarmCoordinator | AgentBase[Any] | None
@@ -76,6 +76,18 @@ class Connection(Operations[Reply]):
     def versions(self, *keys: str) -> list[int]:
         """The version of each key, or 0 if it is absent."""
         return list(map(version_of, self.read(keys)))
+
+    def last_change(self, key: str) -> int:
+        """The revision of the key's last write or deletion, or 0 if it is no longer known."""
+        revisions = [0]
+        with contextlib.suppress(NotFound, Stale):
+            try:
+                log = self._call("log", {"key": key})["operations"]
+                revisions += [one["revision"] for one in log]
+            except Unsupported:  # an in-memory coordinator has only tombstones
+                changes = self._call("changes", {"since": 1, "prefix": key})["changes"]
+                revisions += [one["version"] for one in changes if one["key"] == key]
+        return revisions[-1]
 
     def scan(self, glob: str, *, page: int = 64, **options: Any) -> Iterator[Reply]:
         """Lists records page by page. The options are those of list_records()."""

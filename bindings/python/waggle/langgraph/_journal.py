@@ -30,7 +30,7 @@ class Journal:
     def __init__(self) -> None:
         self._entries: dict[Entry, None] = {}  # oldest first
         self._lost: dict[Entry, None] = {}
-        self._has_expired = False  # otherwise it was deleted, or has been freed since it expired
+        self._has_expired = False  # otherwise it was deleted, or the history no longer tells
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
 
@@ -47,8 +47,8 @@ class Journal:
     def values(self, id: str | None) -> Values:
         return next((one.values for one in self._entries.copy() if one.id == id and one.values), {})
 
-    def mark_lost(self, has_expired: bool) -> None:
-        self._has_expired, self._lost = has_expired, self._entries.copy()
+    def mark_lost(self, has_expired: Callable[[], bool]) -> None:
+        self._has_expired, self._lost = bool(self._entries) and has_expired(), self._entries.copy()
         self._was_lost = self.has_loaded
 
     def check_never_lost(self, thread: "Thread") -> None:
@@ -59,10 +59,14 @@ class Journal:
         if not self._has_expired and any(one.id == id for one in self._lost):
             raise _lost_error(thread)
 
-    def restore(self, thread: "Thread", even_if_deleted: bool = False) -> None:
+    def check_root_resumable(self, thread: "Thread") -> None:
+        for entry in self._entries.copy():
+            if not entry.namespace:
+                self.check_resumable(thread, entry.id)
+
+    def restore(self, thread: "Thread") -> None:
         """Newest first, so that a checkpoint appears with its writes and its subgraphs."""
-        if (self._lost and (self._has_expired or even_if_deleted)
-                and any(one.may_pause for one in self._entries.copy())):
+        if self._lost and self._has_expired and any(one.may_pause for one in self._entries.copy()):
             lost, self._lost = self._lost, {}
             for entry in filter(self._entries.__contains__, reversed(lost)):
                 entry.write_again(thread)

@@ -153,9 +153,11 @@ class Thread:
         version, marker = self.connection.versions(self.key, self._marker_key)
         if version:
             return
-        keys = itertools.chain(self.own_keys("*"), [self._marker_key] if marker else [])
+        units = itertools.chain(
+            ([key] for key in self.own_keys("*") if not marker or key != self.generation_key),
+            [[self.generation_key, self._marker_key]] if marker else [])
         with contextlib.suppress(Conflict):
-            self.delete_keys(([key] for key in keys), {self.key: 0, self._marker_key: marker})
+            self.delete_keys(units, {self.key: 0, self._marker_key: marker})
 
     def own_keys(self, glob: str) -> Iterable[str]:
         """The keys in the folder that a saver has written, except for the marker."""
@@ -196,6 +198,11 @@ class Thread:
                 with contextlib.suppress(Denied):
                     thread.clear()
 
+    def _was_freed(self) -> bool:
+        """After expiry, one commit deletes these two keys. A deletion takes two commits."""
+        revision = self.connection.last_change(self.generation_key)
+        return revision > 0 and revision == self.connection.last_change(self._marker_key)
+
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
         version, generation = self.connection.versions(self.key, self.generation_key)
@@ -205,7 +212,8 @@ class Thread:
             entries = [self._touch(version),
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
-                self._run_of(self.key).journal.mark_lost(has_expired=bool(generation))
+                self._run_of(self.key).journal.mark_lost(
+                    lambda: generation > 0 or self._was_freed())
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]

@@ -160,13 +160,14 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 serialize=serialize, checkpoint=self.serde.dumps_typed(rest),
                 metadata=self.serde.dumps_typed(merged),
                 is_new=run.namespace is not None or merged.get("source") == "update")
-            write(thread)
+            needs_root = self._thread_ttl and head["namespace"]
+            write(thread, check=run.journal.check_root_resumable if needs_root else None)
             run.saved = checkpoint["id"]
             run.early.discard(run.saved)
             # At a subgraph's breakpoint, its parents write nothing.
             run.journal.add_checkpoint(Entry(head["namespace"], head["id"], write,
                                              bool(head["namespace"]), serialized))
-            run.journal.restore(thread, even_if_deleted=bool(self._thread_ttl))  # or only freed
+            run.journal.restore(thread)
         return _config(head, head["id"])
 
     def put_writes(self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str,

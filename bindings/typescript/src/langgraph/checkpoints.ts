@@ -297,11 +297,16 @@ export interface NewCheckpoint {
   isNew: boolean;
 }
 
-export function putCheckpoint(thread: Thread, given: NewCheckpoint): Promise<void> {
+export function putCheckpoint(
+  thread: Thread,
+  given: NewCheckpoint,
+  check?: () => void, // runs before each attempt, once a loss of the thread has been noticed
+): Promise<void> {
   const { head, changed } = given;
   const versions = Object.entries(given.versions);
   const unchanged = new Map(versions.filter(([name]) => !Object.hasOwn(changed, name)));
   return thread.write(async (known) => {
+    check?.();
     const chunks: Chunks = new Map();
     const needsParent = unchanged.size > 0 || head.deltas.length > 0;
     const parent = needsParent ? await parentOf(thread, head, known) : undefined;

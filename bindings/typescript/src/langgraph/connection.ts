@@ -4,12 +4,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { type Arguments, type CallOptions, Client, type ClientOptions, Denied } from "waggle-swarm";
 import { type KeyRecord, NotFound, type OperationName, Rejected, type Replies } from "waggle-swarm";
-import { type JsonObject, Timeout } from "waggle-swarm";
+import { type JsonObject, Stale, Timeout, Unsupported } from "waggle-swarm";
 
 const DETACH = { metadata: { "~detach": "true" } }; // an older server refuses the flag `detach`
 const KEYS_PER_READ = 256;
 const PREFIX_BYTES_MAX = 128;
-const REPEATABLE = new Set(["get", "list", "claim", "claim_renew", "claim_release"]);
+const REPEATABLE = new Set([
+  "get",
+  "list",
+  "log",
+  "changes",
+  "claim",
+  "claim_renew",
+  "claim_release",
+]);
 const SILENCE = /^no answer within \d+ ms(;|$)/; // a full swarm would have given an answer
 const PROBES = 32; // as many connections as a saver uses at once
 const PROBE_TIMEOUT = 1_000;
@@ -109,6 +117,21 @@ export class Connection {
   /** The version of each key, or 0 if it is absent. */
   async versions(...keys: string[]): Promise<number[]> {
     return (await this.read(keys)).map(versionOf);
+  }
+
+  /** The revision of the key's last write or deletion, or 0 if it is no longer known. */
+  async lastChange(key: string): Promise<number> {
+    try {
+      const log = await this.client.call("log", { key }).catch(ignoreNotFound);
+      return log?.operations.at(-1)?.revision ?? 0;
+    } catch (error) {
+      if (!(error instanceof Unsupported)) throw error;
+    }
+    // An in-memory coordinator has only tombstones.
+    const delta = await this.client
+      .call("changes", { since: 1, prefix: key })
+      .catch((error) => (error instanceof Stale ? undefined : ignoreNotFound(error)));
+    return delta?.changes.find((one) => one.key === key)?.version ?? 0;
   }
 
   async page(

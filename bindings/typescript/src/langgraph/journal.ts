@@ -25,7 +25,7 @@ interface Entry {
 export class Journal {
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
-  private hasExpired = false; // otherwise it was deleted, or has been freed since it expired
+  private hasExpired = false; // otherwise it was deleted, or the history no longer tells
   private hasLoaded = false;
   private wasLost = false;
 
@@ -58,8 +58,8 @@ export class Journal {
     return [...(old?.serialized ?? [])].filter(([name]) => old!.versions![name] === versions[name]);
   }
 
-  markLost(hasExpired: boolean): void {
-    this.hasExpired = hasExpired;
+  async markLost(hasExpired: () => Promise<boolean>): Promise<void> {
+    this.hasExpired = this.entries.length > 0 && (await hasExpired());
     this.lost = [...this.entries];
     this.wasLost = this.hasLoaded;
   }
@@ -72,9 +72,13 @@ export class Journal {
     if (!this.hasExpired && this.lost.some((one) => one.id === id)) throw lostError(thread);
   }
 
+  checkRootResumable(thread: Thread): void {
+    for (const { namespace, id } of this.entries) if (!namespace) this.checkResumable(thread, id);
+  }
+
   /** Newest first, so that a checkpoint appears with its writes and its subgraphs. */
-  async restore(thread: Thread, evenIfDeleted = false): Promise<void> {
-    if (!this.hasExpired && !evenIfDeleted) return;
+  async restore(thread: Thread): Promise<void> {
+    if (!this.hasExpired) return;
     if (this.lost.length === 0 || !this.entries.some((one) => one.mayPause)) return;
     for (const entry of this.lost.splice(0).reverse())
       if (this.entries.includes(entry)) await entry.writeAgain(thread);

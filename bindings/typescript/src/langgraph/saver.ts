@@ -229,13 +229,15 @@ export class WaggleSaver extends BaseCheckpointSaver {
         serialize,
         isNew: run.namespace !== undefined || metadata?.source === "update",
       };
-      await putCheckpoint(thread, given);
+      await putCheckpoint(thread, given, () => {
+        if (this.threadTtl && head.namespace) run.journal.checkRootResumable(thread);
+      });
       run.saved = head.id;
       run.early.delete(head.id);
       const writeAgain = (into: Thread) => putCheckpoint(into, given);
       // At a subgraph's breakpoint, its parents write nothing.
       run.journal.add({ ...head, writeAgain, mayPause: !!head.namespace, versions, serialized });
-      await run.journal.restore(thread, !!this.threadTtl); // it may only have been freed
+      await run.journal.restore(thread);
     });
     return configOf(head, head.id);
   }

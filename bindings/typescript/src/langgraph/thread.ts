@@ -177,17 +177,17 @@ export class Thread {
     if (version) return;
     const dependsOn = { [this.key]: 0, [this.markerKey]: marker };
     try {
-      await this.deleteKeys(this.ownKeys("*"), dependsOn);
-      if (marker) await this.deleteKeys([this.markerKey], dependsOn);
+      await this.deleteKeys(this.ownKeys("*", marker ? this.generationKey : ""), dependsOn);
+      if (marker) await this.deleteKeys([this.generationKey, this.markerKey], dependsOn);
     } catch (error) {
       ignoreConflict(error);
     }
   }
 
   /** The keys in the folder that a saver has written, except for the marker. */
-  async *ownKeys(glob: string): AsyncGenerator<string> {
+  async *ownKeys(glob: string, except = ""): AsyncGenerator<string> {
     for await (const key of this.connection.keys(this.folder + glob))
-      if (OWN_KEY.test(key.slice(this.folder.length))) yield key;
+      if (key !== except && OWN_KEY.test(key.slice(this.folder.length))) yield key;
   }
 
   /** In order. These commits hold only deletions, which a full swarm still takes. */
@@ -229,6 +229,12 @@ export class Thread {
       });
   }
 
+  /** After expiry, one commit deletes these two keys. A deletion takes two commits. */
+  private async wasFreed(): Promise<boolean> {
+    const revision = await this.connection.lastChange(this.generationKey);
+    return revision > 0 && revision === (await this.connection.lastChange(this.markerKey));
+  }
+
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
   private async survey(known: Known): Promise<void> {
     let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
@@ -237,7 +243,7 @@ export class Thread {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
-        this.runOf(this.key).journal.markLost(!!generation);
+        await this.runOf(this.key).journal.markLost(async () => !!generation || this.wasFreed());
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }
