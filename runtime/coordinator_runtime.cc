@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <utility>
@@ -35,18 +36,41 @@
 namespace waggle {
 namespace {
 
+// The members that came or went while the store was read-only. Without them, the first member to
+// reconnect after the store is opened again would be a quorum.
+struct UnstoredMembers {
+  std::map<SwarmId, SwarmRow> swarms;
+  std::map<std::pair<SwarmId, std::string>, AuxRow> members;
+};
+
+Status store_members(UnstoredMembers unstored,
+                     const std::vector<CoordinatorRuntime::SwarmHead>& stored_swarms,
+                     RocksdbStore& store) {
+  for (const auto& [swarm, head, keys] : stored_swarms) unstored.swarms.erase(swarm);
+  Batch batch;
+  for (auto& [id, row] : unstored.swarms) batch.rows.emplace_back(std::move(row));
+  for (auto& [id, row] : unstored.members) batch.rows.emplace_back(std::move(row));
+  if (store.commit(batch) == CommitResult::kDone) return {};
+  return failed(Code::kUnavailable, store.failure());
+}
+
 // Of a store that could be opened for reading only. What a coordinator wants to keep while it
 // refuses writes (addresses, confirmations) can be lost without harm, so its batches go nowhere.
 // Safety: no commit and no round is in them, since the core was told that the disk is full.
 class ReadOnlyJournal final : public StoreJournal {
  public:
-  using StoreJournal::StoreJournal;
+  ReadOnlyJournal(CommitStore& store, UnstoredMembers& unstored)
+      : StoreJournal(store), unstored_(unstored) {}
   [[nodiscard]] Progress start(Batch batch) override {
     for (const Row& row : batch.rows) {
       const auto* outcomes = std::get_if<OutcomeRow>(&row);
       if (is_one_of<RecordRow, ReceiptRow, ConflictRow, LogRow>(row) ||
           (outcomes != nullptr && !outcomes->outcomes.empty()))
         return Progress::kUnknown;
+      if (const auto* swarm = std::get_if<SwarmRow>(&row)) unstored_.swarms[swarm->swarm] = *swarm;
+      if (const auto* aux = std::get_if<AuxRow>(&row);
+          aux != nullptr && aux->table == AuxTable::kMembers)
+        unstored_.members.insert_or_assign({aux->swarm, aux->key}, *aux);
     }
     return Progress::kDone;
   }
@@ -54,6 +78,9 @@ class ReadOnlyJournal final : public StoreJournal {
   [[nodiscard]] std::string failure() const override {
     return "the store is read-only because the disk was full";
   }
+
+ private:
+  UnstoredMembers& unstored_;
 };
 
 // Between two attempts to write a store that could only be opened for reading.
@@ -117,6 +144,7 @@ struct CoordinatorRuntime::Parts {
   std::unique_ptr<ZmqCoordinatorTransport> transport;
   std::unique_ptr<ShardGate> gate;
   Monitor monitor;
+  UnstoredMembers unstored;
   Service service;
   Loop loop;
   bool writable = true;  // as the core was told
@@ -234,6 +262,10 @@ Status CoordinatorRuntime::Parts::start() {
                                   "free space and restart",
                                   options.data));
       full = "the disk was full when the store was opened; it is read-only until space is freed";
+    } else if (Status stored =
+                   store_members(std::exchange(unstored, {}), recovered, *service.on_disk);
+               !stored) {
+      return stored;
     } else if (const Result<std::uint64_t> space = free_bytes(options.data);
                space && *space < options.disk_reserve_bytes) {
       full = fmt::format(
@@ -277,7 +309,7 @@ Status CoordinatorRuntime::Parts::start() {
   if (service.on_disk == nullptr) {
     service.journal = std::make_unique<InlineJournal>(*service.store);
   } else if (service.on_disk->read_only()) {
-    service.journal = std::make_unique<ReadOnlyJournal>(*service.store);
+    service.journal = std::make_unique<ReadOnlyJournal>(*service.store, unstored);
   } else {
     auto journal = std::make_unique<ThreadJournal>(
         *service.store, ThreadJournal::Options{.replicated = service.replicated != nullptr});

@@ -316,7 +316,6 @@ void Members::store() {
   while (ledger_.state().row().deleted && !awaited_.empty())
     forget(AgentId(awaited_.begin()->first));
   // These few small rows may use the disk's reserve, or a restart would shrink the roster.
-  if (!step_.may_delete() && !step_.options().not_writable.empty()) return;
   for (const AgentId& agent : std::exchange(changed_, {})) {
     AuxRow row{ledger_.id(), AuxTable::kMembers, agent.value(), {}};
     if (const auto entry = entries_.find(agent); entry != entries_.end()) {

@@ -85,7 +85,7 @@ class Members final : public SwarmService {
   // The name's current process has offered to this counter. REQUIRES: it is assigned.
   void note_share(const AgentId& agent, AssignedName::Counter counter);
 
-  // Adds the rows of the entries that have changed, unless the store is open read-only.
+  // Adds the rows of the entries that have changed.
   void store();
 
   void restore() override;

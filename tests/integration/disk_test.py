@@ -60,6 +60,14 @@ class FullDisk(program.Case):
         self.serve_on_disk()
         self.assertEqual(self.json("sync", "k", "--timeout", "200ms", code=6)["missing"], ["a"])
 
+    def test_a_member_that_joins_a_read_only_store_is_still_one_when_writes_resume(self):
+        self.kill(self.serve_on_disk())
+        self.disk.fill()
+        self.serve_on_disk(heartbeat="30s")
+        self.attached_agent("a").signal(signal.SIGSTOP)
+        self.allow_writes()
+        self.assertEqual(self.json("sync", "k", "--timeout", "200ms", code=6)["missing"], ["a"])
+
     def test_writes_are_refused_and_reads_go_on_until_space_is_freed(self):
         serve = self.serve_on_disk()
         self.out("state", "put", "k", "v")
