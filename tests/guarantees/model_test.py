@@ -143,6 +143,15 @@ class ScenarioTest(program.Case):
                 actors = (Actor("bob", "json_lines"), Actor("eve", front_end))
                 self.assertIsNone(compare(Setup((key,), actors), steps, finish=False).error)
 
+    def test_a_read_shows_a_queued_insert_into_a_text_that_another_agent_created(self):
+        key = "app/open/text"
+        get, insert = {"op": "get", "key": key}, {"op": "insert", "key": key, "at": 0}
+        script = [("bob", get), ("eve", {**insert, "text": "a"}), ("bob", {"op": "pause"}),
+                  ("bob", {**insert, "text": "XY"}), ("bob", get),
+                  ("bob", {"op": "erase", "key": key, "at": 0, "count": 1})]
+        steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
+        self.assertIsNone(compare(Setup((key,), MEMBERS), steps).error)
+
 
 class ReadsBeforeEachPut(LiveSwarm):
     """Checks a put against the newest version, as if the application had received it."""

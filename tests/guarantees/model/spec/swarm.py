@@ -134,6 +134,7 @@ class Swarm:
 
     def read(self, member, key):
         view = self.view(member, key)
+        view.place_insertions(self.choose)
         # Behind an own queued write that is checked against it, the received version stays.
         hidden = any(not one.hidden and (one.call["op"] in OVERWRITES or (
             one.call["op"] == "patch" and "if_unchanged" in one.call)) for one in view.own)

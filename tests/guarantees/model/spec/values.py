@@ -123,6 +123,15 @@ class Seen:
                 value = merge(one.replaced.value or {}, value, one.record.value)[1]
         return version, value
 
+    def place_insertions(self, choose):
+        """A queued insertion keeps the place among concurrent ones at which a read shows it."""
+        for count, one in enumerate(self.own):
+            if one.call["op"] in ("insert", "append") and not one.hidden:
+                value = Seen(self.record, self.own[:count]).value() or ()
+                if len(places := places_of(one, value)) > 1:
+                    at = choose(places)
+                    one.left, one.right = value[:at], value[at:]
+
     def value(self, positions=False):
         """The received value with the own writes applied.
 
@@ -217,12 +226,16 @@ def apply(entry, value, version, has_seen, choose):
             return value
         case "erase":
             return value and tuple(one for one in value if one not in entry.erased)
-    # The manual fixes the order only among the elements that the writer saw.
     value = value or ()
+    at = choose(places_of(entry, value))
+    return value[:at] + tuple(call.get("text") or call["elements"]) + value[at:]
+
+
+def places_of(entry, value):
+    """The manual fixes the order of an insertion only among the elements that its writer saw."""
     first = max((at + 1 for at, one in enumerate(value) if one in entry.left), default=0)
     last = min((at for at, one in enumerate(value) if one in entry.right), default=len(value))
-    at = choose(range(first, max(first, last) + 1))
-    return value[:at] + tuple(call.get("text") or call["elements"]) + value[at:]
+    return range(first, max(first, last) + 1)
 
 
 def merge(ancestor, ours, theirs):

@@ -54,7 +54,8 @@ def make_entry(swarm, member, call):
     entry = Entry(call, swarm.now, seen)
     entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
-    entry.hidden |= op in ("insert", "erase") and not seen.includes(view.record.origin)
+    replaced = seen.record.value is not None and not seen.includes(view.record.origin)
+    entry.hidden |= op in ("insert", "erase") and replaced
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
     entry.had_document = op == "patch" and view.value(positions=True) is not None
     if op in ("remove", "off", "rmfield") and "if_unchanged" not in call:
