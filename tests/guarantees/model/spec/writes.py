@@ -122,6 +122,9 @@ def note_outcome(member, entry):
         return
     if op == "patch" and entry.state == "committed" and knows_only_its_offer(member, key):
         member.bases[key] = patched(member.bases[key], entry)
+    elif op == "patch" and entry.state == "committed" and key in member.bases and (
+            kind_of(key).strategies[0] == "vector" and key not in member.received):
+        member.bases[key] = member.bases[key].then(entry).simplified()
     if op in OVERWRITES:
         member.bases.pop(key, None)
         member.unconfirmed.pop(key, None)
@@ -151,6 +154,8 @@ def settle(swarm, member, write):
     if not refusals:
         alone = len(write.entries) == 1 and "depends_on" not in write.call
         values = [attempt(judge, entry, alone) for entry in write.entries]
+    elif write.entries and write.call["op"] in EDITS:
+        attempt(check_edit, write.entries[0], swarm.current(write.call["key"]))
     if refusals:
         for entry in write.entries:
             entry.state = "refused"
