@@ -59,6 +59,12 @@ Status write_update(const UpdateCommand& command, const Follower& follower, cons
     const bool depends = speculative && entry.key == key && !is_edit(entry.op) &&
                          !is_one_of<ExpectVersion, ExpectMine>(entry.expect);
     if (!depends) continue;
+    // The new condition would accept the unreceived change that an earlier patch has taken in.
+    if (expects_unchanged(entry) && !command.retry &&
+        std::ranges::all_of(before, &Pending::is_patch) &&
+        received.received_basis(entry).unknown_from)
+      return failed(Code::kConflict,
+                    "'" + key.value() + "' has changed since it was read; read it and write again");
     const Mutation& last = before.back()->mutation;
     if (last.incarnation != view.outbox().incarnation())
       return failed(Code::kUnavailable,

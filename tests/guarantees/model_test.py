@@ -11,7 +11,7 @@ from model.plan import DRAWN, draw, is_possible
 from model.rows import NEVER_DRAWN
 from model.shorten import shorten
 from model.spec.swarm import Swarm
-from model.steps import EVENTS, Actor, Setup, Step
+from model.steps import EVENTS, Actor, Setup, Step, VersionAfter
 
 MEMBERS = tuple(Actor(name, "json_lines", handler=True, proxied=name != "ada")
                 for name in ("ada", "bob", "eve"))
@@ -151,6 +151,17 @@ class ScenarioTest(program.Case):
                   ("bob", {"op": "erase", "key": key, "at": 0, "count": 1})]
         steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
         self.assertIsNone(compare(Setup((key,), MEMBERS), steps).error)
+
+    def test_a_patch_keeps_its_condition_behind_a_conditional_patch(self):
+        key, other = "app/open/merge", "app/open/keep"
+        put, patch = {"op": "put", "key": key}, {"op": "patch", "key": key}
+        dependency = {other: VersionAfter(other, 1)}
+        script = [("ada", {**put, "value": {"a": 0, "b": 0}}), ("eve", {"op": "get", "key": key}),
+                  ("ada", {**put, "value": {"a": 0, "b": 1}}), ("eve", {"op": "pause"}),
+                  ("eve", {**patch, "patch": {"a": 2}, "depends_on": dependency}),
+                  ("eve", {**patch, "patch": {"b": 2}, "if_unchanged": True})]
+        steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
+        self.assertIsNone(compare(Setup((key, other), MEMBERS), steps).error)
 
 
 class ReadsBeforeEachPut(LiveSwarm):

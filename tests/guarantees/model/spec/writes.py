@@ -54,6 +54,9 @@ def make_entry(swarm, member, call):
     entry = Entry(call, swarm.now, seen)
     entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
+    if op == "patch" and "if_unchanged" in call and any(one.hidden for one in view.own) and (
+            seen.base()[0] != view.record.version and swarm.choose([False, True])):
+        raise Refused("conflict")  # the agent already knows that the condition fails
     replaced = seen.record.value is not None and not seen.includes(view.record.origin)
     entry.hidden |= op in ("insert", "erase") and replaced
     entry.behind = tuple(member.queued(key)) if op in EDITS else ()
