@@ -230,14 +230,9 @@ bool EntityTable::block(const Session& session, const presence::BlockCall& call,
     complete = complete && fits;
     if (!fits && blocks.find(owner_bucket(agent)) != nullptr) continue;
     blocks.put(fits ? marker.value() : owner_bucket(agent), {step_.wall_millis()});
-    blocks_unstored_ = true;
+    rows_.force();
   }
-  if (may_commit) store_blocks();
   return complete && step_.may_delete();
-}
-
-void EntityTable::store_blocks() {
-  if (std::exchange(blocks_unstored_, false)) rows_.force();
 }
 
 Status EntityTable::check_unblocked(const presence::SetCall& call,

@@ -33,7 +33,6 @@ class EntityTable {
                                                   const presence::RemoveCall& call);
   // Refuses the owner's updates of these entities until one gives privacy settings. With
   // `may_commit`, they get privacy markers if the session may write them and the state has room.
-  // Without it, the block is stored by the next sweep(), so that a flood shares one disk sync.
   // False if there was no room to remember them all.
   bool block(const Session& session, const presence::BlockCall& call, bool may_commit);
   // Applies a mutation of a durable entity's key: a replacement by its stored form, or a deletion
@@ -56,7 +55,6 @@ class EntityTable {
   // Removes the durable entities, and all earlier positions from trails.
   void on_clear();
   void sweep() {
-    store_blocks();
     markers_.sweep();
     gaps_.sweep(spaces_);
   }
@@ -121,7 +119,6 @@ class EntityTable {
   [[nodiscard]] bool is_unreported(const presence::Entity* entity) const {
     return entity != nullptr && entity->generation == generation_;
   }
-  void store_blocks();
   [[nodiscard]] Status check_write(const Session& session, Act act, const std::string& space,
                                    const std::string& entity);
   [[nodiscard]] Status check_room(const std::vector<Planned>& planned, bool new_space,
@@ -150,7 +147,6 @@ class EntityTable {
   std::uint64_t noise_secret_ = 0;
   std::int64_t first_use_ = 0;  // wall-clock time; trails know nothing before it
   std::uint64_t generation_ = 1;
-  bool blocks_unstored_ = false;
 };
 
 }  // namespace waggle::coord

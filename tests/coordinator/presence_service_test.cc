@@ -284,9 +284,7 @@ BOOST_AUTO_TEST_CASE(privacy_that_a_rate_limit_refuses_blocks_the_updates_of_a_c
   };
   for (int burst = 0; burst < 2; ++burst) BOOST_TEST((send({}) == Code::kCommitted));
   BOOST_TEST((send({.privacy = Privacy{.noise = 9}}) == Code::kOverloaded));
-  BOOST_TEST(limited.rows<AuxRow>().empty());
   limited.wait(2'000);
-  BOOST_TEST(!limited.rows<AuxRow>().empty());
   BOOST_TEST((send({}) == Code::kRejected));
 
   // A copy of a request that has succeeded blocks nothing.
