@@ -108,6 +108,7 @@ Outcome EntityTable::replace(const Session& session, const Entry& entry, const A
     record.commit_wall_millis = step_.wall_millis();
     if (const Status loaded = load(record); !loaded)
       return entity_refusal(ledger_, entry.key, loaded.error());
+    stamp_privacy(space_name, name, *find_mutable(space_name)->find(name)->profile, {});
   } else if (existing != nullptr) {
     space->erase(*existing);
   }

@@ -49,6 +49,13 @@ bool has_lost_privacy(const presence::Entity& entity, const presence::Update& up
          (entity.generation == 0 || !entity.profile->settings->privacy);
 }
 
+// DO NOT CHANGE: the result is stored. The high half identifies the privacy settings, and the low
+// half the process.
+std::uint64_t privacy_stamp(const presence::Settings& settings, Incarnation process) {
+  return hash128(presence::encode(presence::Settings{.privacy = settings.privacy})).low << 32 |
+         hash128(std::to_string(process.value())).low >> 32;
+}
+
 // Stands for an owner with a block that did not fit. All its new entities need privacy settings.
 // The hash bounds their number, and a collision only makes another owner give `privacy` too.
 std::string owner_bucket(const AgentId& owner) {
@@ -235,6 +242,29 @@ bool EntityTable::block(const Session& session, const presence::BlockCall& call,
   return complete && step_.may_delete();
 }
 
+void EntityTable::stamp_privacy(const std::string& space, const std::string& entity,
+                                const presence::Profile& profile, Incarnation giver) {
+  if (has_privacy(profile))
+    markers_.set_stamp(marker_of(space, {entity}, profile),
+                       privacy_stamp(*profile.settings, giver));
+}
+
+// The process that gave the settings knows best: it may have missed the reply, or the store may
+// come from a backup.
+Status EntityTable::check_remembered(const presence::Owner& owner, const presence::SetCall& call,
+                                     const presence::Update& update) const {
+  if (presence::gives_privacy(call) || !has_privacy(update.remembered)) return {};
+  const std::uint64_t last =
+      markers_.stamp(privacy_marker(call.space, update.move.entity, owner_name(owner.agent)));
+  const std::uint64_t own = privacy_stamp(*update.remembered, owner.process);
+  const bool same_settings = last >> 32 == own >> 32;
+  const bool same_process = last << 32 == own << 32;
+  if (last == 0 || same_settings || same_process) return {};
+  return failed(Code::kRejected, fmt::format("another process changed the privacy of entity '{}' "
+                                             "in space '{}'; give its privacy settings again",
+                                             update.move.entity, call.space));
+}
+
 Status EntityTable::check_unblocked(const presence::SetCall& call,
                                     const std::vector<Planned>& planned) const {
   if (presence::gives_privacy(call)) return {};
@@ -302,6 +332,8 @@ std::vector<std::string> EntityTable::apply(const presence::SetCall& call,
     if (is_unreported(&entity)) before_overwrite_();
     if (entity.profile != one.profile && one.profile->trail() != presence::Duration())
       gaps_.on_kept(call.space, *entity.name, one.profile->trail());
+    if (entity.profile != one.profile && presence::gives_privacy(call))
+      stamp_privacy(call.space, *entity.name, *one.profile, one.profile->owner.process);
     if (call.prediction) {
       space.predict(entity, *one.move, one.profile, predicted.at(one.profile), when,
                     presence::lifetime_of(one.profile->settings, *call.prediction));
@@ -416,8 +448,11 @@ Result<std::vector<EntityTable::Planned>> EntityTable::plan(const Session& sessi
       continue;
     }
     presence::SettingsPtr current = entity != nullptr ? entity->real_profile()->settings : nullptr;
-    if (entity == nullptr || update.reapply || restore || has_lost_privacy(*entity, update))
+    if (entity == nullptr || update.reapply || restore || has_lost_privacy(*entity, update)) {
+      if (const Status valid = check_remembered(owner, call, update); !valid)
+        return std::unexpected(valid.error());
       current = presence::merged(current, update.remembered);
+    }
     had_trail = entity == nullptr && current && current->trail > presence::Duration() &&
                 (space == nullptr || !space->trails().tracks().contains(move->entity));
     presence::ProfilePtr& known = derived[current];
@@ -578,8 +613,10 @@ void EntityTable::on_clear() {
     // The other entities outlive the keys, so their markers become rows.
     for (const auto* entry : space.entries())
       if (const presence::Profile& profile = *entry->second.profile;
-          has_privacy(profile) || entry->second.blocked())
+          has_privacy(profile) || entry->second.blocked()) {
         markers_.commit({{marker_of(name, {entry->first}, profile), true, true}});
+        stamp_privacy(name, entry->first, profile, {});
+      }
     if (space.size() > 0 && space.system() == presence::System::kWgs84)
       markers_.commit({{geographic_marker(name), true, true}});
   }

@@ -102,6 +102,12 @@ class EntityTable {
                                       const std::vector<Planned>& planned, presence::System system);
   [[nodiscard]] Status check_unblocked(const presence::SetCall& call,
                                        const std::vector<Planned>& planned) const;
+  // Records a private entity's settings. `giver` is zero if no agent process gave them.
+  void stamp_privacy(const std::string& space, const std::string& entity,
+                     const presence::Profile& profile, Incarnation giver);
+  // Fails if another process has replaced the privacy settings that the agent remembers.
+  [[nodiscard]] Status check_remembered(const presence::Owner& owner, const presence::SetCall& call,
+                                        const presence::Update& update) const;
   // Fails if the call would bring back a private entity without its privacy settings.
   [[nodiscard]] Result<std::vector<Markers::Edit>> plan_privacy_markers(
       const Session& session, const presence::SetCall& call,

@@ -70,6 +70,10 @@ bool Markers::is_due(const Edit& edit) const {
   if (const auto* row = overflow_.find(edit.marker.value()))
     return !edit.present || (row->wall_millis <= step_.wall_millis() - kRenewMillis &&
                              step_.writable() && !ledger_.full());
+  return is_key_due(edit);
+}
+
+bool Markers::is_key_due(const Edit& edit) const {
   const RecordPtr record = ledger_.find(edit.marker);
   if (!record || !record->live()) return edit.present;
   // A renewal can wait, so it never makes an update fail.
@@ -112,6 +116,20 @@ Status Markers::check_room(const std::vector<Edit>& edits) {
                             count() + overflow_.size()));
 }
 
+std::uint64_t Markers::stamp(const Key& marker) const {
+  const auto* row = overflow_.find(marker.value());
+  return row != nullptr ? row->number : 0;
+}
+
+void Markers::set_stamp(const Key& marker, std::uint64_t value) {
+  if (stamp(marker) == value) return;
+  // A row is renewed together with its key.
+  overflow_.put(
+      marker.value(),
+      {has_key(marker) ? ledger_.find(marker)->commit_wall_millis : step_.wall_millis(), value});
+  rows_.force();
+}
+
 void Markers::sweep() {
   // Markers that cannot be renewed must not expire.
   if (!step_.writable() || ledger_.full()) return;
@@ -140,19 +158,18 @@ void Markers::commit(const std::vector<Edit>& edits) {
   for (const Edit& edit : edits) {
     const auto& [marker, present, overflows] = edit;
     const bool has_row = overflow_.find(marker.value()) != nullptr;
-    // An older release may have added the key beside the row.
     if (!overflows && (!has_row || has_key(marker))) wanted[marker] = present;
     if (has_row ? !is_due(edit) : !(overflows && present)) continue;
     if (present)
-      overflow_.put(marker.value(), {step_.wall_millis()});
+      overflow_.put(marker.value(), {step_.wall_millis(), stamp(marker)});
     else
       overflow_.erase(marker.value());
     rows_.force();
   }
   std::vector<Change> changes;
   for (const auto& [marker, present] : wanted) {
-    if (!is_due({marker, present})) continue;
-    if (count_ && has(marker) != present) *count_ = present ? *count_ + 1 : *count_ - 1;
+    if (!is_key_due({marker, present})) continue;
+    if (count_ && has_key(marker) != present) *count_ = present ? *count_ + 1 : *count_ - 1;
     std::optional<Register> value;
     if (present) value = Register{ContentType::kText, {}};
     changes.push_back({marker, ledger_.system_record(std::move(value), {})});

@@ -4,7 +4,8 @@
 // geographic, and that an entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
 // A marker in use is renewed every day or two. It is kept for at least 30 days after its last use.
-// A marker for which the state has no room overflows into an auxiliary row.
+// A marker for which the state has no room overflows into an auxiliary row. A privacy marker
+// also has such a row for its stamp, which must not be replicated.
 
 #include <cstddef>
 #include <cstdint>
@@ -48,6 +49,9 @@ class Markers {
   void plan_overflow(std::vector<Edit>& edits);
   // Commits the edits that are due. REQUIRES: the store is writable, or all edits overflow.
   void commit(const std::vector<Edit>& edits);
+  // Identifies the last privacy settings and the process that gave them. Zero if unknown.
+  [[nodiscard]] std::uint64_t stamp(const Key& marker) const;
+  void set_stamp(const Key& marker, std::uint64_t value);
   // Looks at the next few markers, and deletes those that have expired.
   void sweep();
   void on_clear();
@@ -57,6 +61,7 @@ class Markers {
 
  private:
   [[nodiscard]] bool has_key(const Key& marker) const;
+  [[nodiscard]] bool is_key_due(const Edit& edit) const;
   [[nodiscard]] std::size_t count();
 
   StepContext& step_;

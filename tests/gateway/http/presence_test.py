@@ -74,6 +74,20 @@ class Presence(HttpCase):
         for call in BLURRED, MISSPELLED:
             self.assertIn("may be published", self.set(call))
 
+    def test_an_agent_does_not_restore_privacy_that_a_request_replaced(self):
+        self.token = self.new_token("ada")
+        self.serve_http("--http-tokens", "tokens")
+        ada = self.attached_agent("ada")
+        ada.ask(id=1, op="presence_set", **MOVE, privacy={"precision": 1})
+        self.call("/v1/presence_set", BLURRED)
+        self.server.end()
+        self.serve(listen=self.endpoint)
+        self.assertEqual(ada.ask(id=2, op="presence_near", space="yard")["entities"], [])
+        self.assertIn("another process", str(ada.ask(id=3, op="presence_set", **MOVE)))
+        ada.ask(id=4, op="presence_set", **BLURRED)
+        found, = ada.ask(id=5, op="presence_near", space="yard")["entities"]
+        self.assertEqual(found["position"], [50, 50])
+
     def test_a_new_token_gets_no_trail_from_before_it(self):
         self.token, old = self.new_token("ada"), self.new_token("bob")
         self.serve_http(config='[http]\ntokens = "tokens"\n')
