@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kAbsentKeysKept = 50'000;
 // No key is empty. This note has the latest timestamp of a forgotten one.
 constexpr std::string_view kForgottenWriters = {};
-// A note may have its timestamp from another node's clock.
+// A restored note may have its timestamp from another node's clock.
 constexpr std::int64_t kWriterClockSkewMillis = 10'000;
 
 // Commands never republish, so they count as one writer.
@@ -25,20 +25,25 @@ bool EphemeralWriters::is_superseded(const Session& session, const EphemeralEntr
   if (!entry.republished && !entry.resent) return false;
   // The earliest time at which it can have been written. Its age does not include the time in
   // transit, but was measured after the session opened.
-  const std::int64_t written =
-      step_.wall_millis() - (step_.now() - session.opened).count - entry.age_millis;
+  const Instant written = session.opened + Millis{-entry.age_millis};
   if (const auto* last = writers_.find(entry.key.value()))
-    return last->number != ephemeral_writer_of(session) &&
-           written - (entry.republished ? kWriterClockSkewMillis : 0) <= last->wall_millis;
+    return last->number != ephemeral_writer_of(session) && written <= latest_time(*last);
   const auto* forgotten = writers_.find(kForgottenWriters);
-  return forgotten != nullptr && written - kWriterClockSkewMillis <= forgotten->wall_millis;
+  return forgotten != nullptr && written <= latest_time(*forgotten);
+}
+
+Instant EphemeralWriters::latest_time(const StoredNames::Note& note) const {
+  if (note.at != Instant::never()) return note.at;
+  const std::int64_t start = restored_.wall_millis - kWriterClockSkewMillis;
+  return restored_.monotonic +
+         Millis{std::min(std::max<std::int64_t>(note.wall_millis, 0), start) - start};
 }
 
 void EphemeralWriters::on_applied(const Session& session, const EphemeralEntry& entry) {
   const auto* last = writers_.find(entry.key.value());
   if (last != nullptr && last->number == ephemeral_writer_of(session)) return;
   if (last != nullptr || !entry.value) rows_.force();
-  writers_.put(entry.key.value(), {step_.wall_millis(), ephemeral_writer_of(session)});
+  writers_.put(entry.key.value(), {step_.wall_millis(), ephemeral_writer_of(session), step_.now()});
   unstored_ = true;
 }
 
@@ -51,7 +56,7 @@ void EphemeralWriters::sweep(const EphemeralKeys& keys) {
 
 void EphemeralWriters::prune(const EphemeralKeys& keys) {
   std::set<const StoredNames::Note*> kept{writers_.find(kForgottenWriters)};
-  std::int64_t horizon = *kept.begin() != nullptr ? (*kept.begin())->wall_millis : 0;
+  StoredNames::Note horizon = *kept.begin() != nullptr ? **kept.begin() : StoredNames::Note{0};
   for (const Change& change : keys.list({}, std::nullopt, SIZE_MAX))
     kept.insert(writers_.find(change.key.value()));
   std::vector<std::int64_t> times;
@@ -59,10 +64,13 @@ void EphemeralWriters::prune(const EphemeralKeys& keys) {
     if (!kept.contains(&note)) times.push_back(note.wall_millis);
   const auto newest = times.end() - kAbsentKeysKept - 1;
   std::ranges::nth_element(times, newest);
-  horizon = std::max(horizon, *newest);
-  writers_.erase_if(
-      [&](const auto& note) { return note.wall_millis <= *newest && !kept.contains(&note); });
-  writers_.put(kForgottenWriters, {horizon});
+  horizon = {std::max(horizon.wall_millis, *newest), 0, latest_time(horizon)};
+  writers_.erase_if([&](const auto& note) {
+    if (note.wall_millis > *newest || kept.contains(&note)) return false;
+    horizon.at = std::max(horizon.at, latest_time(note));
+    return true;
+  });
+  writers_.put(kForgottenWriters, horizon);
 }
 
 }  // namespace waggle::coord

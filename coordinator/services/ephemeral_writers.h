@@ -13,7 +13,10 @@ class EphemeralWriters {
  public:
   EphemeralWriters(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
 
-  void restore() { writers_.restore(); }
+  void restore() {
+    writers_.restore();
+    restored_ = {step_.now(), step_.wall_millis()};
+  }
   // True if the entry repeats a write that another process may have replaced since.
   [[nodiscard]] bool is_superseded(const Session& session, const EphemeralEntry& entry) const;
   void on_applied(const Session& session, const EphemeralEntry& entry);
@@ -21,12 +24,15 @@ class EphemeralWriters {
   void sweep(const EphemeralKeys& keys);
 
  private:
+  // The latest time at which the note can have been made.
+  [[nodiscard]] Instant latest_time(const StoredNames::Note& note) const;
   void prune(const EphemeralKeys& keys);
 
   StepContext& step_;
   DeferredRows& rows_;
   // The process, and when it became the key's writer.
   StoredNames writers_{rows_, AuxTable::kEphemeralWriters};
+  Now restored_{};  // relates the timestamps of restored notes to the monotonic clock
   bool unstored_ = false;
 };
 

@@ -18,6 +18,7 @@ class StoredNames {
   struct Note {
     std::int64_t wall_millis;
     std::uint64_t number = 0;
+    Instant at = Instant::never();  // not stored, so a restored note has none
   };
 
   StoredNames(DeferredRows& rows, AuxTable table) : rows_(rows), table_(table) {}

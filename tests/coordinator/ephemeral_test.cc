@@ -357,6 +357,7 @@ BOOST_AUTO_TEST_CASE(an_observer_writes_none_and_a_beat_names_the_newest_change)
 EphemeralEntry republished(const std::string& key) {
   EphemeralEntry again = entry(key, "old");
   again.republished = true;
+  again.age_millis = 100;
   return again;
 }
 
@@ -379,6 +380,7 @@ BOOST_AUTO_TEST_CASE(only_the_last_writer_republishes_a_key) {
   unanswered.resent = true;
   unanswered.age_millis = 101;
   place.wait(500);  // in transit
+  place.now.wall_millis += 3'600'000;
   BOOST_TEST(place.refused("bee", bee, 2, unanswered).contains("deleted"));
   unanswered.age_millis = 99;
   BOOST_TEST(place.refused("bee", bee, 3, unanswered).empty());
