@@ -61,6 +61,10 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
   if (offer.basis.source == Source::kExplicit &&
       (!reported || *register_in(earlier.get()) != offer.value))
     return nullptr;
+  // The ancestor is lost if it includes a write that may have followed this offer.
+  if (earlier->writer.seq && !author.own(earlier->writer) &&
+      author.seen < history.oldest_version(key, present))
+    return nullptr;
   // A put counts as receiving the key, so the author's writes since are patches.
   if (offer.basis.source == Source::kReplica)
     return history.with_own_patches(key, std::move(earlier), present, author);

@@ -49,6 +49,25 @@ std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
 
+// Null if the values cannot be merged.
+std::shared_ptr<Record> with_change(const Record& known, const Record& from, const Record& to) {
+  if (register_in(&known) == nullptr || register_in(&from) == nullptr ||
+      register_in(&to) == nullptr)
+    return nullptr;
+  MergeRule rule;
+  rule.favor = MergeFavor::kTheirs;
+  // A disputed move would take all of `to`, including the changes that the author has not seen.
+  rule.legacy_moves = true;
+  const std::optional<ThreeWay> patched =
+      merge_three_way(*register_in(&from), *register_in(&known), *register_in(&to), rule);
+  if (!patched) return nullptr;
+  auto next = std::make_shared<Record>(known);
+  next->value = patched->value;
+  next->content = content_hash(*next->value);
+  next->signature = nullptr;
+  return next;
+}
+
 }  // namespace
 
 void History::restore(const HistoryRow& row, std::uint32_t kept) {
@@ -68,9 +87,29 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
     forget(key, rows);
     return;
   }
+  if (offers_.bytes() > 0) fold_into_offers(key, *record, kept, rows);
   rows.emplace_back(HistoryRow{swarm_, key, record->version, record});
   chains_.add(key, record, kept_bytes(*record), kept, dropped_);
   tell(rows);
+}
+
+// Applies each change that is about to leave the history to its writer's earlier offer.
+void History::fold_into_offers(const Key& key, const Record& added, std::uint32_t kept,
+                               std::vector<Row>& rows) {
+  std::vector<const Record*> versions{&added};  // newest first
+  (void)chains_.newest(key, [&](const Record& one) {
+    versions.push_back(&one);
+    return false;
+  });
+  for (std::size_t i = versions.size() - 1; i >= kept; --i) {
+    const Record& written = *versions[i - 1];
+    const RecordPtr offer = offered(key, written.writer.agent);
+    if (!offer || written.version <= offer->version) continue;
+    if (const auto next = with_change(*offer, *versions[i], written)) {
+      next->writer = written.writer;
+      set_offered(key, next, rows);
+    }
+  }
 }
 
 void History::forget(const Key& key, std::vector<Row>& rows) {
@@ -134,19 +173,9 @@ RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Recor
     after = &before;
     return false;
   });
-  MergeRule rule;
-  rule.favor = MergeFavor::kTheirs;
-  // A disputed move would take all of `to`, including the changes that the author has not seen.
-  rule.legacy_moves = true;
   for (const auto& [from, to] : patches | std::views::reverse) {
-    if (register_in(to) == nullptr) break;
-    const std::optional<ThreeWay> patched =
-        merge_three_way(*register_in(from), *register_in(known.get()), *register_in(to), rule);
-    if (!patched) break;
-    auto next = std::make_shared<Record>(*known);
-    next->value = patched->value;
-    next->content = content_hash(*next->value);
-    next->signature = nullptr;
+    RecordPtr next = with_change(*known, *from, *to);
+    if (!next) break;
     known = std::move(next);
   }
   return known;

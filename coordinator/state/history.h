@@ -39,7 +39,8 @@ class History {
   void add_written(const Key& key, const RecordPtr& written, std::vector<Row>& rows);
 
   // The value of an agent's last offer that a round has weighed, with the key's version after that
-  // round. The agent's next offer is merged from it.
+  // round. The agent's next offer is merged from it. The agent's later writes are applied to it
+  // when they leave the history, and its `writer` then names the last of them.
   void set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
   [[nodiscard]] RecordPtr offered(const Key& key, const AgentId& agent) const;
 
@@ -56,6 +57,8 @@ class History {
   [[nodiscard]] std::size_t bytes() const { return chains_.bytes(); }
 
  private:
+  void fold_into_offers(const Key& key, const Record& added, std::uint32_t kept,
+                        std::vector<Row>& rows);
   void tell(std::vector<Row>& rows);
 
   const SwarmId swarm_;
