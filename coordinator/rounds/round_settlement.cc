@@ -56,6 +56,18 @@ void leave_out_spent(const Round& round, const coord::SpentOffers& offers,
   }
 }
 
+RoundDecision refuse_new_shares(const RoundQuestion& question) {
+  RoundDecision decision;
+  decision.outcome = RoundOutcome::kRejected;
+  decision.text =
+      "the swarm has too many counter shares of assigned instance names; give each worker its own "
+      "id";
+  for (const RoundInput& input : question.answers)
+    if (input.kind == AnswerKind::kOffer)
+      decision.unused.push_back({input.agent, Reason::kTooMany, decision.text});
+  return decision;
+}
+
 // A quorum or a person must not decide without an answer that could change the result.
 bool decides_key(const RoundDecision& decision, const Policy& policy) {
   switch (decision.outcome) {
@@ -214,6 +226,7 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   ShareHandover handover;
   if (context.members != nullptr)
     handover = hand_over_shares(*context.members, survey.round(), key, q, decision.merge_state);
+  if (handover.refused) decision = refuse_new_shares(q);
   if (handover.renamed && !decide_again(q, *handover.renamed, decision)) handover = {};
   if (!handover.text.empty()) decision.text += (decision.text.empty() ? "" : "; ") + handover.text;
   named.decided = decides_key(decision, *q.policy);

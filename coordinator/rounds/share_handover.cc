@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -33,15 +34,25 @@ void note_offers(Members& members, std::uint64_t key_hash, const std::vector<Rou
   }
 }
 
-// Records each share that an assigned name begins, and returns the members that began them.
-Newcomers note_new_shares(Members& members, std::uint64_t key_hash,
-                          const MergeState::Shares& before, const MergeState::Shares& after) {
+// Records each share that an assigned name begins, and returns the members that began them. Returns
+// nothing if there is no room for the notes.
+std::optional<Newcomers> note_new_shares(Members& members, std::uint64_t key_hash,
+                                         const MergeState::Shares& before,
+                                         const MergeState::Shares& after) {
   std::set<PathHash> fractions;
   for (const auto& [id, total] : after) fractions.insert(fraction_path(id.first));
-  Newcomers newcomers;
+  std::vector<ShareId> begun;
+  std::size_t unnoted = 0;
   for (const auto& [id, total] : after) {
     if (fractions.contains(id.first) || before.find(id) != before.end()) continue;
-    if (members.assigned(id.second) == nullptr) continue;
+    const AssignedName* const name = members.assigned(id.second);
+    if (name == nullptr) continue;
+    begun.push_back(id);
+    if (!name->shares.contains({key_hash, id.first})) ++unnoted;
+  }
+  if (!members.has_room_for_shares(unnoted)) return std::nullopt;
+  Newcomers newcomers;
+  for (const ShareId& id : begun) {
     members.note_share(id.second, {key_hash, id.first});
     if (members.is_connected(id.second))
       newcomers[{id.first, owner_of_instance(id.second)}].push_back(id.second);
@@ -119,10 +130,11 @@ ShareHandover hand_over_shares(coord::Members& members, const Round& round, cons
   const bool has_state = current != nullptr && current->live() && current->merge_state;
   const MergeState::Shares& before = has_state ? current->merge_state->shares : none;
   if (joined.shares.size() <= before.size()) return {};
-  Newcomers newcomers = note_new_shares(members, key_hash, before, joined.shares);
+  auto newcomers = note_new_shares(members, key_hash, before, joined.shares);
+  if (!newcomers) return {.renamed = nullptr, .text = {}, .refused = true};
   std::string text;
   const auto successors =
-      find_successors(members, round, key_hash, before, joined.shares, std::move(newcomers), text);
+      find_successors(members, round, key_hash, before, joined.shares, *std::move(newcomers), text);
   if (!has_state || successors.empty()) return {nullptr, text};
   std::vector<MergeState::Shares::value_type> shares(before.begin(), before.end());
   for (auto& [id, total] : shares)

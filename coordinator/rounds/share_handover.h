@@ -12,8 +12,9 @@
 namespace waggle {
 
 struct ShareHandover {
-  RecordPtr renamed;  // the current record with its shares renamed; null if none is
-  std::string text;   // for the report, if the two processes overlapped
+  RecordPtr renamed;     // the current record with its shares renamed; null if none is
+  std::string text;      // for the report, if the two processes overlapped
+  bool refused = false;  // there is no room to note the new shares
 };
 
 // Notes each share that an assigned name begins in `joined`, and looks in the current record for a

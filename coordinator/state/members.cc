@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.h"
 #include "features/mail/limits.h"
 #include "protocol/actor.h"
 #include "protocol/features.h"
@@ -241,6 +242,8 @@ void Members::on_clear() {
   std::vector<AgentId> absent;
   for (auto& [agent, known] : entries_) {
     known.capabilities.reset();
+    if (known.assigned && !std::exchange(known.assigned->shares, {}).empty())
+      changed_.insert(agent);
     if (!is_connected(agent)) absent.push_back(agent);
   }
   for (const AgentId& agent : absent) forget(agent);
@@ -284,12 +287,16 @@ void Members::note_share(const AgentId& agent, AssignedName::Counter counter) {
       name->began_share = step_.now();
     changed_.insert(agent);
   }
-  if (!added || ++shares_noted_ <= kNotedSharesMax) return;
-  // Nothing says when a counter is deleted, so all notes go together.
+  if (added) ++shares_noted_;
+}
+
+bool Members::has_room_for_shares(std::size_t count) {
+  if (count == 0 || shares_noted_ + count <= kNotedSharesMax) return true;
+  // The total still includes the notes of forgotten names.
   shares_noted_ = 0;
-  for (auto& [other, known] : entries_)
-    if (known.assigned && !std::exchange(known.assigned->shares, {}).empty())
-      changed_.insert(other);
+  for (const auto& [agent, known] : entries_)
+    if (known.assigned) shares_noted_ += known.assigned->shares.size();
+  return shares_noted_ + count <= kNotedSharesMax;
 }
 
 // ---- storage -----------------------------------------------------------------------------------

@@ -84,6 +84,7 @@ class Members final : public SwarmService {
   [[nodiscard]] Instant last_heard(const AgentId& agent) const;
   // The name's current process has offered to this counter. REQUIRES: it is assigned.
   void note_share(const AgentId& agent, AssignedName::Counter counter);
+  [[nodiscard]] bool has_room_for_shares(std::size_t count);
 
   // Adds the rows of the entries that have changed.
   void store();
