@@ -181,6 +181,14 @@ Status EntityTable::commit_markers(const Session& session, const presence::SetCa
                                    const std::vector<Planned>& planned, presence::System system) {
   Result<std::vector<Markers::Edit>> markers = plan_privacy_markers(session, call, planned);
   if (!markers) return std::unexpected(markers.error());
+  const auto changes_stamp = [&](const Planned& one) {
+    const std::uint64_t last = markers_.stamp(marker_of(call.space, *one.move, *one.profile));
+    return last != 0 && last >> 32 != privacy_stamp(*one.profile->settings, {}) >> 32;
+  };
+  if (!step_.may_delete() && has_privacy(call.settings) &&
+      std::ranges::any_of(planned, changes_stamp))
+    return failed(Code::kUnavailable,
+                  "a change of privacy cannot be recorded: " + step_.read_only_reason());
   if (session.role == Role::kMember) markers_.plan_overflow(*markers);
   const bool full = !step_.writable() || ledger_.full();
   if (full && !std::ranges::all_of(*markers, &Markers::Edit::overflows))

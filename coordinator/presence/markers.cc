@@ -111,9 +111,8 @@ Status Markers::check_room(const std::vector<Edit>& edits) {
        overflow_.size() + rows <= (step_.memory_is_short() ? kMaxMarkers : kMaxOverflow)))
     return {};
   return failed(Code::kOverloaded,
-                fmt::format("the swarm remembers {} WGS84 spaces and private entities, "
-                            "which is the limit; reuse their names, or remove private entities",
-                            count() + overflow_.size()));
+                "the swarm cannot remember more WGS84 spaces and private entities; reuse their "
+                "names, or remove private entities");
 }
 
 std::uint64_t Markers::stamp(const Key& marker) const {

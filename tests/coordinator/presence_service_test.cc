@@ -314,12 +314,13 @@ BOOST_AUTO_TEST_CASE(privacy_and_its_failure_outlast_a_restart_if_memory_or_disk
     }
 }
 
-BOOST_AUTO_TEST_CASE(a_disk_without_any_room_refuses_only_new_private_entities) {
+BOOST_AUTO_TEST_CASE(a_disk_without_any_room_refuses_only_new_privacy_settings) {
   const Settings blurred{.privacy = Privacy{.noise = 9}};
   set("old", 1, blurred);
   feed(SpaceChanged{false, "full", false});
   BOOST_TEST((set("new", 1, blurred).code == Code::kUnavailable));
   BOOST_TEST(set("old", 2, blurred).count + set("public", 2, {}).count == 2U);
+  BOOST_TEST((set("old", 3, {.privacy = Privacy{.noise = 90}}).code == Code::kUnavailable));
 }
 
 BOOST_AUTO_TEST_CASE(a_space_that_began_on_a_full_store_stays_geographic) {
