@@ -59,6 +59,13 @@ class AllowedResultsTest(program.Case):
             ("bob", "report", {"value": {"a": 0, "b": 1}}),
             ("eve", "sync", {}), ("eve", "sync", {})), [{"a": 1, "b": 1}])
 
+    def test_a_patch_after_a_merged_offer_does_not_let_a_put_undo_an_unseen_change(self):
+        self.assertEqual(self.results(
+            "merge", ("ada", "put", {"value": {"a": 0, "b": 0}}),
+            ("eve", "patch", {"patch": {"a": 1}}), ("ada", "offer", {"value": {"a": 0, "b": 1}}),
+            ("eve", "sync", {}), ("ada", "patch", {"patch": {"b": 2}}),
+            ("ada", "put", {"value": {"a": 0, "b": 3}})), [{"a": 1, "b": 3}])
+
     def test_an_early_decision_spends_every_offer(self):
         oak, barn = {"value": {"a": 1}}, {"value": {"a": 2}}
         self.assertEqual(self.results(

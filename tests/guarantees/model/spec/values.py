@@ -114,7 +114,9 @@ class Seen:
         version, value = self.record.version, self.record.value
         for one in self.own:
             overwrote = one.call["op"] in OVERWRITES
-            if one.state == "committed" and (overwrote or one.follows(version)):
+            # The author of a merged offer knows that offer, not the version that includes it.
+            if one.state == "committed" and (overwrote or (one.follows(version) and (
+                    one.call["op"] != "patch" or value == one.replaced.value))):
                 version, value = one.record.version, one.record.value
             elif one.state in ("merged", "unchanged") and overwrote:
                 value = one.call.get("value")
