@@ -159,6 +159,9 @@ def settle(swarm, member, write):
         values = [attempt(judge, entry, alone) for entry in write.entries]
     elif write.entries and write.call["op"] in EDITS:
         attempt(check_edit, write.entries[0], swarm.current(write.call["key"]))
+    if refusals and any(one.had_document and swarm.current(one.call["key"]).value is None
+                        for one in write.entries):
+        refusals.append({"code": "conflict", "conflict": "delete_update"})
     if refusals:
         for entry in write.entries:
             entry.state = "refused"
