@@ -93,6 +93,8 @@ def do_diff(swarm, member, call):
 
 def do_subscribe(swarm, member, call):
     member.subscriptions = member.subscriptions | {call["pattern"]}
+    for key in [key for key in member.unheld if member.holds(key)]:
+        member.received[key] = member.unheld.pop(key)
     return DONE
 
 

@@ -23,6 +23,7 @@ class Member:
     replica: dict = None  # None while it follows the coordinator
     received: dict = field(default_factory=dict)
     earlier: dict = None  # what earlier processes on its data directory had received
+    unheld: dict = field(default_factory=dict)  # its puts and deletions outside its subscriptions
     outbox: list = field(default_factory=list)
     claims: dict = field(default_factory=dict)
     offers: dict = field(default_factory=dict)

@@ -36,7 +36,7 @@ def write(swarm, member, call):
             member.offers.pop(key, None)
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
-        for known in (member.received, member.unconfirmed):
+        for known in (member.received, member.unconfirmed, member.unheld):
             if key in known:
                 known[key] = known[key].then(entry)
 
@@ -134,7 +134,7 @@ def note_outcome(member, entry):
         member.doubts.pop(key, None)
         member.wrote_last.add(key)
         if not member.can_read(key):
-            member.bases[key] = entry.seen.then(entry).simplified()
+            member.bases[key] = member.unheld[key] = entry.seen.then(entry).simplified()
         elif member.remembers:
             known = member.received.get(key) or entry.seen.then(entry, *member.queued(key))
             member.received[key] = known.simplified()
