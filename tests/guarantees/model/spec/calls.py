@@ -157,6 +157,8 @@ def do_restart(swarm, member, call):
     successor.bases, successor.weighed = dict(member.weighed), member.weighed
     if member.durable:
         successor.earlier = {**(member.earlier or {}), **member.received}
+        successor.recalled = {key: Seen(seen.read or seen.record)
+                              for key, seen in successor.earlier.items()}
     successor.doubts = dict.fromkeys(member.doubts)
     # A put or delete that it finds in the outbox counts as received once it takes effect.
     for entry, seen in zip(overwrites, bases, strict=True):

@@ -23,6 +23,7 @@ class Member:
     replica: dict = None  # None while it follows the coordinator
     received: dict = field(default_factory=dict)
     earlier: dict = None  # what earlier processes on its data directory had received
+    recalled: dict = field(default_factory=dict)  # the same, with only this process's later writes
     unheld: dict = field(default_factory=dict)  # its puts and deletions outside its subscriptions
     outbox: list = field(default_factory=list)
     claims: dict = field(default_factory=dict)

@@ -36,7 +36,7 @@ def write(swarm, member, call):
             member.offers.pop(key, None)
         if "depends_on" in call:
             entry.call = {**entry.call, "depends_on": call["depends_on"]}
-        for known in (member.received, member.unconfirmed, member.unheld):
+        for known in (member.received, member.unconfirmed, member.unheld, member.recalled):
             if key in known:
                 known[key] = known[key].then(entry)
 
@@ -51,6 +51,10 @@ def make_entry(swarm, member, call):
     view = swarm.view(member, key)
     on_view = op in ("append", "patch") and "if_unchanged" not in call
     seen = view if on_view else member.received.get(key, view)
+    if op in EDITS and "if_unchanged" in call and key in member.recalled and (
+            key not in member.received):
+        # Positions count in the version that the condition refers to.
+        seen = swarm.choose([view, member.recalled[key]])
     entry = Entry(call, swarm.now, seen)
     entry.recalled = member.earlier is not None and key not in member.received
     entry.hidden = is_conditional(call) or (op == "patch" and any(one.hidden for one in view.own))
