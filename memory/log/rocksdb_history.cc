@@ -131,6 +131,7 @@ class VersionFinder {
         Result<RecordPtr> own = find({query.key, version}, nullptr);
         if (!own || !*own) return own;
         if (author.own((*own)->writer)) {
+          if (query.only_own && !parent) return unless_deletion_missed(query, *std::move(own));
           if (!query.only_own || parent <= author.seen) return own;
           version = parent;
           continue;
@@ -153,6 +154,31 @@ class VersionFinder {
     std::string image;
     std::string agent;
   };
+
+  // Returns null if someone else may have deleted the key between the author's base and `created`.
+  // That version has no parent, so only a scan finds the deletion.
+  Result<RecordPtr> unless_deletion_missed(const AncestorQuery& query, RecordPtr created) {
+    const Revision seen = query.author.seen;
+    if (seen < bounds_.expired.revision) return RecordPtr();
+    Revision deleted;
+    const auto visit = [&](const LogPosition& end, LogEntry& entry) -> Result<bool> {
+      scanned_bytes_ += entry.bytes;
+      for (const LoggedOp& op : entry.ops) {
+        if (!op.is_visible() || op.key != query.key.value()) continue;
+        const Result<ImageHeader> header = read_image_header(op.image);
+        if (!header) return log_.damaged(header.error().text);
+        if (header->version < created->version) deleted = header->version;
+      }
+      return end.revision < created->version && scanned_bytes_ <= kAncestorScanBytes;
+    };
+    if (const Status read = log_.seek({seen.next()}, visit); !read)
+      return std::unexpected(read.error());
+    if (scanned_bytes_ > kAncestorScanBytes) return RecordPtr();
+    if (deleted <= seen) return created;
+    Result<RecordPtr> tombstone = find({query.key, deleted}, nullptr);
+    if (!tombstone || !*tombstone) return tombstone;
+    return query.author.own((*tombstone)->writer) ? created : RecordPtr();
+  }
 
   // Indexes the entry that holds the version. The next one wanted is often in the same entry.
   Status load(const Key& key, Revision version) {

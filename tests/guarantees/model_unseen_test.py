@@ -35,6 +35,13 @@ class UnseenChangeTest(program.Case):
                            (writer, call("put", key, value={"a": 1, "b": 0}, **condition))]
         self.check(front_ends, script)
 
+    def test_creating_a_key_again_does_not_hide_its_deletion_from_if_unchanged(self):
+        key, writer = "app/open/counter", "json_lines"
+        incr = call("incr", key, amount=1)
+        self.check((writer,), [("eve", incr), (writer, call("get", key)),
+                               ("eve", call("delete", key)), (writer, incr),
+                               (writer, {**incr, "if_unchanged": True})])
+
     def test_writes_before_the_first_connection_have_not_seen_later_commits(self):
         older, later = [], []
         for writer, kinds in zip(LIBRARIES, (REGISTERS[:3], REGISTERS[2:]), strict=True):
