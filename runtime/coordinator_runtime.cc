@@ -43,15 +43,17 @@ struct UnstoredMembers {
   std::map<std::pair<SwarmId, std::string>, AuxRow> members;
 };
 
-Status store_members(UnstoredMembers unstored,
+Status store_members(UnstoredMembers& unstored,
                      const std::vector<CoordinatorRuntime::SwarmHead>& stored_swarms,
                      RocksdbStore& store) {
   for (const auto& [swarm, head, keys] : stored_swarms) unstored.swarms.erase(swarm);
   Batch batch;
-  for (auto& [id, row] : unstored.swarms) batch.rows.emplace_back(std::move(row));
-  for (auto& [id, row] : unstored.members) batch.rows.emplace_back(std::move(row));
-  if (store.commit(batch) == CommitResult::kDone) return {};
-  return failed(Code::kUnavailable, store.failure());
+  for (const auto& [id, row] : unstored.swarms) batch.rows.emplace_back(row);
+  for (const auto& [id, row] : unstored.members) batch.rows.emplace_back(row);
+  if (!batch.rows.empty() && store.commit(batch) != CommitResult::kDone)
+    return failed(Code::kUnavailable, store.failure());
+  unstored = {};
+  return {};
 }
 
 // Of a store that could be opened for reading only. What a coordinator wants to keep while it
@@ -262,9 +264,7 @@ Status CoordinatorRuntime::Parts::start() {
                                   "free space and restart",
                                   options.data));
       full = "the disk was full when the store was opened; it is read-only until space is freed";
-    } else if (Status stored =
-                   store_members(std::exchange(unstored, {}), recovered, *service.on_disk);
-               !stored) {
+    } else if (Status stored = store_members(unstored, recovered, *service.on_disk); !stored) {
       return stored;
     } else if (const Result<std::uint64_t> space = free_bytes(options.data);
                space && *space < options.disk_reserve_bytes) {
