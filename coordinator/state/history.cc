@@ -1,7 +1,9 @@
 #include "coordinator/state/history.h"
 
 #include <algorithm>
+#include <charconv>
 #include <ranges>
+#include <string>
 #include <utility>
 
 #include "resolver/three_way.h"
@@ -43,6 +45,17 @@ RecordPtr from_stored_offer(const Record& stored) {
   offered->writer.agent = AgentId(offered->metadata[kOfferedBy]);
   offered->metadata.erase(kOfferedBy);
   return offered;
+}
+
+// In the metadata of an offer: the version of its agent's first later write that it does not
+// include.
+constexpr const char* kNextWrite = "next_write";
+
+Revision next_write(const Record& offer) {
+  std::uint64_t version = 0;
+  if (const auto found = offer.metadata.find(kNextWrite); found != offer.metadata.end())
+    std::from_chars(found->second.data(), found->second.data() + found->second.size(), version);
+  return Revision(version);
 }
 
 std::size_t kept_bytes(const Record& record) {
@@ -93,9 +106,16 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
   tell(rows);
 }
 
-// Applies each change that is about to leave the history to its writer's earlier offer.
+// Applies each change that is about to leave the history to its writer's earlier offer. The other
+// bounds drop changes without that, so the offer also names the next one that it needs.
 void History::fold_into_offers(const Key& key, const Record& added, std::uint32_t kept,
                                std::vector<Row>& rows) {
+  if (const RecordPtr offer = offered(key, added.writer.agent);
+      offer && added.version > offer->version && !next_write(*offer)) {
+    const auto marked = std::make_shared<Record>(*offer);
+    marked->metadata[kNextWrite] = std::to_string(added.version.value());
+    set_offered(key, marked, rows);
+  }
   std::vector<const Record*> versions{&added};  // newest first
   (void)chains_.newest(key, [&](const Record& one) {
     versions.push_back(&one);
@@ -105,8 +125,13 @@ void History::fold_into_offers(const Key& key, const Record& added, std::uint32_
     const Record& written = *versions[i - 1];
     const RecordPtr offer = offered(key, written.writer.agent);
     if (!offer || written.version <= offer->version) continue;
+    if (const Revision needed = next_write(*offer); needed && needed < written.version) continue;
     if (const auto next = with_change(*offer, *versions[i], written)) {
       next->writer = written.writer;
+      next->metadata.erase(kNextWrite);
+      for (const Record* later : versions)
+        if (later->version > written.version && later->writer.agent == written.writer.agent)
+          next->metadata[kNextWrite] = std::to_string(later->version.value());
       set_offered(key, next, rows);
     }
   }
@@ -163,8 +188,32 @@ RecordPtr History::known_to(const Key& key, const Author& author) const {
   return later ? written : committed;
 }
 
+// Only an offer or a merged write can outlast the versions that follow it.
+bool History::lacks_patch(const Key& key, const RecordPtr& known, const Record& current,
+                          const Author& author) const {
+  if (known->version >= current.version) return false;
+  const Revision oldest = oldest_version(key, current);
+  if (known->version >= oldest) return false;
+  if (oldest == current.version && author.wrote(current.writer)) return true;
+  if (known == offered(key, author.agent))
+    return next_write(*known) && next_write(*known) <= oldest;
+  const auto own =
+      std::ranges::find(author.own_through, author.incarnation, &OwnThrough::incarnation);
+  if (own == author.own_through.end() || known->writer.incarnation != author.incarnation ||
+      !chains_.newest(place_of_written(key, author.sender()),
+                      [&](const Record& one) { return &one == known.get(); }))
+    return false;
+  // The author's context stops before its first patch.
+  const Seq first(std::max(own->seq, known->writer.seq).value() + 1);
+  const auto is_first = [&](const Record& one) {
+    return one.version > oldest && one.writer.seq == first && author.wrote(one.writer);
+  };
+  return first < author.seq && !is_first(current) && !chains_.newest(key, is_first);
+}
+
 RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Record& current,
                                     const Author& author) const {
+  if (lacks_patch(key, known, current, author)) return nullptr;
   std::vector<std::pair<const Record*, const Record*>> patches;  // before and after, newest first
   const Record* after = &current;
   (void)chains_.newest(key, [&](const Record& before) {

@@ -47,7 +47,7 @@ class History {
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;
   // Adds what the author's patches have changed since. It knows that, although it has not received
-  // their results. REQUIRES: `known` is a register.
+  // their results. Returns null if such a patch is no longer kept. REQUIRES: `known` is a register.
   [[nodiscard]] RecordPtr with_own_patches(const Key& key, RecordPtr known, const Record& current,
                                            const Author& author) const;
   // The oldest version that is kept, or else the current one.
@@ -59,6 +59,8 @@ class History {
  private:
   void fold_into_offers(const Key& key, const Record& added, std::uint32_t kept,
                         std::vector<Row>& rows);
+  [[nodiscard]] bool lacks_patch(const Key& key, const RecordPtr& known, const Record& current,
+                                 const Author& author) const;
   void tell(std::vector<Row>& rows);
 
   const SwarmId swarm_;
