@@ -43,6 +43,7 @@ void write_answer(wire::Answer::Builder to, const Answer& answer) {
   more.setSeq(basis.own.seq.value());
   more.setSince(basis.since.bits);
   more.setSinceHead(basis.since_head.value());
+  more.setLastWrite(basis.last_write.value());
   more.setSerial(answer.offer.serial.bits);
 }
 
@@ -56,6 +57,7 @@ OfferBasis read_offer_basis(wire::Answer::Reader from) {
   basis.own = {Incarnation(more.getIncarnation()), Seq(more.getSeq())};
   basis.since = {more.getSince()};
   basis.since_head = read_revision(more.getSinceHead());
+  basis.last_write = Seq(more.getLastWrite());
   return basis;
 }
 

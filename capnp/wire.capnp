@@ -650,6 +650,7 @@ struct OfferBasis {
   since @3 :UInt64;  # this and the rest only with kFeatureOfferFates
   sinceHead @4 :UInt64;
   serial @5 :UInt64;
+  lastWrite @6 :UInt64;
 }
 
 struct Answer {

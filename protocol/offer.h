@@ -41,6 +41,9 @@ struct OfferBasis {
   // changed. They need kFeatureOfferFates.
   Hlc since = {};
   Revision since_head = {};
+  // If `own` stops before a patch whose result the application has not received: the author's last
+  // write before the offer. It never changes alone, so the hash of an answer leaves it out.
+  Seq last_write = {};
   friend bool operator==(const OfferBasis&, const OfferBasis&) = default;
 };
 

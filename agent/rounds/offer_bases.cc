@@ -49,6 +49,7 @@ void OfferBases::write_base(ByteWriter& out, const Base& base) {
   out.fixed64(base.basis.since.bits);
   out.number(base.basis.since_head.value());
   out.number(base.lost_to.value());
+  if (base.basis.last_write) out.number(base.basis.last_write.value());
 }
 
 OfferBases::Base OfferBases::read_base(ByteReader& in) {
@@ -62,6 +63,7 @@ OfferBases::Base OfferBases::read_base(ByteReader& in) {
   base.basis.since = {in.at_end() ? 1 : in.fixed64()};
   base.basis.since_head = in.at_end() ? std::max(base.based_on, base.basis.absent_at) : revision();
   if (!in.at_end()) base.lost_to = revision();
+  if (!in.at_end()) base.basis.last_write = Seq(in.number(limits::kNumberMax));
   return base;
 }
 
@@ -217,8 +219,9 @@ void OfferBases::exclude_from_report(const Key& key, const OwnThrough& write) {
 }
 
 void OfferBases::exclude(const OwnThrough& write, OfferBasis& basis) {
-  if (write.incarnation == basis.own.incarnation)
-    basis.own.seq = std::min(basis.own.seq, Seq(write.seq.value() - 1));
+  if (write.incarnation != basis.own.incarnation || write.seq > basis.own.seq) return;
+  basis.last_write = std::max(basis.last_write, basis.own.seq);
+  basis.own.seq = Seq(write.seq.value() - 1);
 }
 
 void OfferBases::go_back(Revision end) {

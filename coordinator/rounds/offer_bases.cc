@@ -1,7 +1,6 @@
 #include "coordinator/rounds/offer_bases.h"
 
 #include <algorithm>
-#include <utility>
 
 namespace waggle {
 namespace {
@@ -26,8 +25,9 @@ Author author_of(const RoundInput& input) {
   // Beside a received version, `absent_at` covers only deletions.
   const bool received = offer.basis.source == Source::kReceived && offer.based_on;
   const Revision seen = received ? offer.based_on : std::max(offer.based_on, offer.basis.absent_at);
-  Author author{input.agent, {}, {}, {}, seen, {}};
-  if (offer.basis.own.seq) author.own_through.push_back(offer.basis.own);
+  const Seq last = std::max(offer.basis.own.seq, offer.basis.last_write);
+  Author author{input.agent, offer.basis.own.incarnation, Seq(last.value() + 1), {}, seen, {}};
+  if (last) author.own_through.push_back(offer.basis.own);
   return author;
 }
 
@@ -62,28 +62,26 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
       (!reported || *register_in(earlier.get()) != offer.value))
     return nullptr;
   // The ancestor is lost if it includes a write that may have followed this offer.
-  if (earlier->writer.seq && !author.own(earlier->writer) &&
+  if (earlier->writer.seq && !author.wrote(earlier->writer) &&
       author.seen < history.oldest_version(key, present))
     return nullptr;
   // A put counts as receiving the key, so the author's writes since are patches.
-  if (offer.basis.source == Source::kReplica)
-    return history.with_own_patches(key, std::move(earlier), present, author);
+  if (offer.basis.source == Source::kReplica) return earlier;
   if (earlier->version <= author.seen) return nullptr;
   if (author.own(present.writer)) return present.version <= earlier->version ? earlier : nullptr;
   const RecordPtr written = history.known_to(key, author);
   return written && written->version > earlier->version ? nullptr : earlier;
 }
 
-void set_known_ancestor(const Key& key, const Author& author, const History& history,
-                        RoundInput& input) {
-  RecordPtr known = history.known_to(key, author);
-  if (!known) return;
-  // A write that was merged never became a version.
+// Adds the author's patches to what it knew. Returns false if that ancestor is lost.
+bool set_ancestor(const Key& key, const RecordPtr& known, const Author& author,
+                  const Record& present, const History& history, RoundInput& input) {
+  const RecordPtr patched = history.with_own_patches(key, known, present, author);
+  // An offer or a write that was merged never became a version.
   const RecordPtr committed = history.at(key, known->version);
-  if (committed == known)
-    input.offer.based_on = known->version;
-  else
-    input.earlier_offer = std::move(known);
+  if (!patched || known == committed) input.offer.based_on = known->version;
+  if (patched != committed) input.earlier_offer = patched;
+  return patched != nullptr;
 }
 
 // A report of the current value gives way to a change of that value. Without one it counts as
@@ -206,11 +204,12 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
     RoundInput& input = question.answers[i];
     if (input.kind != AnswerKind::kOffer) continue;
     const Author author = author_of(input);
-    const bool current = knows(input, author, present);
+    bool current = knows(input, author, present);
     if (merges) {
-      input.earlier_offer =
+      RecordPtr known =
           earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
-      if (!input.earlier_offer && !current) set_known_ancestor(key, author, history, input);
+      if (!known && !current) known = history.known_to(key, author);
+      if (known && !set_ancestor(key, known, author, present, history, input)) current = false;
     }
     // An agent that lacked the record does not know which version its base stands for.
     if (!current && !present.live() && input.offer.basis.source == Source::kReplica)

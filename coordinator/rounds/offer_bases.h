@@ -16,7 +16,7 @@ namespace waggle {
 //
 //  - `based_on` becomes the version that the author knew, counting its own writes and offers.
 //  - An offer that knew the current version gets a later timestamp than that version has.
-//  - `earlier_offer` is set if a merge starts from the author's previous offer.
+//  - `earlier_offer` is set if a merge starts from the author's previous offer or patches.
 //  - Reports are stamped by when they last changed, and an outdated one becomes kBehind.
 //  - `may_predate_deletion` is set by the deletions that `swarm` has forgotten.
 void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc round_time,

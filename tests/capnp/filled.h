@@ -68,7 +68,7 @@ inline constexpr int kFields<StateRequest> = 15;
 template <>
 inline constexpr int kFields<Offer> = 6;
 template <>
-inline constexpr int kFields<OfferBasis> = 5;
+inline constexpr int kFields<OfferBasis> = 6;
 template <>
 inline constexpr int kFields<Answer> = 3;
 template <>
