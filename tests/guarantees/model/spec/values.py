@@ -216,7 +216,8 @@ def apply(entry, value, version, has_seen, choose):
                 if content == call["value"]:
                     return value
                 raise Refused("conflict", conflict="field_conflict")
-            written = (call["value"], max(stamp, entry.stamp), unseen(versions) + (version,))
+            kept = unseen(versions) if content == call["value"] else ()  # the others are overruled
+            written = (call["value"], max(stamp, entry.stamp), kept + (version,))
             return {**(value or {}), call["field"]: written}
         case "rmfield":
             if call["field"] not in (value or {}):
