@@ -28,7 +28,11 @@ def base_of(swarm, member, key, view):
     base = member.received.get(key, unread)
     overwrites = [one for one in member.queued(key) if one.call["op"] in OVERWRITES]
     # A queued put or deletion of a key that was never received is based on the view.
-    if key in member.bases and not (overwrites and member.holds(key) and base is unread):
+    on_view = overwrites and member.holds(key) and base is unread
+    # So is an offer, once a deletion has ended the ancestry of the previous one.
+    if known and knows_only_its_offer(member, key):
+        on_view = on_view or swarm.ancestor(key, member.bases[key]) is None
+    if key in member.bases and not on_view:
         base = member.bases[key].then(*overwrites)
         if not overwrites and knows_only_its_offer(member, key):
             for patch in member.queued(key):  # it may yet be refused, or applied again
@@ -210,6 +214,8 @@ def note_weighed(swarm, member, key, offer):
         member.weighed[key] = base
     elif strategy != "vector" or offer.value != current.value:
         return
-    member.bases[key] = base
+    # Under vector, the replica's version stays the base for a key that was never received.
+    if strategy == "merge" or not member.holds(key) or key in member.received | member.bases:
+        member.bases[key] = base
     if key in member.report:
         member.reported[key] = replace(offer, base=base)
