@@ -31,15 +31,15 @@ Author author_of(const RoundInput& input) {
   return author;
 }
 
-// True if a round has made the author's previous offer the current value, and this one differs.
+// True if a round has made the author's previous offer the current value.
 bool follows_own_offer(const RoundInput& input, const Record& present) {
   const auto winner = present.metadata.find(kOfferedBy);
   return present.writer.agent.value() == kCoordinatorName && winner != present.metadata.end() &&
-         winner->second == input.agent.value() && input.offer.basis.source != Source::kExplicit &&
-         *register_in(&present) != input.offer.value;
+         winner->second == input.agent.value() && input.offer.basis.source != Source::kExplicit;
 }
 
-bool knows(const RoundInput& input, const Author& author, const Record& present) {
+// `may_repeat`: whether an offer that equals its author's winning offer is also based on it.
+bool knows(const RoundInput& input, const Author& author, const Record& present, bool may_repeat) {
   if (present.version <= author.seen) return true;
   // Only a write that replaced the whole value tells its writer what the key holds.
   // Nobody chose to remove a value that has expired, so an offer may bring it back.
@@ -47,7 +47,9 @@ bool knows(const RoundInput& input, const Author& author, const Record& present)
     return present.version <= input.offer.basis.absent_at || author.own(present.writer) ||
            present.metadata.contains("expired_after_ms");
   return register_in(&present) != nullptr &&
-         (author.own(present.writer) || follows_own_offer(input, present));
+         (author.own(present.writer) ||
+          (follows_own_offer(input, present) &&
+           (may_repeat || *register_in(&present) != input.offer.value)));
 }
 
 // The application has seen nothing newer than its previous offer unless it has received or written
@@ -204,7 +206,9 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
     RoundInput& input = question.answers[i];
     if (input.kind != AnswerKind::kOffer) continue;
     const Author author = author_of(input);
-    bool current = knows(input, author, present);
+    const bool may_repeat =
+        question.policy->uses(Strategy::kVector) && !is_report(words[i], round_time);
+    bool current = knows(input, author, present, may_repeat);
     if (merges) {
       RecordPtr known =
           earlier_offer(key, input, is_report(words[i], round_time), author, present, history);

@@ -266,6 +266,14 @@ class Offers(OfferCase):
                 self.assertEqual(self.value(key), {**TODO, "ui": ui})
             self.assert_receipts_hold(key)
 
+    def test_a_winning_offer_that_is_made_again_is_concurrent_with_a_rival_under_vector(self):
+        self.read("vector")
+        self.assertEqual(self.offer("vector", "oak"), "resolved")
+        eve = self.attached_agent("eve")
+        self.call(eve, "delta")
+        self.call(eve, "offer", key="vector", value="barn")
+        self.assertEqual((self.offer("vector", "oak"), self.value("vector")), ("rejected", "oak"))
+
     def test_an_offer_is_merged_from_an_own_write_that_was_merged(self):
         self.read("merge")
         self.put("merge", {**TODO, "api": "done"})
