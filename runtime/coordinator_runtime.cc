@@ -34,7 +34,6 @@
 #include "runtime/store_key_file.h"
 
 namespace waggle {
-namespace {
 
 // The members that came or went while the store was read-only. Without them, the first member to
 // reconnect after the store is opened again would be a quorum.
@@ -43,17 +42,19 @@ struct UnstoredMembers {
   std::map<std::pair<SwarmId, std::string>, AuxRow> members;
 };
 
-Status store_members(UnstoredMembers& unstored,
-                     const std::vector<CoordinatorRuntime::SwarmHead>& stored_swarms,
-                     RocksdbStore& store) {
+namespace {
+
+// Returns false, and keeps them for the next attempt, if the store cannot be written.
+bool store_members(UnstoredMembers& unstored,
+                   const std::vector<CoordinatorRuntime::SwarmHead>& stored_swarms,
+                   RocksdbStore& store) {
   for (const auto& [swarm, head, keys] : stored_swarms) unstored.swarms.erase(swarm);
   Batch batch;
   for (const auto& [id, row] : unstored.swarms) batch.rows.emplace_back(row);
   for (const auto& [id, row] : unstored.members) batch.rows.emplace_back(row);
-  if (!batch.rows.empty() && store.commit(batch) != CommitResult::kDone)
-    return failed(Code::kUnavailable, store.failure());
+  if (!batch.rows.empty() && store.commit(batch) != CommitResult::kDone) return false;
   unstored = {};
-  return {};
+  return true;
 }
 
 // Of a store that could be opened for reading only. What a coordinator wants to keep while it
@@ -147,6 +148,7 @@ struct CoordinatorRuntime::Parts {
   std::unique_ptr<ShardGate> gate;
   Monitor monitor;
   UnstoredMembers unstored;
+  bool read_only = false;  // until the store is opened again
   Service service;
   Loop loop;
   bool writable = true;  // as the core was told
@@ -233,6 +235,7 @@ Status CoordinatorRuntime::Parts::start() {
     service.replicated = store.get();
     service.store = std::move(store);
     service.on_disk = options.shard->store.get();
+    read_only = service.on_disk != nullptr && service.on_disk->read_only();
     core.new_epoch = options.shard->new_epoch;
   } else if (options.data.empty()) {
     auto store = std::make_unique<MemoryStore>();
@@ -257,15 +260,15 @@ Status CoordinatorRuntime::Parts::start() {
       told = fmt::format("{}starting a new epoch: {}",
                          options.accept_rollback ? "rollback accepted, " : "", lost);
     }
-    if (service.on_disk->read_only()) {
+    read_only =
+        service.on_disk->read_only() || !store_members(unstored, recovered, *service.on_disk);
+    if (read_only) {
       if (core.new_epoch)
         return failed(Code::kUnavailable,
                       fmt::format("the disk of '{}' is full, and --accept-rollback needs to write; "
                                   "free space and restart",
                                   options.data));
       full = "the disk was full when the store was opened; it is read-only until space is freed";
-    } else if (Status stored = store_members(unstored, recovered, *service.on_disk); !stored) {
-      return stored;
     } else if (const Result<std::uint64_t> space = free_bytes(options.data);
                space && *space < options.disk_reserve_bytes) {
       full = fmt::format(
@@ -308,7 +311,7 @@ Status CoordinatorRuntime::Parts::start() {
   if (gate) sources.push_back(gate.get());
   if (service.on_disk == nullptr) {
     service.journal = std::make_unique<InlineJournal>(*service.store);
-  } else if (service.on_disk->read_only()) {
+  } else if (read_only) {
     service.journal = std::make_unique<ReadOnlyJournal>(*service.store, unstored);
   } else {
     auto journal = std::make_unique<ThreadJournal>(
@@ -434,7 +437,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
   const std::uint64_t for_deletions = deletion_reserve(options.disk_reserve_bytes);
   const bool deletes = *space >= for_deletions;
   if (enough == writable && deletes == may_delete) return;
-  if (service.on_disk->read_only()) {
+  if (read_only) {
     if (clock.now().monotonic >= start_again_at)
       static_cast<void>(loop.call([this] { start_again(); }));
     return;
@@ -473,7 +476,7 @@ void CoordinatorRuntime::Parts::maintain_store() {
 
 // There is space again, so the store can be opened for writing. To the agents it is a restart.
 void CoordinatorRuntime::Parts::start_again() {
-  if (service.on_disk == nullptr || !service.on_disk->read_only()) return;
+  if (service.on_disk == nullptr || !read_only) return;
   loop.remove(*service.host);
   snapshots.reset();
   service = Service{};
@@ -483,7 +486,7 @@ void CoordinatorRuntime::Parts::start_again() {
     return;
   }
   // Each start ends every session, and what keeps the store from being written may not be space.
-  const bool in_vain = service.on_disk->read_only();
+  const bool in_vain = read_only;
   start_again_at = in_vain ? clock.now().monotonic + between_starts : Instant{0};
   between_starts =
       in_vain ? std::min(Millis{between_starts.count * 2}, kBetweenStartsMax) : kBetweenStarts;
