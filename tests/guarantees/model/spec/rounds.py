@@ -33,12 +33,19 @@ def base_of(swarm, member, key, view):
     if known and knows_only_its_offer(member, key):
         on_view = on_view or swarm.ancestor(key, member.bases[key]) is None
     if key in member.bases and not on_view:
-        base = member.bases[key].then(*overwrites)
+        later = overwrites
+        if key in member.received and kind_of(key).strategies[0] == "merge":
+            later = [one for one in base.own if one.state == "committed"
+                     and one.record.version > member.bases[key].record.version]
+            later += member.queued(key)
+        base = member.bases[key].then(*later)
         if not overwrites and knows_only_its_offer(member, key):
             for patch in member.queued(key):  # it may yet be refused, or applied again
                 base = swarm.choose([patched(base, patch), base])
     # Behind a patch of a version that was not received, only the earlier writes are certain.
     for at, one in enumerate(base.own[:-1]):
+        if kind_of(key).strategies[0] == "merge":
+            break  # its ancestor includes them all
         if one.call["op"] == "patch" and one.seen and one.seen.record != base.record:
             base = swarm.choose([base, replace(base, own=base.own[:at])])
             break
@@ -158,7 +165,7 @@ def decide(swarm, call, key, offers):
     superseded = [one for one in usable if is_superseded(swarm, key, one)]
     offers, usable = ([one for one in some if one not in superseded] for some in (offers, usable))
     holders = [name for name in roster if name not in {one.member for one in usable}]
-    ancestors = {one.member: swarm.ancestor(key, one.base) for one in usable}
+    ancestors = {one.member: swarm.ancestor(key, one.base, of_put=True) for one in usable}
     question = strategies.Question(current, usable, ancestors, holders, list(roster))
     decision = strategies.decide(key, question, swarm.choose)
     usable = [one for one in usable if one not in decision.unused]
