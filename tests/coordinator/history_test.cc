@@ -134,6 +134,66 @@ BOOST_AUTO_TEST_CASE(all_keys_together_are_bounded) {
   BOOST_TEST(history.bytes() <= History::kBytesMax);
 }
 
+// "w" has offered {a: 0, b: 0} at version 1, and has patched b at version 3.
+struct PatchedOffer {
+  PatchedOffer() {
+    author.own_through = {{Incarnation(1), Seq(3)}};
+    history.set_offered(key, record(1, document(0, 0)), rows);
+  }
+  static Register document(int a, int b) {
+    return {ContentType::kJson, fmt::format(R"({{"a":{},"b":{}}})", a, b)};
+  }
+  void write(std::uint32_t kept) {
+    history.add(key, record(2, document(1, 0), "x"), kept, rows);
+    history.add(key, record(3, document(1, 1)), kept, rows);
+    history.add(key, record(4, document(2, 1), "x"), kept, rows);
+  }
+  [[nodiscard]] std::string ancestor(const History& from) const {
+    const RecordPtr found = from.with_own_patches(key, from.offered(key, author.agent),
+                                                  *record(5, document(3, 1), "x"), author);
+    return found ? register_in(found.get())->bytes : "lost";
+  }
+
+  const Key key{"k"};
+  Author author = seeing(0);
+  History history{SwarmId("s")};
+  std::vector<Row> rows;
+};
+
+BOOST_FIXTURE_TEST_CASE(an_offer_keeps_a_patch_that_newer_versions_push_out, PatchedOffer) {
+  write(1);
+  BOOST_TEST(ancestor(history) == document(0, 1).bytes);
+}
+
+BOOST_FIXTURE_TEST_CASE(an_offer_is_lost_with_a_patch_that_other_keys_push_out, PatchedOffer) {
+  write(3);
+  const RecordPtr large = record(6, text(std::string(limits::kValueBytes, 'x')));
+  for (std::size_t i = 0; i < History::kBytesMax / limits::kValueBytes; ++i)
+    history.add(Key(std::to_string(i)), large, 1, rows);
+  BOOST_TEST(ancestor(history) == "lost");
+}
+
+BOOST_FIXTURE_TEST_CASE(an_offer_is_lost_with_a_patch_that_a_restart_drops, PatchedOffer) {
+  write(3);
+  for (const std::uint32_t kept : {1, 2, 3}) {
+    History restarted(SwarmId("s"));
+    for (const Row& row : rows)
+      if (const auto& one = std::get<HistoryRow>(row); one.record) restarted.restore(one, kept);
+    BOOST_TEST(ancestor(restarted) == (kept == 3 ? document(0, 1).bytes : "lost"));
+  }
+}
+
+BOOST_FIXTURE_TEST_CASE(a_merged_write_is_lost_with_the_patch_that_follows_it, PatchedOffer) {
+  author = {AgentId("w"), Incarnation(1), Seq(4), {}, {}, {{Incarnation(1), Seq(2)}}};
+  const RecordPtr merged = record(1, document(0, 0));
+  history.add_written(key, merged, rows);
+  write(3);
+  const RecordPtr current = record(6, document(4, 1), "x");
+  BOOST_CHECK(history.with_own_patches(key, merged, *current, author));
+  history.add(key, record(5, document(3, 1), "x"), 3, rows);
+  BOOST_CHECK(!history.with_own_patches(key, merged, *current, author));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace

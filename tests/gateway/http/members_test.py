@@ -65,6 +65,25 @@ class MemberCase(HttpCase):
         return pool.submit(function, *arguments, **options)
 
 
+class Offers(MemberCase):
+    def test_an_offer_changes_a_field_that_its_author_has_patched(self):
+        self.serve_http(config='[[policy]]\nprefix = ""\nstrategy = "merge"\n')
+        bob = self.attached_agent("bob")
+        authors = {"ada": Member(self, id="ada", ttl="10m"),
+                   "bob": lambda op, **arguments: bob.ask(op=op, **arguments)}
+        for key, call in authors.items():
+            with self.subTest(key):
+                first = self.call("/v1/put", {"key": key, "value": {"a": 0, "b": 0}})
+                call("get", key=key, at_least=first["revision"])
+                self.call("/v1/put", {"key": key, "value": {"a": 1, "b": 0}})
+                for offered in 0, 2:  # based on the read, then on the first offer
+                    call("patch", key=key, patch={"b": 1})
+                    call("offer", key=key, value={"a": 0, "b": offered})
+                    self.out("sync", key)
+                    self.assertEqual(self.json("state", "get", key)["value"],
+                                     {"a": 1, "b": offered})
+
+
 class Anonymous(MemberCase):
     def setUp(self):
         super().setUp()
