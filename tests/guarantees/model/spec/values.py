@@ -95,7 +95,8 @@ class Seen:
                 return Seen(one.record or one.replaced, self.own[at + 1:]).simplified()
         if not self.own or (first := self.own[0]).state in ("queued", "merged"):
             return self
-        if first.state == "committed" and first.follows(self.record.version):
+        if first.state == "committed" and first.follows(self.record.version) and (
+                first.call["op"] != "patch" or self.record.value == first.replaced.value):
             return Seen(first.record, self.own[1:], self.read or self.record).simplified()
         if first.state == "refused" or (
                 first.state == "unchanged" and first.follows(self.record.version)):
@@ -109,7 +110,7 @@ class Seen:
     def base(self, of_put=False):
         """The version of a register that a write replaces, and the ancestor for a merge.
 
-        A put also knows its agent's patches of later versions. An offer may be older than those.
+        With `of_put`, for a put or an offer, it includes the agent's patches of later versions.
         """
         version, value = self.record.version, self.record.value
         for one in self.own:
