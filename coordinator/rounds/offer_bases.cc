@@ -82,6 +82,8 @@ bool set_ancestor(const Key& key, const RecordPtr& known, const Author& author,
   // An offer or a write that was merged never became a version.
   const RecordPtr committed = history.at(key, known->version);
   if (!patched || known == committed) input.offer.based_on = known->version;
+  // The version that the earlier offer's round made must not stand in for it.
+  if (!patched && (committed || known->version == present.version)) input.offer.based_on = {};
   if (patched != committed) input.earlier_offer = patched;
   return patched != nullptr;
 }

@@ -252,6 +252,7 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
     offered->version = current->version;
     offered->value = input.offer.value;
     offered->content = content;
+    ledger_.history().note_later_patch(weighed.key, input.offer, *current, *offered);
     ledger_.history().set_offered(weighed.key, std::move(offered), step_.rows());
   }
 }

@@ -58,6 +58,12 @@ Revision next_write(const Record& offer) {
   return Revision(version);
 }
 
+// The agent's writes after this version are not in the offer. Some may precede its round.
+Revision complete_through(const Record& offer) {
+  const Revision next = next_write(offer);
+  return next ? std::min(offer.version, Revision(next.value() - 1)) : offer.version;
+}
+
 std::size_t kept_bytes(const Record& record) {
   return kRecordOverheadBytes + size_of(*record.value);
 }
@@ -124,7 +130,7 @@ void History::fold_into_offers(const Key& key, const Record& added, std::uint32_
   for (std::size_t i = versions.size() - 1; i >= kept; --i) {
     const Record& written = *versions[i - 1];
     const RecordPtr offer = offered(key, written.writer.agent);
-    if (!offer || written.version <= offer->version) continue;
+    if (!offer || written.version <= complete_through(*offer)) continue;
     if (const Revision needed = next_write(*offer); needed && needed < written.version) continue;
     if (const auto next = with_change(*offer, *versions[i], written)) {
       next->writer = written.writer;
@@ -165,6 +171,21 @@ void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<
   tell(rows);
 }
 
+void History::note_later_patch(const Key& key, const Offer& offer, const Record& current,
+                               Record& offered) const {
+  const OfferBasis& basis = offer.basis;
+  const auto visit = [&](const Record& one) {
+    if (one.version <= offer.based_on) return true;
+    const bool later = one.writer.incarnation == basis.own.incarnation
+                           ? one.writer.seq > std::max(basis.own.seq, basis.last_write)
+                           : one.hlc > offer.hlc;
+    if (later && !one.as_put && one.writer.agent == offered.writer.agent)
+      offered.metadata[kNextWrite] = std::to_string(one.version.value());
+    return false;
+  };
+  if (!visit(current)) (void)chains_.newest(key, visit);
+}
+
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {
   return offers_.newest(place_of_written(key, offer_writer(agent)),
                         [](const Record&) { return true; });
@@ -191,12 +212,11 @@ RecordPtr History::known_to(const Key& key, const Author& author) const {
 // Only an offer or a merged write can outlast the versions that follow it.
 bool History::lacks_patch(const Key& key, const RecordPtr& known, const Record& current,
                           const Author& author) const {
-  if (known->version >= current.version) return false;
+  const bool is_offer = known == offered(key, author.agent);
   const Revision oldest = oldest_version(key, current);
-  if (known->version >= oldest) return false;
+  if ((is_offer ? complete_through(*known) : known->version) >= oldest) return false;
   if (oldest == current.version && author.wrote(current.writer)) return true;
-  if (known == offered(key, author.agent))
-    return next_write(*known) && next_write(*known) <= oldest;
+  if (is_offer) return next_write(*known) && next_write(*known) <= oldest;
   const auto own =
       std::ranges::find(author.own_through, author.incarnation, &OwnThrough::incarnation);
   if (own == author.own_through.end() || known->writer.incarnation != author.incarnation ||
@@ -215,9 +235,11 @@ RecordPtr History::with_own_patches(const Key& key, RecordPtr known, const Recor
                                     const Author& author) const {
   if (lacks_patch(key, known, current, author)) return nullptr;
   std::vector<std::pair<const Record*, const Record*>> patches;  // before and after, newest first
+  const Revision through =
+      known == offered(key, author.agent) ? complete_through(*known) : known->version;
   const Record* after = &current;
   (void)chains_.newest(key, [&](const Record& before) {
-    if (after->version <= known->version) return true;
+    if (after->version <= through) return true;
     if (author.wrote(after->writer)) patches.emplace_back(&before, after);
     after = &before;
     return false;

@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "coordinator/state/version_chains.h"
 #include "crdt/rules/author.h"
+#include "protocol/offer.h"
 #include "protocol/record.h"
 #include "protocol/row.h"
 
@@ -43,6 +44,9 @@ class History {
   // when they leave the history, and its `writer` then names the last of them.
   void set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
   [[nodiscard]] RecordPtr offered(const Key& key, const AgentId& agent) const;
+  // Notes in `offered` the first patch that its agent made between the offer and its round.
+  void note_later_patch(const Key& key, const Offer& offer, const Record& current,
+                        Record& offered) const;
 
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;

@@ -194,6 +194,18 @@ BOOST_FIXTURE_TEST_CASE(a_merged_write_is_lost_with_the_patch_that_follows_it, P
   BOOST_CHECK(!history.with_own_patches(key, merged, *current, author));
 }
 
+BOOST_FIXTURE_TEST_CASE(an_offer_gains_a_patch_that_precedes_its_round, PatchedOffer) {
+  write(3);
+  Offer offer;
+  offer.basis.own.incarnation = Incarnation(1);
+  const auto offered = std::make_shared<Record>(*record(5, document(0, 0)));
+  history.note_later_patch(key, offer, *record(5, document(3, 1), "x"), *offered);
+  history.set_offered(key, offered, rows);
+  BOOST_TEST(ancestor(history) == document(0, 1).bytes);
+  history.add(key, record(5, document(3, 1), "x"), 1, rows);
+  BOOST_TEST(ancestor(history) == document(0, 1).bytes);
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
