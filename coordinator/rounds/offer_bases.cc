@@ -75,6 +75,15 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
   return written && written->version > earlier->version ? nullptr : earlier;
 }
 
+// `known`: the version that would be the ancestor of a first offer.
+bool needs_evicted_offer(const Key& key, const RoundInput& input, const Record* known,
+                         const History& history) {
+  const Source source = input.offer.basis.source;
+  const Revision evicted = history.evicted_offer(key, input.agent);
+  return evicted && source != Source::kExplicit &&
+         (source == Source::kReplica || known == nullptr || known->version < evicted);
+}
+
 // Adds the author's patches to what it knew. Returns false if that ancestor is lost.
 bool set_ancestor(const Key& key, const RecordPtr& known, const Author& author,
                   const Record& present, const History& history, RoundInput& input) {
@@ -215,6 +224,11 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
       RecordPtr known =
           earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
       if (!known && !current) known = history.known_to(key, author);
+      if (needs_evicted_offer(key, input, current ? &present : known.get(), history)) {
+        known = history.winning_offer(key, input.agent, present);
+        current = current && known;
+        if (!known) input.offer.based_on = {};
+      }
       if (known && !set_ancestor(key, known, author, present, history, input)) current = false;
     }
     // An agent that lacked the record does not know which version its base stands for.

@@ -98,6 +98,10 @@ RecordPtr AncestorLoader::find(const Entry& entry, const Record* current,
           entry.base.after_offer != Hlc{} ? ledger_.history().offered(key, author.agent) : nullptr;
       offered && offered->version > std::max(author.seen, known ? known->version : Revision()))
     known = std::move(offered);
+  if (entry.base.after_offer != Hlc{} && !is_crdt && !author.own(current->writer) &&
+      ledger_.history().evicted_offer(key, author.agent) >
+          std::max(author.seen, known ? known->version : Revision()))
+    known = ledger_.history().winning_offer(key, author.agent, *current);
   if (!known || is_crdt || current->version <= author.seen || author.own(current->writer))
     return known;
   return ledger_.history().with_own_patches(key, std::move(known), *current, author);

@@ -33,6 +33,22 @@ AgentId offer_writer(const AgentId& agent) {
   return AgentId(std::string(kOfferWriterPrefix) + to_hex(hash128(agent.value())));
 }
 
+// One record for each key lists the agents whose offers were evicted. Short tags bound its size.
+constexpr const char* kEvictedWriter = "~evicted";
+
+Key place_of_evicted(const Key& key) {
+  return place_of_written(key, AgentId(kEvictedWriter));
+}
+
+// REQUIRES: `name` ends with an offer_writer().
+std::string eviction_tag(const std::string& name) {
+  return name.substr(name.size() - 3) + ' ';
+}
+
+bool any_record(const Record& /*record*/) {
+  return true;
+}
+
 RecordPtr to_stored_offer(const Record& offered) {
   auto stored = std::make_shared<Record>(offered);
   stored->metadata[kOfferedBy] = offered.writer.agent.value();
@@ -96,6 +112,8 @@ void History::restore(const HistoryRow& row, std::uint32_t kept) {
   }
   if (row.record->writer.agent.value().starts_with(kOfferWriterPrefix))
     offers_.add(row.key, from_stored_offer(*row.record), kept_bytes(*row.record), 1, dropped_);
+  else if (row.record->writer.agent.value() == kEvictedWriter)
+    evicted_.add(row.key, row.record, kept_bytes(*row.record), 1, dropped_);
   else
     chains_.add(row.key, row.record, kept_bytes(*row.record), kept, dropped_);
 }
@@ -145,6 +163,7 @@ void History::fold_into_offers(const Key& key, const Record& added, std::uint32_
 
 void History::forget(const Key& key, std::vector<Row>& rows) {
   if (offers_.bytes() > 0) offers_.forget_all(places_of_written(key), dropped_);
+  if (evicted_.bytes() > 0) evicted_.forget(place_of_evicted(key), dropped_);
   if (chains_.bytes() == 0) return tell(rows);
   chains_.forget(key, dropped_);
   chains_.forget_all(places_of_written(key), dropped_);
@@ -154,6 +173,7 @@ void History::forget(const Key& key, std::vector<Row>& rows) {
 void History::forget_all(std::vector<Row>& rows) {
   chains_.forget_all({}, dropped_);
   offers_.forget_all({}, dropped_);
+  evicted_.forget_all({}, dropped_);
   tell(rows);
 }
 
@@ -168,7 +188,44 @@ void History::set_offered(const Key& key, const RecordPtr& offered, std::vector<
   tell(rows);
   rows.emplace_back(HistoryRow{swarm_, place, offered->version, to_stored_offer(*offered)});
   offers_.add(place, offered, kept_bytes(*offered), 1, dropped_);
+  const std::vector<VersionChains::Dropped> evicted = dropped_;
   tell(rows);
+  for (const VersionChains::Dropped& one : evicted) note_eviction(one, rows);
+}
+
+void History::note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows) {
+  const std::string& name = offer.key.value();
+  const Key place = place_of_evicted(Key(name.substr(0, name.rfind('\xff'))));
+  const RecordPtr before = evicted_.newest(place, any_record);
+  std::string tags = before ? register_in(before.get())->bytes : std::string();
+  if (!tags.contains(eviction_tag(name))) tags += eviction_tag(name);
+  const auto note = std::make_shared<Record>();
+  note->version = std::max(offer.version, before ? before->version : Revision());
+  note->writer.agent = AgentId(kEvictedWriter);
+  note->value = Register{ContentType::kText, std::move(tags)};
+  note->content = content_hash(*note->value);
+  evicted_.forget(place, dropped_);
+  tell(rows);
+  rows.emplace_back(HistoryRow{swarm_, place, note->version, note});
+  evicted_.add(place, note, kept_bytes(*note), 1, dropped_);
+}
+
+Revision History::evicted_offer(const Key& key, const AgentId& agent) const {
+  if (evicted_.bytes() == 0 || offered(key, agent)) return {};
+  const RecordPtr note = evicted_.newest(place_of_evicted(key), [&](const Record& one) {
+    return register_in(&one)->bytes.contains(eviction_tag(offer_writer(agent).value()));
+  });
+  return note ? note->version : Revision();
+}
+
+RecordPtr History::winning_offer(const Key& key, const AgentId& agent,
+                                 const Record& current) const {
+  const auto by_other = [&](const Record& one) { return one.writer.agent != agent; };
+  const RecordPtr last =
+      by_other(current) ? std::make_shared<const Record>(current) : chains_.newest(key, by_other);
+  if (!last || last->writer.agent.value() != kCoordinatorName) return nullptr;
+  const auto winner = last->metadata.find(kOfferedBy);
+  return winner != last->metadata.end() && winner->second == agent.value() ? last : nullptr;
 }
 
 void History::note_later_patch(const Key& key, const Offer& offer, const Record& current,
@@ -187,8 +244,7 @@ void History::note_later_patch(const Key& key, const Offer& offer, const Record&
 }
 
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {
-  return offers_.newest(place_of_written(key, offer_writer(agent)),
-                        [](const Record&) { return true; });
+  return offers_.newest(place_of_written(key, offer_writer(agent)), any_record);
 }
 
 void History::tell(std::vector<Row>& rows) {

@@ -47,6 +47,11 @@ class History {
   // Notes in `offered` the first patch that its agent made between the offer and its round.
   void note_later_patch(const Key& key, const Offer& offer, const Record& current,
                         Record& offered) const;
+  // If the agent's last offer was evicted: at least its version. Otherwise almost always 0.
+  [[nodiscard]] Revision evicted_offer(const Key& key, const AgentId& agent) const;
+  // The version that the agent's offer became, if nobody else has changed the key since.
+  [[nodiscard]] RecordPtr winning_offer(const Key& key, const AgentId& agent,
+                                        const Record& current) const;
 
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;
@@ -65,11 +70,13 @@ class History {
                         std::vector<Row>& rows);
   [[nodiscard]] bool lacks_patch(const Key& key, const RecordPtr& known, const Record& current,
                                  const Author& author) const;
+  void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
   void tell(std::vector<Row>& rows);
 
   const SwarmId swarm_;
   VersionChains chains_{kBytesMax};
   VersionChains offers_{kBytesMax};  // apart, so that many offers do not push out the versions
+  VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
   std::vector<VersionChains::Dropped> dropped_;
 };
 

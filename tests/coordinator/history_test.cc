@@ -206,6 +206,21 @@ BOOST_FIXTURE_TEST_CASE(an_offer_gains_a_patch_that_precedes_its_round, PatchedO
   BOOST_TEST(ancestor(history) == document(0, 1).bytes);
 }
 
+BOOST_FIXTURE_TEST_CASE(an_evicted_offer_is_remembered_until_its_key_is_deleted, PatchedOffer) {
+  const RecordPtr large = record(6, text(std::string(limits::kValueBytes, 'x')));
+  for (std::size_t i = 0; history.offered(key, author.agent); ++i) {
+    rows.clear();
+    history.set_offered(Key(std::to_string(i)), large, rows);
+  }
+  History restarted(SwarmId("s"));
+  for (const Row& row : rows)
+    if (const auto& one = std::get<HistoryRow>(row); one.record) restarted.restore(one, 1);
+  BOOST_TEST(restarted.evicted_offer(key, author.agent).value() == 1u);
+  BOOST_CHECK(!restarted.evicted_offer(key, AgentId("x")));
+  restarted.forget(key, rows);
+  BOOST_CHECK(!restarted.evicted_offer(key, author.agent));
+}
+
 BOOST_AUTO_TEST_SUITE_END()
 
 }  // namespace
