@@ -23,7 +23,8 @@ constexpr Millis kLoadLifetime{5 * 60 * 1000};
 }  // namespace
 
 bool AncestorLoader::prepare(const Entry& entry, const Author& author, std::size_t& needed) {
-  if (!step_.options().has_log || !author.seen || !lacks_ancestor(entry, author) ||
+  const bool has_base = author.seen || std::holds_alternative<ExpectUnchanged>(entry.expect);
+  if (!step_.options().has_log || !has_base || !lacks_ancestor(entry, author) ||
       ++needed > kLoadsPerMutation)
     return true;
   const Load* const load = find_load(entry.key, author);

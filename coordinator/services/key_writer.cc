@@ -392,6 +392,8 @@ RecordPtr KeyWriter::build_record(ResolvedEntry& item, const Author& author) {
     add_metadata(record->metadata, "merged_with", shown_name(item.current->writer.agent));
   }
   note_other_writers(item.current.get(), item.verdict, author, *record);
+  // Another writer's deletion may have been compacted.
+  if (!item.current) record->others_until = ledger_.state().floor();
   // The writer's own stub of a large value lacks the id that the coordinator gave it.
   record->as_put = std::holds_alternative<PutOp>(item.entry->op) && !item.verdict.merged &&
                    !puts_stub(*item.entry) && register_in(record.get()) != nullptr &&

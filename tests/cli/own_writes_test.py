@@ -32,6 +32,16 @@ class OwnWrites(program.Case):
         self.write(self.ada, "put", "keep", value={"a": 0}, if_unchanged=True)
         self.assertEqual(self.value("keep"), {"a": 0})
 
+    def test_creating_a_key_again_does_not_hide_a_compacted_deletion(self):
+        self.write(self.bob, "incr", "old")
+        self.call(self.ada, "get", "old")
+        deleted = self.call(self.bob, "delete", "old")["revision"]
+        self.call(self.ada, "get", "new")
+        self.out("compact", "--floor", str(deleted))
+        for key, code in (("old", "conflict"), ("new", "committed"), ("unread", "committed")):
+            self.write(self.ada, "incr", key)
+            self.assertEqual(self.call(self.ada, "incr", key, if_unchanged=True)["code"], code, key)
+
     def test_a_put_is_the_next_ancestor_also_after_a_patch(self):
         self.write(self.bob, "put", "merge", value={"a": 0, "b": 0})
         self.write(self.ada, "put", "merge", value={"a": 0, "b": 2})
