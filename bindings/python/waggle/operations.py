@@ -729,6 +729,7 @@ class Operations(ABC, Generic[R]):
             "last_write_wins", "merge", "keep_old", "manual", "lww", "keep"
         ] | None = None, tick: int | None = None, predicted: bool | None = None,
         confidence: float | None = None, predicted_for: Duration | None = None,
+        binary: bool | None = None,
     ) -> R:
         """Set the real-time state of a key."""
         return self._call("realtime_set", locals(), "predicted_for")
@@ -739,7 +740,7 @@ class Operations(ABC, Generic[R]):
         clock: Mapping[str, float] | None = None,
         strategy: Literal[
             "last_write_wins", "merge", "keep_old", "manual", "lww", "keep"
-        ] | None = None, tick: int | None = None,
+        ] | None = None, tick: int | None = None, binary: bool | None = None,
     ) -> R:
         """Remove a real-time key."""
         return self._call("realtime_remove", locals())
@@ -747,7 +748,7 @@ class Operations(ABC, Generic[R]):
     @returns(replies.RealtimeUpdateReply)
     def realtime_input(
         self, category: str, key: str, value: Any = OMITTED, *, tick: int | None = None,
-        view_tick: float | None = None,
+        view_tick: float | None = None, binary: bool | None = None,
     ) -> R:
         """Send an input to the step function of a category's authority."""
         return self._call("realtime_input", locals())
@@ -755,21 +756,22 @@ class Operations(ABC, Generic[R]):
     @returns(replies.RealtimeUpdateReply)
     def realtime_resolve(
         self, category: str, key: str, conflict: int,
-        strategy: Literal["last_write_wins", "merge", "keep_old", "lww", "keep"],
+        strategy: Literal["last_write_wins", "merge", "keep_old", "lww", "keep"], *,
+        binary: bool | None = None,
     ) -> R:
         """Resolve a parked real-time conflict."""
         return self._call("realtime_resolve", locals())
 
     @returns(replies.RealtimeSnapshotReply)
     def realtime_snapshot(
-        self, category: str,
+        self, category: str, *, binary: bool | None = None,
     ) -> R:
         """Show the keys and parked conflicts of a real-time category."""
         return self._call("realtime_snapshot", locals())
 
     @returns(replies.RealtimeWatchReply)
     def realtime_watch(
-        self, category: str, *, rate: int | None = None,
+        self, category: str, *, rate: int | None = None, binary: bool | None = None,
     ) -> R:
         """Follow the changes of a real-time category."""
         return self._call("realtime_watch", locals())

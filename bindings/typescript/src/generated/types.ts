@@ -1296,6 +1296,8 @@ export type Arguments = {
     confidence?: number;
     /** When the prediction expires, up to 5m */
     predicted_for?: Duration;
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_remove: {
     /** Category name */
@@ -1310,6 +1312,8 @@ export type Arguments = {
     strategy?: "last_write_wins" | "merge" | "keep_old" | "manual" | "lww" | "keep";
     /** Client tick; the current tick by default */
     tick?: number | bigint;
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_input: {
     /** Category name */
@@ -1322,6 +1326,8 @@ export type Arguments = {
     tick?: number | bigint;
     /** The time to rewind to */
     view_tick?: number;
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_resolve: {
     /** Category name */
@@ -1332,16 +1338,22 @@ export type Arguments = {
     conflict: number | bigint;
     /** How to resolve a conflict */
     strategy: "last_write_wins" | "merge" | "keep_old" | "lww" | "keep";
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_snapshot: {
     /** Category name */
     category: string;
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_watch: {
     /** Category name */
     category: string;
     /** Maximum frames a second, up to 60 */
     rate?: number | bigint;
+    /** Return every state as its exact bytes, in base64 */
+    binary?: boolean;
   };
   realtime_view: {
     /** Category name */
@@ -3329,7 +3341,7 @@ export type RealtimeUpdateReply = {
   server_tick: number;
   /** The state, if it is JSON */
   value?: Json;
-  /** The state, if it is not */
+  /** The state, if it is not JSON or the reader gave binary */
   base64?: string;
   /** Present if the state is a guess */
   predicted?: RealtimePrediction;
@@ -5026,7 +5038,7 @@ export type RealtimePrediction = {
 export type RealtimeState = {
   /** The state, if it is JSON */
   value?: Json;
-  /** The state, if it is not */
+  /** The state, if it is not JSON or the reader gave binary */
   base64?: string;
 };
 
@@ -5066,7 +5078,7 @@ export type RealtimeEntity = {
   key: string;
   /** The state, if it is JSON */
   value?: Json;
-  /** The state, if it is not */
+  /** The state, if it is not JSON or the reader gave binary */
   base64?: string;
   /** Present if the state is a guess */
   predicted?: RealtimePrediction;
@@ -5084,7 +5096,7 @@ export type RealtimeEntity = {
 export type RealtimeShownState = {
   /** The state, if it is JSON */
   value?: Json;
-  /** The state, if it is not */
+  /** The state, if it is not JSON or the reader gave binary */
   base64?: string;
   /** Present if the state is a guess */
   predicted?: RealtimePrediction;
