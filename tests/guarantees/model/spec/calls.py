@@ -15,7 +15,7 @@ def run(swarm, step, choose, answer):
     """Calls `answer` with the id of each call that ends in this step, and its fields."""
     swarm.choose, swarm.answer = choose, answer
     member = swarm.members[step.actor]
-    for position, call in enumerate(step.calls):
+    for position, call in starting_order(member, step.calls, choose):
         swarm.now = (step.number, position)
         if "aborted" in call and choose([False, True]):
             continue  # it takes effect in its turn, or never
@@ -31,6 +31,18 @@ def run(swarm, step, choose, answer):
     member.offers = {key: replace(offer, base=offer.base.simplified())
                      for key, offer in member.offers.items()}
     swarm.choose = swarm.answer = None
+
+
+def starting_order(member, calls, choose):
+    """A read of the replica need not wait for a claim or a dry run, which change no value."""
+    order = []
+    for position, call in enumerate(calls):
+        at = position
+        if call["op"] == "get" and is_local(call) and member.remembers and not member.remote:
+            while at and (order[at - 1][1]["op"] == "claim" or order[at - 1][1].get("dry_run")):
+                at -= 1
+        order.insert(choose([position, at]) if 0 < at < position else position, (position, call))
+    return order
 
 
 def start_call(swarm, member, call, later=()):

@@ -117,6 +117,7 @@ class Swarm:
     def may_recreate(self, member, key, seen):
         """Whether a deletion counts as seen. It may if the member last knew its own write."""
         unread = member.knows_own_write(key, seen) or seen.base()[1] is None
+        unread |= (seen.read or seen.record).value is None  # its own patch created the key
         return unread and self.choose([False, True])
 
     def check_gate(self, member, key, claim):

@@ -161,7 +161,7 @@ def settle(swarm, member, write):
     if not refusals:
         alone = len(write.entries) == 1 and "depends_on" not in write.call
         values = [attempt(judge, entry, alone) for entry in write.entries]
-    elif write.entries and write.call["op"] in EDITS:
+    if refusals and write.entries and write.call["op"] in EDITS:
         attempt(check_edit, write.entries[0], swarm.current(write.call["key"]))
     if refusals and any(one.had_document and swarm.current(one.call["key"]).value is None
                         for one in write.entries):
@@ -172,9 +172,10 @@ def settle(swarm, member, write):
         if refusals[0]["code"] == "parked":
             swarm.parked.add(write.entries[0].call["key"])
         answer = swarm.choose(refusals)
-        returns = member.remembers and not write.refusals and answer["code"] in (
-            "rejected", "denied") and write.call["op"] in ("put", "insert", "append") or (
-            member.remembers and answer["code"] == "conflict" and write.call["op"] == "patch")
+        returns = member.remembers and not write.refusals and (
+            (answer["code"] in ("rejected", "denied")
+             and write.call["op"] in ("put", "insert", "append"))
+            or (answer["code"] == "conflict" and write.call["op"] == "patch"))
         return {**answer, "handed_back": True} if returns else answer
     for entry, value in zip(write.entries, values):
         key = entry.call["key"]
@@ -215,6 +216,8 @@ def judge(swarm, member, entry, alone):
     unseen = [one for one in swarm.history[key] if not seen.includes(one.version)]
     concurrent = version != current.version if kind.type == "register" else current in unseen
     changed = concurrent if kind.type == "register" else bool(unseen)
+    # Its writer's own patches may have created the key again.
+    deleted = any(one.value is None for one in (current, *unseen[-1:]))
     checked = "if_version" in call or "if_unchanged" in call
     if op == "put" and (offered := offer_before(swarm, member, entry)):
         ancestor = swarm.ancestor(key, offered, of_put=True)
@@ -244,8 +247,7 @@ def judge(swarm, member, entry, alone):
         elif kind.type != "register":
             if concurrent or (unseen and swarm.choose([False, True])):
                 raise Refused("conflict", conflict="delete_update")
-        elif concurrent and not (
-                current.value is None and swarm.may_recreate(member, key, seen)):
+        elif concurrent and not (deleted and swarm.may_recreate(member, key, seen)):
             value = resolve(kind.strategies, current, value, ancestor, entry.stamp, alone)
         elif "fww" in kind.strategies and None not in (value, current.value):
             raise Refused("conflict")
