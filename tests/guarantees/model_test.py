@@ -11,7 +11,7 @@ from model.plan import DRAWN, draw, is_possible
 from model.rows import NEVER_DRAWN
 from model.shorten import shorten
 from model.spec.swarm import Swarm
-from model.steps import EVENTS, Actor, Setup, Step, VersionAfter
+from model.steps import EVENTS, Actor, ConflictOf, Setup, Step, VersionAfter
 
 MEMBERS = tuple(Actor(name, "json_lines", handler=True, proxied=name != "ada")
                 for name in ("ada", "bob", "eve"))
@@ -169,6 +169,18 @@ class ScenarioTest(program.Case):
                   ("eve", {**patch, "patch": {"b": 2}, "if_unchanged": True})]
         steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
         self.assertIsNone(compare(Setup((key, other), MEMBERS), steps).error)
+
+    def test_a_put_does_not_conflict_with_its_writers_own_resolution(self):
+        key = "app/open/manual"
+        put = {"op": "put", "key": key}
+        resolve = {"op": "conflict_resolve", "conflict": ConflictOf(key)}
+        for chosen in {"a": 1}, {"a": 3}:
+            script = [("eve", {**put, "value": {"a": 0}}), ("ada", {**put, "value": {"a": 1}}),
+                      ("eve", {**put, "value": {"a": 2}}), ("eve", {**resolve, "value": chosen}),
+                      ("eve", {**put, "value": {"a": 4}})]
+            steps = [Step(number, actor, (call,)) for number, (actor, call) in enumerate(script, 1)]
+            with self.subTest(chosen):
+                self.assertIsNone(compare(Setup((key,), MEMBERS), steps, finish=False).error)
 
 
 class ReadsBeforeEachPut(LiveSwarm):
