@@ -98,9 +98,17 @@ def do_sync(swarm, member, call):
         position = swarm.choose(range(position + 1)) if reports else position
         return run_round(swarm, call, (step, position - 0.5))
     swarm.waiting = WaitingRound(swarm.now, member.name, call)
-    for key in keys_of(call, swarm.history):
-        for one in swarm.roster().values():
-            answer_of(swarm, one, call, key, swarm.now)
+    ask_handlers(swarm, call, swarm.now)
+
+
+def ask_handlers(swarm, call, started):
+    """Read rules hide a round's globs, so it may date the reports of other keys too."""
+    keys = keys_of(call, swarm.history)
+    has_glob = any("*" in pattern for pattern in call["keys"])
+    for member in swarm.roster().values():
+        asks_all = has_glob and member.report.keys() - keys and swarm.choose([False, True])
+        for key in member.report if asks_all else keys:
+            answer_of(swarm, member, call, key, started)
 
 
 def continue_waiting(swarm):
@@ -151,6 +159,8 @@ def is_superseded(swarm, key, offer):
 
 
 def run_round(swarm, call, started):
+    if not call.get("dry_run"):
+        ask_handlers(swarm, call, started)
     offers = {key: [offer for member in swarm.roster().values()
                     if (offer := answer_of(swarm, member, call, key, started))]
               for key in keys_of(call, swarm.history)}
