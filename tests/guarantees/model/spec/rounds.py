@@ -223,6 +223,8 @@ def note_weighed(swarm, member, key, offer):
     """The member's next offer starts from this one."""
     current, strategy = swarm.current(key), kind_of(key).strategies[0]
     base = Seen(replace(current, value=offer.value))
+    if strategy == "merge":
+        base = Seen(replace(current, value=Seen(base.record, offer.patches).base(of_put=True)[1]))
     repeated = offer.is_report and offer.base == member.weighed.get(key) and (
         offer.base.record.value == offer.value)
     if repeated and swarm.ancestor(key, offer.base) is not None:

@@ -17,6 +17,7 @@ class Offer:
     is_report: bool = False
     since: tuple = ()  # of a report: the time of the round in which its value last changed,
     since_version: int = 0  # and the key's version then
+    patches: tuple = ()  # those of its author that follow it and precede its round
 
 
 @dataclass(frozen=True)

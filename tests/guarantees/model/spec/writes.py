@@ -127,6 +127,9 @@ def note_outcome(member, entry):
                 member.queued(key) or (member.remote and op == "append"))
             member.doubts[key] = len(entry.left) if simple else None
         return
+    offer = member.offers.get(key)
+    if op == "patch" and entry.state == "committed" and offer and entry.stamp > offer.stamp:
+        member.offers[key] = replace(offer, patches=(*offer.patches, entry))
     if op == "patch" and entry.state == "committed" and knows_only_its_offer(member, key):
         member.bases[key] = patched(member.bases[key], entry)
     elif op == "patch" and entry.state == "committed" and key in member.bases and (
