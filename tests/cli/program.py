@@ -23,6 +23,7 @@ import unittest.mock
 PROGRAM = os.environ.get("WAGGLE_PROGRAM", "waggle")
 SANITIZERS = os.environ.get("WAGGLE_SANITIZE", "")
 PATIENCE = 200.0 if SANITIZERS else 40.0  # seconds; far above what is needed, for slow machines
+HANG_LIMIT = 3 * PATIENCE  # for waits that include background work, which yields to other load
 REQUEST_TIMEOUT = f"{PATIENCE - 5:.0f}s"  # for requests that are not meant to time out
 BRIEF_TIMEOUT = "5s" if SANITIZERS else "1s"  # for those that are, after doing part of their work
 
@@ -251,7 +252,7 @@ class Case(unittest.TestCase):
         done = subprocess.run(
             [PROGRAM, *map(str, arguments)], cwd=self.directory, input=data or b"",
             env=env or environment(HOME=self.directory, **where), capture_output=True,
-            timeout=PATIENCE)
+            timeout=HANG_LIMIT)
         done.bytes = done.stdout
         done.stdout = done.stdout.decode(errors="replace")
         done.stderr = done.stderr.decode(errors="replace")
@@ -270,7 +271,7 @@ class Case(unittest.TestCase):
         return json.loads(self.expect(code, *arguments, "--json", **options).stdout)
 
     def until(self, condition, what):
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + HANG_LIMIT
         pause = 0.02  # grows, because most conditions start a process
         while not condition():
             if time.monotonic() > deadline:
