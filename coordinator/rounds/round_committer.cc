@@ -210,7 +210,11 @@ Receipt RoundCommitter::receipt_of(RoundId round, const Settlement::Weighed& wei
     if (!ancestor || (!input.earlier_offer && !ancestors.insert(ancestor->version).second))
       continue;
     receipt.inputs.push_back(input_of(*ancestor));
-    if (input.earlier_offer) receipt.inputs.back().version = {};
+    if (input.earlier_offer) {
+      // It may be another agent's version with this one's patches.
+      receipt.inputs.back().agent = input.agent;
+      receipt.inputs.back().version = {};
+    }
     receipt.inputs.back().committed = false;
     receipt.inputs.back().ancestor = true;
   }
