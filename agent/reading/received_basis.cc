@@ -42,7 +42,8 @@ Revision ReceivedVersions::counted_at(const Entry& entry) const {
           is_removal(op) && is_within(path, field_path(op)))
         return {};
   const auto found = keys_.find(entry.key);
-  const Received* const base = found != keys_.end() ? found->second.base_of(path, false) : nullptr;
+  const Received* const base =
+      found != keys_.end() ? found->second.base_of(path, false) : find(entry);
   if (base == nullptr || !base->read_as) {
     const RecordPtr held = view_.replica().find(entry.key);
     return held && has_units(*held, entry.op) ? held->version : Revision();
@@ -116,11 +117,11 @@ Basis ReceivedVersions::view_basis(const Key& key) const {
   return {{mutation.context.epoch, revision_seen(mutation, entry)}, entry.saw_absent, true};
 }
 
-// Positions and removals cannot refer to a key that a listing has omitted.
+// Removals cannot refer to a key that a listing has omitted.
 const ReceivedVersions::Received* ReceivedVersions::find(const Entry& entry) const {
   if (const auto found = keys_.find(entry.key); found != keys_.end())
     return found->second.base_of(field_path(entry.op), is_condition(entry));
-  if (!overwrites(entry.op) && !is_condition(entry)) return nullptr;
+  if (!overwrites(entry.op) && !is_edit(entry.op) && !is_condition(entry)) return nullptr;
   const auto listing = std::ranges::find_if(
       listings_, [&](const Listing& one) { return one.range.covers(entry.key); });
   return listing != listings_.end() ? &listing->absence : nullptr;

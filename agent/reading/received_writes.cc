@@ -134,9 +134,7 @@ void ReceivedVersions::on_own_commit(Revision revision) {
 void ReceivedVersions::note_write(const Mutation& mutation, const Entry& entry) {
   if (!mutation.context.epoch || !tracks(entry.key)) return;
   // Later positions count this edit on top of the absence that a listing has shown.
-  if (is_edit(entry.op) &&
-      (mutation.kind == MutationKind::kAppend || !view_.replica().find(entry.key)))
-    (void)state_of(entry.key);
+  if (is_edit(entry.op)) (void)state_of(entry.key);
   if (!overwrites(entry.op)) {
     const auto known = entry.base.online ? keys_.find(entry.key) : keys_.end();
     if (known != keys_.end())

@@ -115,6 +115,17 @@ class QueuedWrites(IntervalCase):
         ask(ada, "erase", key="text", at=0, count=1)
         self.assertEqual(self.value("text"), "Xb")
 
+    def test_positions_do_not_count_in_a_text_that_was_received_as_absent(self):
+        self.serve()
+        ada = self.attached_agent("ada")
+        for read in (call("get", "get"), {"op": "list"}):
+            with self.subTest(key := read["op"]):
+                ask(ada, **read)
+                self.out("state", "append", key, "theirs")
+                ask(ada, "delta")
+                self.assertFalse(ask(ada, "erase", key=key, at=0, count=1)["ok"])
+                self.assertEqual(self.value(key), "theirs")
+
     def test_an_edit_keeps_the_characters_that_its_writer_chose(self):
         self.serve(config=CONFIG)
         refusals = {"short": {}, "limit": {}, "dependency": NEVER_HOLDS,
