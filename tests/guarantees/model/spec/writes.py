@@ -182,23 +182,23 @@ def settle(swarm, member, write):
         return {**answer, "handed_back": True} if returns else answer
     for entry, value in zip(write.entries, values):
         key = entry.call["key"]
-        current = swarm.current(key)
+        current, stamp = swarm.current(key), entry.stamp
+        if entry.call["op"] == "patch" and entry.stamp[0] < swarm.now[0] and (
+                entry.seen.base()[0] != current.version):
+            stamp = swarm.now  # it was applied again, and the writes behind it stay later
+            for position, later in enumerate(member.queued(key)[1:]):
+                later.stamp = (*swarm.now, position)
         # The manual leaves open whether a write that changes nothing makes a new version.
         if shown(key, value) == shown(key, current.value) and (
                 value is None or swarm.choose([False, True])):
             entry.state, entry.replaced = "unchanged", current
             if entry.call["op"] in (*OVERWRITES, "patch"):
                 version = key, current.version
-                swarm.repeated[version] = max(entry.stamp, swarm.repeated.get(version, ()))
+                swarm.repeated[version] = max(stamp, swarm.repeated.get(version, ()))
             continue
         merged = entry.call["op"] == "put" and value != entry.call["value"]
         entry.state, entry.replaced = "merged" if merged else "committed", current
-        stamp = max(entry.stamp, current.stamp) if merged else entry.stamp
-        if entry.call["op"] == "patch" and entry.stamp[0] < swarm.now[0] and (
-                entry.seen.base()[0] != current.version):
-            stamp = swarm.now  # it was applied again, and the writes behind it stay later
-            for position, later in enumerate(member.queued(key)):
-                later.stamp = (*swarm.now, position)
+        stamp = max(stamp, current.stamp) if merged else stamp
         entry.record = swarm.commit(key, replace(current, value=value, stamp=stamp), member.name)
     return {**DONE, "changed": any(entry.record for entry in write.entries)}
 
