@@ -89,6 +89,7 @@ class Store final : public RocksdbStore {
     if (log_) log_->values().expire_fetches(now);
   }
   [[nodiscard]] std::string rolled_back() const override { return rolled_back_; }
+  [[nodiscard]] const StoreOrigin& origin() const override { return origin_; }
   [[nodiscard]] bool read_only() const override { return database_->read_only(); }
   [[nodiscard]] Status compact() override { return database_->compact(); }
   [[nodiscard]] Result<SnapshotSummary> snapshot(const SnapshotStamp& stamp,
@@ -243,9 +244,9 @@ Status Store::recover_heads() {
   heads_.epoch = recovered->epoch;
   for (const auto& [swarm, at] : recovered->swarms)
     if (!at.deleted) heads_.heads[swarm] = at.head;
-  if (database_->read_only()) return {};
   const StoreOrigin origin = options_.checks_origin ? read_origin(options_.path) : StoreOrigin();
   if (rolled_back_.empty()) origin_ = origin;
+  if (database_->read_only()) return {};
   if (rolled_back_.empty() && !origin.first_epoch)
     origin_.never_restored = !load_store(*database_).value_or(StoreRow()).revision_base;
   if (rolled_back_.empty() && has_unsynced_mark(options_.path))
@@ -267,8 +268,8 @@ Status Store::recover_heads() {
 
 Status Store::update_origin() {
   if (!std::exchange(needs_stamp_, false)) return {};
-  return stamp_origin(options_.path, origin_.first_epoch ? origin_.first_epoch : heads_.epoch,
-                      origin_.never_restored);
+  if (!origin_.first_epoch) origin_.first_epoch = heads_.epoch;
+  return stamp_origin(options_.path, origin_.first_epoch, origin_.never_restored);
 }
 
 Status Store::recover_batch_count() {

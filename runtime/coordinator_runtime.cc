@@ -134,6 +134,7 @@ struct CoordinatorRuntime::Parts {
   Endpoint listen;  // with the port that was taken
   std::atomic<Level> level = Level::kMemory;
   Epoch epoch;
+  StoreOrigin origin;
   std::vector<SwarmHead> recovered;
   std::mutex noticing;
   std::string notice;  // guarded by `noticing`: a new start on the loop's thread replaces it
@@ -254,7 +255,8 @@ Status CoordinatorRuntime::Parts::start() {
     if (!opened) return std::unexpected(std::move(opened.error()));
     service.on_disk = opened->get();
     service.store = std::move(*opened);
-    core.never_restored = !options.accept_rollback && read_origin(options.data).never_restored;
+    origin = service.on_disk->origin();
+    core.never_restored = !options.accept_rollback && origin.first_epoch && origin.never_restored;
     if (const std::string lost = service.on_disk->rolled_back(); !lost.empty()) {
       core.new_epoch = true;
       told = fmt::format("{}starting a new epoch: {}",
@@ -547,6 +549,9 @@ Level CoordinatorRuntime::level() const {
 }
 Epoch CoordinatorRuntime::epoch() const {
   return parts_->epoch;
+}
+Epoch CoordinatorRuntime::first_epoch() const {
+  return parts_->origin.first_epoch ? parts_->origin.first_epoch : epoch();
 }
 std::vector<CoordinatorRuntime::SwarmHead> CoordinatorRuntime::recovered() const {
   return parts_->recovered;

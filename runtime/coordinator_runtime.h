@@ -85,6 +85,8 @@ class CoordinatorRuntime final : public Server {
   [[nodiscard]] std::size_t authorized() const override;
   [[nodiscard]] Level level() const;
   [[nodiscard]] Epoch epoch() const;
+  // Since the store was created, restored or rolled back.
+  [[nodiscard]] Epoch first_epoch() const;
   // As recovered: for the ready line.
   struct SwarmHead {
     SwarmId swarm;

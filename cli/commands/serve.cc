@@ -28,7 +28,6 @@
 #include "cli/snapshots/snapshot_schedule.h"
 #include "cluster/node.h"
 #include "gateway/http/auth/valid_tokens.h"
-#include "memory/database/origin_stamp.h"
 #include "ops/durations.h"
 #include "ops/record_json.h"
 #include "runtime/coordinator_runtime.h"
@@ -198,10 +197,9 @@ Result<OpenedServer> open_single(const CoordinatorRuntimeOptions& options,
   const auto elapsed = (std::chrono::steady_clock::now() - started) / std::chrono::milliseconds(1);
   const CoordinatorRuntime& ready = **runtime;
   // Scheduled snapshots stay in one series across reboots.
-  const Epoch first = options.data.empty() ? Epoch() : read_origin(options.data).first_epoch;
   return OpenedServer{std::move(*runtime), ready_json(ready, options.data, elapsed),
                       ready_line(ready, options.data, elapsed),
-                      to_hex((first ? first : ready.epoch()).value())};
+                      to_hex(ready.first_epoch().value())};
 }
 
 CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config& config) {

@@ -62,10 +62,10 @@ std::string disk_identity(const fs::path& directory) {
   return identity;
 }
 
-std::string mount_identity(const fs::path& directory) {
+std::string boot_identity() {
   std::string boot = "unknown";
   std::ifstream("/proc/sys/kernel/random/boot_id") >> boot;
-  return boot + disk_identity(directory);
+  return boot;
 }
 
 // RocksDB writes this file only once.
@@ -101,18 +101,20 @@ StoreOrigin read_origin(const std::string& directory) {
   std::string files;
   bool never_restored = false;
   std::ifstream(root / StoreDirectory::kOrigin) >> epoch >> mount >> files >> never_restored;
+  const std::string disk = disk_identity(root);
   return {.first_epoch = Epoch(parse_hex_id(epoch).value_or(0)),
-          .remounted = mount != mount_identity(root),
+          .remounted = mount != boot_identity() + disk,
           .copied = files != files_identity(root) || is_backdated(root / StoreDirectory::kMarker) ||
-                    disk_identity(root).empty(),
+                    disk.empty(),
           .never_restored = never_restored};
 }
 
 // A torn stamp matches nothing, which only costs an epoch.
 Status stamp_origin(const std::string& directory, Epoch first_epoch, bool never_restored) {
   const fs::path root = directory;
-  const std::string line = fmt::format("{} {} {} {:d}\n", to_hex(first_epoch.value()),
-                                       mount_identity(root), files_identity(root), never_restored);
+  const std::string line =
+      fmt::format("{} {} {} {:d}\n", to_hex(first_epoch.value()),
+                  boot_identity() + disk_identity(root), files_identity(root), never_restored);
   (void)utimensat(AT_FDCWD, (root / StoreDirectory::kMarker).c_str(), nullptr, 0);
   const Status stamped = write_synced_file(root / StoreDirectory::kOrigin, line);
   return stamped ? write_synced_file(root / kStampedMark, {}) : stamped;

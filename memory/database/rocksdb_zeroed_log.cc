@@ -278,7 +278,10 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
     std::string content(encrypted ? size : 0, '\0');
     status = read_file_range(*FileSystem::Default(), name, header_bytes_, stored);
     if (status.ok() && encrypted) status = read_file_range(*target_, name, 0, content);
-    if (status.ok()) end = find_log_end(stored, encrypted ? content : stored, torn_sectors(name));
+    if (!status.ok()) return status;
+    const std::string_view plain = encrypted ? content : stored;
+    end = find_log_end(stored, plain, TornSectors::kNone);
+    if (end.damaged) end = find_log_end(stored, plain, torn_sectors(name));
     return status;
   }
 
