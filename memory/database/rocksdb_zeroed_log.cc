@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <filesystem>
+#include <map>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -243,8 +244,10 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
                            std::unique_ptr<rocksdb::FSWritableFile>* file,
                            IODebugContext* debug) override {
     IOStatus opened = target_->NewWritableFile(name, options, file, debug);
-    if (opened.ok() && name.ends_with(".log"))
-      *file = std::make_unique<ZeroedLogWriter>(std::move(*file), name, header_bytes_);
+    if (!opened.ok() || !name.ends_with(".log")) return opened;
+    *file = std::make_unique<ZeroedLogWriter>(std::move(*file), name, header_bytes_);
+    const MutexLock lock(mutex_);
+    recovering_ = false;
     return opened;
   }
   IOStatus NewSequentialFile(const std::string& name, const FileOptions& options,
@@ -269,7 +272,13 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
   }
 
  private:
+  // Recovery asks three times for each log, before it creates one whose end can move.
   IOStatus find_end(const std::string& name, LogEnd& end) {
+    const MutexLock lock(mutex_);
+    if (recovering_ && ends_.contains(name)) {
+      end = ends_.at(name);
+      return IOStatus::OK();
+    }
     std::uint64_t size = 0;
     IOStatus status = target_->GetFileSize(name, {}, &size, nullptr);
     if (!status.ok() || size == 0) return status;
@@ -282,6 +291,7 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
     const std::string_view plain = encrypted ? content : stored;
     end = find_log_end(stored, plain, TornSectors::kNone);
     if (end.damaged) end = find_log_end(stored, plain, torn_sectors(name));
+    if (recovering_) ends_[name] = end;
     return status;
   }
 
@@ -301,6 +311,9 @@ class ZeroedLogs final : public rocksdb::FileSystemWrapper {
   }
 
   const std::size_t header_bytes_;
+  Mutex mutex_;
+  bool recovering_ WAGGLE_GUARDED_BY(mutex_) = true;
+  std::map<std::string, LogEnd> ends_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 }  // namespace
