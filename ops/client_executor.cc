@@ -135,16 +135,8 @@ Result<Reply> ClientExecutor::commit(std::vector<Entry> entries, Json subject) {
     client_.write_under(*fence);
   }
   std::vector<Observed::Write> writes = writes_of(entries);
-  const bool resolves =
-      writes.size() == 1 && writes[0].whole && std::holds_alternative<SettleOp>(entries[0].op);
   const Result<Outcome> outcome = client_.write(std::move(entries), options_.timeout_millis);
-  if (outcome && outcome->code == Code::kCommitted && resolves) {
-    // The key has the chosen value, although the outcome names it as that of a merged write does.
-    writes[0].revision = outcome->revision;
-    observed_.written.push_back(std::move(writes[0]));
-  } else if (outcome) {
-    observed_.add_written(std::move(writes), *outcome);
-  }
+  if (outcome) observed_.add_written(std::move(writes), *outcome);
   return outcome_reply(std::move(subject), outcome);
 }
 

@@ -63,11 +63,15 @@ void Observed::add_read(const Change& change, const Cursor& at, std::vector<std:
 }
 
 void Observed::add_written(std::vector<Write> writes, const Outcome& outcome) {
-  if (outcome.code != Code::kCommitted || !outcome.changed) return;
+  if (outcome.code != Code::kCommitted) return;
   const bool merged = outcome.conflict != ConflictKind::kNone || !outcome.key.empty();
-  for (Write& write : writes)
-    written.push_back({std::move(write.key), write.whole && !merged, write.deleted && !merged,
-                       std::move(write.replacement), outcome.revision});
+  for (Write& write : writes) {
+    // A resolution always leaves the chosen value, although its outcome looks like a merge.
+    if (!write.resolves && !outcome.changed) continue;
+    if (!write.resolves && merged) write.whole = write.deleted = false;
+    write.revision = outcome.revision;
+    written.push_back(std::move(write));
+  }
 }
 
 std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
@@ -76,6 +80,7 @@ std::vector<Observed::Write> writes_of(const std::vector<Entry>& entries) {
     if (entry.key.empty()) continue;
     writes.push_back(
         {entry.key, replaces_value(entry.op), std::holds_alternative<DeleteOp>(entry.op)});
+    writes.back().resolves = writes.back().whole && std::holds_alternative<SettleOp>(entry.op);
     const auto* replacement = std::get_if<ReplaceOp>(&entry.op);
     if (replacement != nullptr && agent_core::is_collection(replacement->type))
       writes.back().replacement = *replacement;

@@ -22,6 +22,7 @@ struct Observed {
     bool deleted = false;
     std::optional<ReplaceOp> replacement{};  // if later removals need its elements
     Revision revision{};
+    bool resolves = false;  // it chose the value in a parked conflict
   };
 
   std::vector<ReceivedCommand::Item> read{};
