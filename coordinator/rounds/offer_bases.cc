@@ -75,13 +75,10 @@ RecordPtr earlier_offer(const Key& key, const RoundInput& input, bool reported,
   return written && written->version > earlier->version ? nullptr : earlier;
 }
 
-// `known`: the version that would be the ancestor of a first offer.
-bool needs_evicted_offer(const Key& key, const RoundInput& input, const Record* known,
-                         const History& history) {
-  const Source source = input.offer.basis.source;
-  const Revision evicted = history.evicted_offer(key, input.agent);
-  return evicted && source != Source::kExplicit &&
-         (source == Source::kReplica || known == nullptr || known->version < evicted);
+// An earlier offer is the ancestor only if it is newer than this. `known` is that of a first offer.
+Revision received_through(const Offer& offer, const Record* known) {
+  if (offer.basis.source == Source::kExplicit) return Revision(UINT64_MAX);
+  return offer.basis.source == Source::kReceived && known != nullptr ? known->version : Revision();
 }
 
 // Adds the author's patches to what it knew. Returns false if that ancestor is lost.
@@ -224,8 +221,9 @@ void resolve_offer_bases(const Key& key, const std::vector<Word>& words, Hlc rou
       RecordPtr known =
           earlier_offer(key, input, is_report(words[i], round_time), author, present, history);
       if (!known && !current) known = history.known_to(key, author);
-      if (needs_evicted_offer(key, input, current ? &present : known.get(), history)) {
-        known = history.winning_offer(key, input.agent, present);
+      const Revision seen = received_through(input.offer, current ? &present : known.get());
+      if (const auto ancestor = history.ancestor_after_eviction(key, input.agent, seen, present)) {
+        known = *ancestor;
         current = current && known;
         if (!known) input.offer.based_on = {};
       }

@@ -95,14 +95,14 @@ RecordPtr AncestorLoader::find(const Entry& entry, const Record* current,
       load != nullptr && load->query().only_own == is_crdt)
     known = load->record;
   // The writer has not seen what a round made of its offer, so its value starts from that offer.
-  if (RecordPtr offered =
-          entry.base.after_offer != Hlc{} ? ledger_.history().offered(key, author.agent) : nullptr;
-      offered && offered->version > std::max(author.seen, known ? known->version : Revision()))
-    known = std::move(offered);
-  if (entry.base.after_offer != Hlc{} && !is_crdt && !author.own(current->writer) &&
-      ledger_.history().evicted_offer(key, author.agent) >
-          std::max(author.seen, known ? known->version : Revision()))
-    known = ledger_.history().winning_offer(key, author.agent, *current);
+  if (entry.base.after_offer != Hlc{}) {
+    const History& history = ledger_.history();
+    const Revision seen = std::max(author.seen, known ? known->version : Revision());
+    if (RecordPtr offered = history.offered(key, author.agent); offered && offered->version > seen)
+      known = std::move(offered);
+    else if (!is_crdt && !author.own(current->writer))
+      known = history.ancestor_after_eviction(key, author.agent, seen, *current).value_or(known);
+  }
   if (!known || is_crdt || current->version <= author.seen || author.own(current->writer))
     return known;
   return ledger_.history().with_own_patches(key, std::move(known), *current, author);

@@ -210,20 +210,18 @@ void History::note_eviction(const VersionChains::Dropped& offer, std::vector<Row
   evicted_.add(place, note, kept_bytes(*note), 1, dropped_);
 }
 
-Revision History::evicted_offer(const Key& key, const AgentId& agent) const {
-  if (evicted_.bytes() == 0 || offered(key, agent)) return {};
-  const RecordPtr note = evicted_.newest(place_of_evicted(key), [&](const Record& one) {
-    return register_in(&one)->bytes.contains(eviction_tag(offer_writer(agent).value()));
-  });
-  return note ? note->version : Revision();
-}
-
-RecordPtr History::winning_offer(const Key& key, const AgentId& agent,
-                                 const Record& current) const {
+std::optional<RecordPtr> History::ancestor_after_eviction(const Key& key, const AgentId& agent,
+                                                          Revision known,
+                                                          const Record& current) const {
+  if (evicted_.bytes() == 0 || offered(key, agent)) return std::nullopt;
+  const RecordPtr note = evicted_.newest(place_of_evicted(key), any_record);
+  if (!note || note->version <= known ||
+      !register_in(note.get())->bytes.contains(eviction_tag(offer_writer(agent).value())))
+    return std::nullopt;
   const auto by_other = [&](const Record& one) { return one.writer.agent != agent; };
   const RecordPtr last =
       by_other(current) ? std::make_shared<const Record>(current) : chains_.newest(key, by_other);
-  if (!last || last->writer.agent.value() != kCoordinatorName) return nullptr;
+  if (!last || last->writer.agent.value() != kCoordinatorName) return RecordPtr();
   const auto winner = last->metadata.find(kOfferedBy);
   return winner != last->metadata.end() && winner->second == agent.value() ? last : nullptr;
 }

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/ids.h"
@@ -47,11 +48,12 @@ class History {
   // Notes in `offered` the first patch that its agent made between the offer and its round.
   void note_later_patch(const Key& key, const Offer& offer, const Record& current,
                         Record& offered) const;
-  // If the agent's last offer was evicted: at least its version. Otherwise almost always 0.
-  [[nodiscard]] Revision evicted_offer(const Key& key, const AgentId& agent) const;
-  // The version that the agent's offer became, if nobody else has changed the key since.
-  [[nodiscard]] RecordPtr winning_offer(const Key& key, const AgentId& agent,
-                                        const Record& current) const;
+  // Empty unless the agent's last offer may be newer than `known` and was evicted. The ancestor is
+  // then the version that the offer became, or null if another agent has changed the key.
+  [[nodiscard]] std::optional<RecordPtr> ancestor_after_eviction(const Key& key,
+                                                                 const AgentId& agent,
+                                                                 Revision known,
+                                                                 const Record& current) const;
 
   // What the author knew of the key when it wrote: the newest version that it had seen, or its own.
   [[nodiscard]] RecordPtr known_to(const Key& key, const Author& author) const;

@@ -215,10 +215,14 @@ BOOST_FIXTURE_TEST_CASE(an_evicted_offer_is_remembered_until_its_key_is_deleted,
   History restarted(SwarmId("s"));
   for (const Row& row : rows)
     if (const auto& one = std::get<HistoryRow>(row); one.record) restarted.restore(one, 1);
-  BOOST_TEST(restarted.evicted_offer(key, author.agent).value() == 1u);
-  BOOST_CHECK(!restarted.evicted_offer(key, AgentId("x")));
+  const auto is_evicted = [&](const char* agent, Revision known) {
+    return restarted.ancestor_after_eviction(key, AgentId(agent), known, *large).has_value();
+  };
+  BOOST_CHECK(is_evicted("w", {}));
+  BOOST_CHECK(!is_evicted("w", Revision(1)));
+  BOOST_CHECK(!is_evicted("x", {}));
   restarted.forget(key, rows);
-  BOOST_CHECK(!restarted.evicted_offer(key, author.agent));
+  BOOST_CHECK(!is_evicted("w", {}));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
