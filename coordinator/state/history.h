@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "coordinator/state/stored_offers.h"
 #include "coordinator/state/version_chains.h"
 #include "crdt/rules/author.h"
 #include "protocol/offer.h"
@@ -61,6 +62,7 @@ class History {
   // their results. Returns null if such a patch is no longer kept. REQUIRES: `known` is a register.
   [[nodiscard]] RecordPtr with_own_patches(const Key& key, RecordPtr known, const Record& current,
                                            const Author& author) const;
+  [[nodiscard]] Versions versions(const Key& key, const RecordPtr& current) const;
   // The oldest version that is kept, or else the current one.
   [[nodiscard]] Revision oldest_version(const Key& key, const Record& current) const;
   // What stood at that version or before; null: not kept.
@@ -68,17 +70,13 @@ class History {
   [[nodiscard]] std::size_t bytes() const { return chains_.bytes(); }
 
  private:
-  void fold_into_offers(const Key& key, const Record& added, std::uint32_t kept,
-                        std::vector<Row>& rows);
   [[nodiscard]] bool lacks_patch(const Key& key, const RecordPtr& known, const Record& current,
                                  const Author& author) const;
-  void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
   void tell(std::vector<Row>& rows);
 
   const SwarmId swarm_;
   VersionChains chains_{kBytesMax};
-  VersionChains offers_{kBytesMax};  // apart, so that many offers do not push out the versions
-  VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
+  StoredOffers offers_{swarm_, kBytesMax};
   std::vector<VersionChains::Dropped> dropped_;
 };
 

@@ -10,6 +10,7 @@
 #include <deque>
 #include <list>
 #include <map>
+#include <ranges>
 #include <string_view>
 #include <vector>
 
@@ -45,6 +46,11 @@ class VersionChains {
     for (auto kept = of->second.rbegin(); kept != of->second.rend(); ++kept)
       if (holds(*kept->record)) return kept->record;
     return nullptr;
+  }
+
+  void append_newest_first(const Key& key, std::vector<RecordPtr>& records) const {
+    if (const auto of = by_key_.find(key); of != by_key_.end())
+      for (const Kept& kept : of->second | std::views::reverse) records.push_back(kept.record);
   }
 
   [[nodiscard]] std::size_t bytes() const { return bytes_; }

@@ -1,0 +1,56 @@
+#pragma once
+
+// The part of the history that holds each agent's last offer for a key. It has its own bound, so
+// that many offers do not push out the versions.
+
+#include <vector>
+
+#include "coordinator/state/version_chains.h"
+#include "protocol/row.h"
+
+namespace waggle {
+
+using Versions = std::vector<RecordPtr>;  // of one key, newest first and without gaps
+
+class StoredOffers {
+ public:
+  StoredOffers(SwarmId swarm, std::size_t bytes_max)
+      : swarm_(std::move(swarm)), offers_(bytes_max) {}
+
+  // Returns false if the row belongs to another part of the history.
+  [[nodiscard]] bool restore(const HistoryRow& row, std::vector<VersionChains::Dropped>& dropped);
+  void set(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
+  void forget_all(std::string_view prefix, std::vector<VersionChains::Dropped>& dropped);
+  // The byte bound drops versions without a fold(), so an offer names the next one that it needs.
+  void note_write(const Key& key, const Record& written, std::vector<Row>& rows);
+  // Applies the change that replaced `versions[leaving]` to its writer's earlier offer.
+  void fold(const Key& key, const Versions& versions, std::size_t leaving, std::vector<Row>& rows);
+
+  [[nodiscard]] RecordPtr find(const Key& key, const AgentId& agent) const;
+  // If the agent's last offer was evicted: at least its version. Otherwise almost always 0.
+  [[nodiscard]] Revision evicted(const Key& key, const AgentId& agent) const;
+  [[nodiscard]] bool empty() const { return offers_.bytes() + evicted_.bytes() == 0; }
+
+ private:
+  void note_eviction(const VersionChains::Dropped& offer, std::vector<Row>& rows);
+
+  const SwarmId swarm_;
+  VersionChains offers_;
+  VersionChains evicted_{SIZE_MAX};  // at most one record for each live key
+};
+
+// The row keys of a key's merged writes and offers. Their separator is not valid in any key.
+[[nodiscard]] std::string places_of_written(const Key& key);
+[[nodiscard]] Key place_of_written(const Key& key, const AgentId& agent);
+[[nodiscard]] std::size_t kept_bytes(const Record& record);
+
+// The version of the agent's first later write that its offer does not include, or 0.
+[[nodiscard]] Revision next_write(const Record& offer);
+void set_next_write(Record& offer, Revision version);
+// The agent's writes after this version are not in the offer. Some may precede its round.
+[[nodiscard]] Revision complete_through(const Record& offer);
+// Null if the values cannot be merged.
+[[nodiscard]] std::shared_ptr<Record> with_change(const Record& known, const Record& from,
+                                                  const Record& to);
+
+}  // namespace waggle
