@@ -101,12 +101,15 @@ std::optional<ValueRefusal> RoundCommitter::check_value(const Key& key, const Va
   return ValueRefusal{refusal->reason, std::move(refusal->text)};
 }
 
-std::map<Key, Revision> RoundCommitter::commit(RoundId id, const Settlement& settlement,
-                                               Permit permit) {
+std::map<Key, Revision> RoundCommitter::commit(RoundId id, Settlement& settlement, Permit permit) {
   std::map<Key, Revision> versions;
   std::multimap<Key, const Settlement::Weighed*> weighed_of;
-  for (const Settlement::Weighed& weighed : settlement.weighed)
+  for (Settlement::Weighed& weighed : settlement.weighed) {
     weighed_of.emplace(weighed.key, &weighed);
+    if (const RecordPtr current = weighed.merges ? ledger_.find(weighed.key) : nullptr;
+        register_in(current.get()) != nullptr)
+      weighed.before = ledger_.history().versions(weighed.key, current);
+  }
   std::size_t next_put = 0;
   while (next_put < settlement.puts.size()) {
     const Revision revision = ledger_.head().next();
@@ -256,9 +259,29 @@ void RoundCommitter::remember_offers(const Settlement& settlement,
     offered->version = current->version;
     offered->value = input.offer.value;
     offered->content = content;
-    ledger_.history().note_later_patch(weighed.key, input.offer, *current, *offered);
-    ledger_.history().set_offered(weighed.key, std::move(offered), step_.rows());
+    // An offer that needs a change from before the history is lost as an ancestor.
+    if (may_miss_patch(weighed, input, kept.get())) set_next_write(*offered, Revision(1));
+    ledger_.history().add_offer(weighed.key, input.offer, offered, weighed.before, step_.rows());
   }
+}
+
+bool RoundCommitter::may_miss_patch(const Settlement::Weighed& weighed, const RoundInput& input,
+                                    const Record* previous) const {
+  if (weighed.before.empty()) return false;
+  // Without a base, the oldest version may be the one that created the key.
+  if (!input.offer.based_on &&
+      !ledger_.history().is_truncated(weighed.before, ledger_.history_depth(weighed.key)))
+    return false;
+  const RecordPtr& earlier = input.earlier_offer;
+  const OfferBasis& basis = input.offer.basis;
+  const Revision base = earlier ? earlier->version : input.offer.based_on;
+  if (weighed.before.back()->version <= std::max(base, basis.absent_at)) return false;
+  // The previous offer would not have served as the ancestor after such a patch.
+  if (earlier && previous != nullptr && previous->version >= earlier->version) return false;
+  return std::ranges::any_of(ledger_.writers().through(input.agent), [&](const OwnThrough& last) {
+    return last.incarnation != basis.own.incarnation ||
+           last.seq > std::max(basis.own.seq, basis.last_write);
+  });
 }
 
 RecordPtr RoundCommitter::ancestor_of(const Key& key, const Record* current,

@@ -24,8 +24,7 @@ class RoundCommitter {
   // Why the gate would refuse the value, unless it is only for a claim.
   [[nodiscard]] std::optional<ValueRefusal> check_value(const Key& key, const Value& value) const;
   // Makes one commit, or several if a frame cannot hold it. Returns each key's new version.
-  [[nodiscard]] std::map<Key, Revision> commit(RoundId id, const Settlement& settlement,
-                                               Permit permit);
+  [[nodiscard]] std::map<Key, Revision> commit(RoundId id, Settlement& settlement, Permit permit);
   // Returns false if no offer was added, because all were parked already or the inbox is full.
   [[nodiscard]] bool park_offers(RoundId round, const Settlement::Weighed& weighed,
                                  const Record* current);
@@ -39,6 +38,9 @@ class RoundCommitter {
   void remember_offers(const Settlement& settlement, const Settlement::Weighed& weighed);
 
  private:
+  // Whether the agent may have made a patch after its offer that has already left the history.
+  [[nodiscard]] bool may_miss_patch(const Settlement::Weighed& weighed, const RoundInput& input,
+                                    const Record* previous) const;
   // The value that an offer was derived from; null if it is no longer kept.
   [[nodiscard]] RecordPtr ancestor_of(const Key& key, const Record* current,
                                       const RoundInput& input) const;

@@ -90,6 +90,7 @@ struct Settlement {
     MergeStatePtr merge_state;
     Revision merged_at;
     std::vector<std::size_t> disputed;  // see RoundDecision
+    std::vector<RecordPtr> before;      // if it merges: the kept versions before the commit
 
     [[nodiscard]] bool parks(std::size_t input) const;
   };

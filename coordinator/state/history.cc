@@ -34,6 +34,7 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
     for (std::size_t i = all.size() - 1; i >= kept; --i) offers_.fold(key, all, i, rows);
   }
   rows.emplace_back(HistoryRow{swarm_, key, record->version, record});
+  if (bytes() + kept_bytes(*record) > kBytesMax) uncertain_through_ = Revision(UINT64_MAX);
   chains_.add(key, record, kept_bytes(*record), kept, dropped_);
   tell(rows);
 }
@@ -73,19 +74,22 @@ std::optional<RecordPtr> History::ancestor_after_eviction(const Key& key, const 
   return winner != last->metadata.end() && winner->second == agent.value() ? last : nullptr;
 }
 
-void History::note_later_patch(const Key& key, const Offer& offer, const Record& current,
-                               Record& offered) const {
+void History::add_offer(const Key& key, const Offer& offer, const std::shared_ptr<Record>& offered,
+                        const Versions& before, std::vector<Row>& rows) {
   const OfferBasis& basis = offer.basis;
-  const auto visit = [&](const Record& one) {
-    if (one.version <= offer.based_on) return true;
-    const bool later = one.writer.incarnation == basis.own.incarnation
-                           ? one.writer.seq > std::max(basis.own.seq, basis.last_write)
-                           : one.hlc > offer.hlc;
-    if (later && !one.as_put && one.writer.agent == offered.writer.agent)
-      set_next_write(offered, one.version);
-    return false;
-  };
-  if (!visit(current)) (void)chains_.newest(key, visit);
+  const AgentId& agent = offered->writer.agent;
+  for (const RecordPtr& one : before | std::views::reverse) {
+    if (one->version <= offer.based_on || one->writer.agent != agent || one->as_put) continue;
+    const bool later = one->writer.incarnation == basis.own.incarnation
+                           ? one->writer.seq > std::max(basis.own.seq, basis.last_write)
+                           : one->hlc > offer.hlc;
+    if (later && !next_write(*offered)) set_next_write(*offered, one->version);
+  }
+  set_offered(key, offered, rows);
+  // The round's commit may have pushed out the version that a patch replaced.
+  const Revision oldest = oldest_version(key, *offered);
+  for (std::size_t i = before.size(); i-- > 1 && before[i]->version < oldest;)
+    if (before[i - 1]->writer.agent == agent) offers_.fold(key, before, i, rows);
 }
 
 RecordPtr History::offered(const Key& key, const AgentId& agent) const {

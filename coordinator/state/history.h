@@ -29,6 +29,7 @@ class History {
   // Recovery, in the order of the versions; at most `kept` of a key. What passes a bound now goes
   // with the next rows.
   void restore(const HistoryRow& row, std::uint32_t kept);
+  void finish_restore(Revision head) { uncertain_through_ = head; }
 
   // The record is about to be replaced; at most `kept` versions stay. Only registers are kept: the
   // other types merge without an ancestor.
@@ -46,9 +47,14 @@ class History {
   // when they leave the history, and its `writer` then names the last of them.
   void set_offered(const Key& key, const RecordPtr& offered, std::vector<Row>& rows);
   [[nodiscard]] RecordPtr offered(const Key& key, const AgentId& agent) const;
-  // Notes in `offered` the first patch that its agent made between the offer and its round.
-  void note_later_patch(const Key& key, const Offer& offer, const Record& current,
-                        Record& offered) const;
+  // set_offered() with the patches that the agent made between the offer and its round. `before`
+  // holds the versions that were kept before the round's commit.
+  void add_offer(const Key& key, const Offer& offer, const std::shared_ptr<Record>& offered,
+                 const Versions& before, std::vector<Row>& rows);
+  // Whether a bound may have dropped a version that preceded these. REQUIRES: there is one.
+  [[nodiscard]] bool is_truncated(const Versions& all, std::uint32_t kept) const {
+    return all.size() > kept || all.back()->version <= uncertain_through_;
+  }
   // Empty unless the agent's last offer may be newer than `known` and was evicted. The ancestor is
   // then the version that the offer became, or null if another agent has changed the key.
   [[nodiscard]] std::optional<RecordPtr> ancestor_after_eviction(const Key& key,
@@ -78,6 +84,8 @@ class History {
   VersionChains chains_{kBytesMax};
   StoredOffers offers_{swarm_, kBytesMax};
   std::vector<VersionChains::Dropped> dropped_;
+  // The byte bound, or any bound of an earlier start, may have dropped versions up to here.
+  Revision uncertain_through_;
 };
 
 }  // namespace waggle

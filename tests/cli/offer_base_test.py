@@ -11,6 +11,7 @@ POLICIES += "".join(f'[[policy]]\nprefix = "{s}-lww"\nstrategy = "{s}"\notherwis
                     for s in ("merge", "vector"))
 POLICIES += '[[policy]]\nprefix = "merge-manual"\nstrategy = "merge"\notherwise = "manual"\n'
 POLICIES += '[[policy]]\nprefix = "late"\nlate_write = "apply"\n'
+POLICIES += '[[policy]]\nprefix = "short"\nstrategy = "merge"\nhistory = 1\n'
 TODO = {"api": "todo", "ui": "todo"}
 
 
@@ -316,6 +317,26 @@ class Offers(OfferCase):
         self.assertEqual(self.sync("merge"), "resolved")
         self.assertEqual(self.value("merge"), {"api": "done", "ui": "done", "docs": "done"})
         self.assert_receipts_hold("merge")
+
+    def test_a_patch_between_an_offer_and_its_round_counts_with_a_history_of_one(self):
+        self.read("short")
+        self.call(self.bob, "offer", key="short", value={**TODO, "api": "done"})
+        self.call(self.bob, "patch", key="short", patch={"ui": "done"})
+        self.assertEqual(self.sync("short"), "resolved")
+        self.put("short", {**TODO, "api": "done"})
+        self.assertEqual(self.offer("short", {"api": "tested", "ui": "done"}), "resolved")
+        self.assertEqual(self.value("short"), {**TODO, "api": "tested"})
+
+    def test_an_offer_is_no_ancestor_if_a_later_patch_left_the_history_before_its_round(self):
+        for key, patches, outcome in ("short/1", False, "resolved"), ("short/2", True, "rejected"):
+            self.read(key)
+            self.call(self.bob, "offer", key=key, value={**TODO, "api": "done"})
+            if patches:
+                self.call(self.bob, "patch", key=key, patch={"ui": "done"})
+            for api in ("begun", "done"):
+                self.put(key, {**TODO, "api": api})
+            self.assertEqual(self.sync(key), "unchanged")
+            self.assertEqual(self.offer(key, {"api": "tested", "ui": "done"}), outcome)
 
     def test_a_refused_offer_is_settled_soon_after_a_restart(self):
         version = self.read("merge")

@@ -46,6 +46,17 @@ Author seeing(std::uint64_t seen) {
   return author;
 }
 
+BOOST_AUTO_TEST_CASE(versions_may_be_missing_after_a_restart_or_once_the_byte_bound_was_reached) {
+  History history(SwarmId("s"));
+  history.finish_restore(Revision(3));
+  BOOST_TEST(history.is_truncated({record(3, text())}, 8));
+  BOOST_TEST(!history.is_truncated({record(5, text())}, 8));
+  std::vector<Row> rows;
+  history.add(Key("k"), record(4, text(std::string(History::kBytesMax, 'x'))), 8, rows);
+  BOOST_TEST(history.bytes() == 0U);
+  BOOST_TEST(history.is_truncated({record(5, text())}, 8));
+}
+
 BOOST_AUTO_TEST_CASE(what_is_kept_and_what_is_dropped_go_to_the_store) {
   History history(SwarmId("s"));
   std::vector<Row> rows;
@@ -199,8 +210,8 @@ BOOST_FIXTURE_TEST_CASE(an_offer_gains_a_patch_that_precedes_its_round, PatchedO
   Offer offer;
   offer.basis.own.incarnation = Incarnation(1);
   const auto offered = std::make_shared<Record>(*record(5, document(0, 0)));
-  history.note_later_patch(key, offer, *record(5, document(3, 1), "x"), *offered);
-  history.set_offered(key, offered, rows);
+  history.add_offer(key, offer, offered, history.versions(key, record(5, document(3, 1), "x")),
+                    rows);
   BOOST_TEST(ancestor(history) == document(0, 1).bytes);
   history.add(key, record(5, document(3, 1), "x"), 1, rows);
   BOOST_TEST(ancestor(history) == document(0, 1).bytes);
