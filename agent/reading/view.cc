@@ -39,9 +39,11 @@ const Pending* View::hiding_write(const Key& key) const {
     if (!seen.epoch) return nullptr;
     if (seen.epoch != replica().cursor().epoch) return write;
     if (seen.revision >= follower_.cursor_of(key)) return nullptr;
-    // Without a record, what is hidden may be a deletion.
+    // Without a record, what is hidden may be a deletion. A write that refers to an older
+    // version has `saw_absent` even if the application has not received that deletion.
     const RecordPtr held = replica().find(key);
-    if (!held) return entry->saw_absent ? nullptr : write;
+    if (!held)
+      return entry->saw_absent && mutation.context.heard <= seen.revision ? nullptr : write;
     const bool known =
         held->version <= seen.revision ||
         std::ranges::any_of(mutation.context.own_through, [&](const OwnThrough& own) {

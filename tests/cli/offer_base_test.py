@@ -338,6 +338,18 @@ class Offers(OfferCase):
             self.assertEqual(self.sync(key), "unchanged")
             self.assertEqual(self.offer(key, {"api": "tested", "ui": "done"}), outcome)
 
+    def test_reading_a_queued_put_does_not_receive_the_deletion_under_it(self):
+        self.read("merge")
+        self.out("state", "rm", "merge")
+        self.call(self.bob, "delta")
+        self.coordinator.signal(signal.SIGSTOP)
+        self.bob.send({"op": "put", "key": "merge", "value": {"ui": "done"}, "id": "put"})
+        self.bob.wait_for("queued", id="put")
+        self.assertEqual(self.call(self.bob, "get", key="merge")["value"], {"ui": "done"})
+        self.coordinator.signal(signal.SIGCONT)
+        self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
+        self.assertEqual(self.offer("merge", TODO), "rejected")
+
     def test_a_refused_offer_is_settled_soon_after_a_restart(self):
         version = self.read("merge")
         self.coordinator.end()
