@@ -1,7 +1,6 @@
 #include "memory/replicated/log_record.h"
 
 #include "base/bytes.h"
-#include "memory/store_format.h"
 
 namespace waggle::cluster {
 namespace {
@@ -27,7 +26,7 @@ std::string encode_log_record(const LogRecord& record) {
   const ShardPosition& at = record.position;
   ByteWriter out;
   out.number(kRecordFormat);
-  out.number(kDetachedStoreFormat);
+  out.number(at.format);
   for (const std::int64_t field : {at.seq, at.generation, at.bytes, at.last_purge})
     out.number(static_cast<std::uint64_t>(field));
   out.string(at.hash);
@@ -44,9 +43,9 @@ Result<LogRecord> decode_log_record(std::string_view bytes) {
   ByteReader in("a log record", bytes);
   const std::uint64_t record_format = in.number();
   const std::uint64_t store_format = in.number();
-  if (record_format > kRecordFormat || store_format > kDetachedStoreFormat)
+  if (record_format > kRecordFormat || store_format > kLogFormat)
     return failed(Code::kUnsupported, "the log was written by a newer Waggle; upgrade this node");
-  LogRecord record;
+  LogRecord record{{.format = store_format}};
   ShardPosition& at = record.position;
   for (std::int64_t* field : {&at.seq, &at.generation, &at.bytes, &at.last_purge})
     *field = static_cast<std::int64_t>(in.number(kMaxCounter));

@@ -10,11 +10,13 @@
 #include "base/parse_number.h"
 #include "memory/database/rocksdb_external.h"
 #include "memory/database/rocksdb_purge.h"
+#include "memory/database/rocksdb_recovery.h"
 #include "memory/database/store_directory.h"
 #include "memory/replicated/rocksdb_changes.h"
 #include "memory/replicated/shard_copy.h"
 #include "memory/replicated/swarm_transfer.h"
 #include "memory/rows/store_keys.h"
+#include "memory/rows/stored_rows.h"
 #include "memory/snapshot/rocksdb_snapshot.h"
 
 namespace waggle::cluster {
@@ -75,6 +77,7 @@ class RocksdbShardCopy final : public ShardCopy, private ExternalDatabase {
   Status append(std::int64_t term, const std::vector<RowChange>& changes,
                 const RecordSink& sink) override;
   Mutex& position_mutex() override { return writing_; }
+  Result<std::uint64_t> measure_state() override;
   Result<RowPage> read_rows(std::string_view family, const RowRange& range) override;
 
  private:
@@ -322,6 +325,18 @@ Status RocksdbShardCopy::log_and_advance(std::int64_t term, LogRecord record,
   return advance(batch, next);
 }
 
+Result<std::uint64_t> RocksdbShardCopy::measure_state() {
+  std::uint64_t bytes = 0;
+  const auto add = [&](std::string_view key, std::string_view value) {
+    const Result<RecordRow> row = stored_rows::record(key, value);
+    if (row) bytes += wire_size(row->key, *row->record);
+    return to_status(row);
+  };
+  if (const Status read = oplog::scan_checkpointed(*database_, "state", add); !read)
+    return std::unexpected(read.error());
+  return bytes;
+}
+
 Result<RowPage> RocksdbShardCopy::read_rows(std::string_view family, const RowRange& range) {
   const MutexLock lock(closing_);
   if (!intact_) return failed(Code::kUnavailable, directory_.path() + ": is being rebuilt");
@@ -389,6 +404,7 @@ LogRecord record_after(const ShardPosition& last, std::vector<RowChange> changes
   LogRecord record{last, std::move(changes)};
   ShardPosition& next = record.position;
   ++next.seq;
+  next.format = kLogFormat;
   for (const RowChange& change : record.changes)
     next.bytes += std::ssize(change.family) + std::ssize(change.key) + std::ssize(change.value);
   if (changes_purge_mark(record, ChangeKind::kPut)) next.last_purge = next.seq;

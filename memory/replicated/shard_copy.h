@@ -85,6 +85,8 @@ class ShardCopy {
   // While it is held, neither a commit nor append() changes the position.
   [[nodiscard]] virtual Mutex& position_mutex() = 0;
 
+  // The size of all swarms' states, as their owner counts it. Reads every record.
+  [[nodiscard]] virtual Result<std::uint64_t> measure_state() = 0;
   // Reads about 1 MiB. Fails with kUnavailable while the copy is not usable.
   [[nodiscard]] virtual Result<RowPage> read_rows(std::string_view family,
                                                   const RowRange& range) = 0;

@@ -138,6 +138,23 @@ BOOST_AUTO_TEST_CASE(a_checkpoint_is_restored_whole_or_not_at_all) {
   BOOST_TEST((checkpoint_of(*open("standby")) == empty));
 }
 
+BOOST_AUTO_TEST_CASE(a_copy_remembers_the_format_of_its_last_entry) {
+  const std::string record = encode_log_record({{.seq = 1, .format = kLogFormat - 1}});
+  const std::string body = RecordSealer("c", 0, nullptr).seal(entry_place(1, 1), record);
+  BOOST_REQUIRE(standby->apply(1, body).has_value());
+  standby.reset();
+  standby = open("standby");
+  BOOST_TEST(standby->position().format == kLogFormat - 1);
+  commit_all(*standby, {"a"});
+  BOOST_TEST(standby->position().format == kLogFormat);
+}
+
+BOOST_AUTO_TEST_CASE(a_standby_measures_the_state_in_its_copy) {
+  for (const std::string& body : commit_all(*owner, Bodies(3, std::string(10'000, 'x'))))
+    BOOST_REQUIRE(standby->apply(1, body).has_value());
+  BOOST_TEST(standby->measure_state().value() / 10'000 == 3U);
+}
+
 BOOST_AUTO_TEST_CASE(a_newer_format_is_not_mistaken_for_damage) {
   for (const std::size_t format_byte : {0U, 1U}) {
     std::string record = encode_log_record({});
