@@ -26,12 +26,6 @@ Result<ClusterView> view_with_node(Catalog& catalog, const std::string& name) {
                 fmt::format("the cluster has no node '{}'; see `waggle cluster status`", name));
 }
 
-bool has_other_node(const ClusterView& view, const std::string& name) {
-  return std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
-    return node.name != name && node.alive && !node.draining && !view.is_unreachable(node.name);
-  });
-}
-
 // A new owner that turns out to be unreachable passes the shard on, or returns it.
 bool stays_with_owner(const ClusterView& view, const ShardRow& shard) {
   const NodeRow* const owner = view.find_node(shard.node);
@@ -41,12 +35,22 @@ bool stays_with_owner(const ClusterView& view, const ShardRow& shard) {
   return reachable.has_value() && (*reachable || !view.has_better_node(*owner, shard.address));
 }
 
-std::string_view standby_remedy(const ClusterView& view) {
-  const bool unreachable = std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
-    return node.alive && view.is_unreachable(node.name);
-  });
-  return unreachable ? "`waggle cluster status` shows which node is unreachable"
-                     : "start another node first";
+// What to do if other nodes cannot take all shards of node `name`. Empty if they can.
+std::string standby_remedy(const ClusterView& view, const std::string& name) {
+  for (const ShardRow& shard : view.shards) {
+    if (view.has_candidate(shard.id, name)) continue;
+    const bool full = std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
+      return node.name != name && !node.draining && node.has_obstacle(shard.id, Obstacle::kMemory);
+    });
+    if (full && shard.node != name) continue;
+    if (full) return fmt::format("none has room for shard {}: {}", shard.id, kRoomRemedy);
+    const bool unreachable = std::ranges::any_of(view.nodes, [&](const NodeRow& node) {
+      return node.alive && view.is_unreachable(node.name);
+    });
+    return unreachable ? "`waggle cluster status` shows which node is unreachable"
+                       : "start another node first";
+  }
+  return {};
 }
 
 // Otherwise the drain would take place after its command had failed.
@@ -73,10 +77,11 @@ Result<Drained> await_drained(Connection& database, const std::string& name,
     }
     if (pending == 0) return Drained{moved.size(), warning};
     const NodeRow* const node = view->find_node(name);
-    const bool alone = node != nullptr && node->alive && !has_other_node(*view, name);
+    const std::string remedy = standby_remedy(*view, name);
+    const bool alone = node != nullptr && node->alive && !remedy.empty();
     alone_since = alone ? std::min(alone_since, monotonic_now()) : Instant::never();
     if (alone && monotonic_now() - alone_since >= kStandbyGrace)
-      return std::unexpected(withdraw_drain(database, name, standby_remedy(*view)));
+      return std::unexpected(withdraw_drain(database, name, remedy));
     if (monotonic_now() >= deadline)
       return failed(Code::kTimeout,
                     fmt::format("node '{}' is still draining ({} of {} shards left); run the "
@@ -126,9 +131,9 @@ Result<Drained> drain_node(const ClusterOptions& options, const std::string& nam
   Catalog catalog(database);
   Result<ClusterView> view = view_with_node(catalog, name);
   if (!view) return std::unexpected(view.error());
-  if (!has_other_node(*view, name))
-    return failed(Code::kUnavailable, fmt::format("no standby can take over from '{}'; {}", name,
-                                                  standby_remedy(*view)));
+  if (const std::string remedy = standby_remedy(*view, name); !remedy.empty())
+    return failed(Code::kUnavailable,
+                  fmt::format("no standby can take over from '{}'; {}", name, remedy));
   if (const Status marked = catalog.set_draining(name, true); !marked)
     return std::unexpected(marked.error());
   return await_drained(database, name, std::move(view), deadline);

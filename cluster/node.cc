@@ -1,6 +1,8 @@
 #include "cluster/node.h"
 
 #include <algorithm>
+#include <functional>
+#include <tuple>
 #include <utility>
 
 #include "base/mutex.h"
@@ -25,6 +27,14 @@ constexpr std::int64_t kReportsPerLease = 5;
 
 bool shows_outage(const HealthCheck& check) {
   return check.status >= (check.name == "joins" ? CheckStatus::kWarning : CheckStatus::kCritical);
+}
+
+std::uint64_t state_bytes_in(const MetricSet& metrics) {
+  double bytes = 0;
+  if (const auto found = metrics.families.find("waggle_state_bytes");
+      found != metrics.families.end())
+    for (const MetricSeries& swarm : found->second.series) bytes += swarm.value;
+  return static_cast<std::uint64_t>(bytes);
 }
 
 class ClusterNode final : public Node {
@@ -54,7 +64,7 @@ class ClusterNode final : public Node {
  private:
   ShardReplica& first_replica();
   NodeRow describe() const;
-  void add_failing_checks(ReplicaStates& states) const;
+  void add_observations(ReplicaStates& states) const;
   Result<ClusterView> exchange_state();
   void watch_outages(const Result<ClusterView>& view);
   void start_new_shards(const ClusterView& view);
@@ -87,6 +97,8 @@ Status ClusterNode::join(const Endpoint& listen) {
   if (Status bound = endpoint_.listen(listen); !bound) return bound;
   if (node_.cluster.node.empty())
     node_.cluster.node = node_.advertised(endpoint()).substr(std::string_view("tcp://").size());
+  node_.readiness = std::make_unique<Readiness>(
+      name(), std::bind_front(measure_memory, node_.runtime.memory_budget_bytes));
   // Shard 0 always exists, so its copy shows whether the directory is free and of this cluster.
   Status done = first_replica().open_copy();
   if (done) done = claim_name(catalog_, describe(), node_.lease());
@@ -136,6 +148,7 @@ ShardReplica& ClusterNode::first_replica() {
 NodeRow ClusterNode::describe() const {
   NodeRow self{name(), node_.advertised(endpoint())};
   self.ports = prober_.findings();
+  self.format = kLogFormat;
   const MutexLock lock(mutex_);
   for (const auto& [shard, replica] : replicas_) self.replicas[shard] = replica.state();
   self.digests = {{"policies", to_hex(digests_.policies)},
@@ -145,13 +158,17 @@ NodeRow ClusterNode::describe() const {
   return self;
 }
 
-void ClusterNode::add_failing_checks(ReplicaStates& states) const {
+void ClusterNode::add_observations(ReplicaStates& states) const {
   const MutexLock lock(mutex_);
-  for (auto& [shard, state] : states)
-    replicas_.at(shard).with_owner([&failing = state.failing](ShardOwner& owner) {
-      for (const HealthCheck& check : owner.runtime().backend().observe().checks)
-        if (shows_outage(check)) failing = check.evidence + ". " + check.remedy;
+  for (auto& [shard, state] : states) {
+    replicas_.at(shard).with_owner([&report = state](ShardOwner& owner) {
+      const Observation seen = owner.runtime().backend().observe();
+      if (!seen.metrics.families.empty()) report.bytes = state_bytes_in(seen.metrics);
+      for (const HealthCheck& check : seen.checks)
+        if (shows_outage(check)) report.failing = check.evidence + ". " + check.remedy;
     });
+    if (state.bytes) node_.readiness->set_size(shard, *state.bytes);
+  }
 }
 
 // Without the database nothing is known about the shards, and another check fails.
@@ -167,12 +184,12 @@ void ClusterNode::watch_outages(const Result<ClusterView>& view) {
 Result<ClusterView> ClusterNode::exchange_state() {
   NodeRow self = describe();
   const auto fitness = [](const auto& replica) {
-    return std::pair(replica.second.role, replica.second.problem.empty());
+    return std::tuple(replica.second.role, replica.second.problem.empty(), replica.second.obstacle);
   };
   if (!std::ranges::equal(self.replicas, reported_.replicas, {}, fitness, fitness) ||
       self.ports != reported_.ports || self.digests != reported_.digests ||
       monotonic_now() >= next_report_) {
-    add_failing_checks(self.replicas);
+    add_observations(self.replicas);
     if (const Status written = catalog_.report(self, settings_of(node_), node_.lease()); !written)
       return std::unexpected(written.error());
     reported_ = std::move(self);

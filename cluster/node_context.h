@@ -10,6 +10,7 @@
 #include "cluster/directory.h"
 #include "cluster/options.h"
 #include "cluster/postgres/database_origin.h"
+#include "cluster/readiness.h"
 #include "memory/encryption/store_key.h"
 #include "memory/replicated/shard_copy.h"
 #include "runtime/coordinator_runtime.h"
@@ -29,6 +30,7 @@ struct NodeContext {
   std::unique_ptr<Directory> directory;
   std::unique_ptr<CopyRegistry> copies = std::make_unique<CopyRegistry>();
   std::unique_ptr<DatabaseOrigin> origin = std::make_unique<DatabaseOrigin>();
+  std::unique_ptr<Readiness> readiness{};
 
   [[nodiscard]] Millis lease() const { return {cluster.lease_millis}; }
   [[nodiscard]] std::string shard_path(std::int64_t shard) const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <functional>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -21,6 +22,8 @@ constexpr Millis kFollowRetry{500};
 constexpr Millis kFailureMemory{30'000};
 // A node that is further behind is not given shards.
 constexpr std::int64_t kMaxStandbyLag = 2'000;
+// A standby waits this many times as long as a scan of its copy took before it repeats it.
+constexpr std::int64_t kScanPauseFactor = 20;
 
 }  // namespace
 
@@ -81,8 +84,12 @@ void ShardReplica::run(const std::stop_token& stop) {
     copy_->retry_failed_work();
     for (const auto& [task, cause] : copy_->failing_tasks())
       problem = TaskFailures::describe(task, cause);
+    update_size();
     set_role(ShardRole::kStandby, std::move(problem));
-    if (may_take_over(*row)) take_over(*row, stop);
+    if (may_take_over(*row) && node_.readiness->reserve(shard_, allowance(*row))) {
+      take_over(*row, stop);
+      node_.readiness->settle(shard_, ShardRole::kStandby);
+    }
     database_.await_notification(kFollowInterval);
   }
 }
@@ -114,6 +121,8 @@ Result<ShardRow> ShardReplica::follow() {
   if (!row) return row;
   if (!row->loss.empty()) return failed(Code::kStale, row->loss);
   const std::pair beat(row->term, row->beat);
+  if (last_beat_ && last_beat_ != beat && row->owner != 0 && row->node != node_.cluster.node)
+    followed_owner_ = true;
   if (std::exchange(last_beat_, beat) != beat) unchanged_since_ = monotonic_now();
   if (beat != contested_beat_) takeover_error_.clear();
   applied_ = copy_->position().seq;
@@ -124,7 +133,35 @@ Result<ShardRow> ShardReplica::follow() {
   if (const Status current = catch_up(log_, *row, row->confirmed, *copy_, reset); !current)
     return std::unexpected(current.error());
   applied_ = copy_->position().seq;
+  log_format_ = copy_->position().format;
   return row;
+}
+
+// The owner reports the size. A scan of the copy is needed only if the owner is of an earlier
+// version, or if there is none and the size is unknown or stands in the way.
+void ShardReplica::update_size() {
+  const std::shared_ptr<const ClusterView> view = node_.directory->view();
+  const ShardRow* const row = view->find_shard(shard_);
+  const ReplicaState* const owner = row != nullptr ? view->owner_state(*row) : nullptr;
+  const Instant start = monotonic_now();
+  if (owner != nullptr && owner->bytes) {
+    node_.readiness->set_size(shard_, *owner->bytes);
+    next_scan_ = start + node_.lease();
+    return;
+  }
+  const bool needed = owner != nullptr || state().obstacle == Obstacle::kMemory;
+  if (next_scan_ && (!needed || start < *next_scan_ || scanned_ == applied_)) return;
+  scanned_ = applied_;
+  // Loading the shard reports any damage, and has the copy rebuilt.
+  node_.readiness->set_size(shard_, copy_->measure_state().value_or(0));
+  next_scan_ = start + kFollowRetry + Millis{(monotonic_now() - start).count * kScanPauseFactor};
+}
+
+// A full shard must come back after a restart or an outage, because only an owner can shrink it.
+Readiness::Allowance ShardReplica::allowance(const ShardRow& row) const {
+  if (last_term_ != 0 && (row.term == last_term_ || row.owner == last_token_))
+    return Readiness::Allowance::kAny;
+  return followed_owner_ ? Readiness::Allowance::kBudget : Readiness::Allowance::kLimit;
 }
 
 bool ShardReplica::may_take_over(const ShardRow& row) const {
@@ -135,14 +172,18 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   // A draining or troubled node is the last resort.
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const NodeRow* self = view->find_node(node_.cluster.node);
-  const std::string problem = state().problem;
+  const ReplicaState own = state();
+  if (own.obstacle == Obstacle::kMemory && allowance(row) == Readiness::Allowance::kBudget)
+    return false;
+  const bool troubled = own.obstacle != Obstacle::kNone
+                            ? view->has_candidate(shard_, node_.cluster.node)
+                            : !own.problem.empty() && own.problem != takeover_error_;
   const bool defers =
       self != nullptr && self->draining &&
       std::ranges::any_of(view->nodes, [&](const NodeRow& node) { return node.can_take(shard_); });
   // A node that has passed the shard to itself, as after a move, is not competing with others.
   const bool resumes = row.owner == 0 && row.term == last_term_ && row.node == node_.cluster.node;
-  if (!resumes && (defers || (!problem.empty() && problem != takeover_error_)))
-    wait = wait + node_.lease() + node_.lease();
+  if (!resumes && (defers || troubled)) wait = wait + node_.lease() + node_.lease();
   return monotonic_now() - unchanged_since_ >= wait;
 }
 
@@ -195,6 +236,7 @@ Status ShardReplica::serve(ShardOwner& owner, const std::stop_token& stop) {
   const AccessRulesPtr rules = rules_;
   lock.unlock();
   if (Status loaded = owner.load(rules); !loaded) return loaded;
+  node_.readiness->settle(shard_, ShardRole::kOwner);
   lock.lock();
   if (rules_ != rules)
     if (Status changed = owner.runtime().set_access(rules_); !changed) return changed;
@@ -235,12 +277,16 @@ ReplicaState ShardReplica::state() const {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const MutexLock lock(mutex_);
   ReplicaState current = state_;
-  if (const ShardRow* row = view->find_shard(shard_); row != nullptr && owner_ == nullptr)
+  const ShardRow* const row = view->find_shard(shard_);
+  if (row != nullptr && owner_ == nullptr)
     current.lag = std::max<std::int64_t>(row->confirmed - applied_, 0);
   if (current.problem.empty() && space && *space < node_.runtime.disk_reserve_bytes)
     current.problem = "the node's disk is nearly full";
   if (current.problem.empty() && view->is_unreachable(node_.cluster.node))
     current.problem = unreachable_text(view->find_node(node_.cluster.node)->ports.blocked);
+  if (current.problem.empty() && current.role == ShardRole::kStandby && row != nullptr)
+    std::tie(current.obstacle, current.problem) =
+        node_.readiness->find_obstacle(*view, *row, log_format_);
   return current;
 }
 

@@ -38,6 +38,13 @@ bool ClusterView::is_unreachable(std::string_view name) const {
          has_better_node(*node, node->ports.blocked);
 }
 
+bool ClusterView::has_candidate(std::int64_t shard, std::string_view name) const {
+  return std::ranges::any_of(nodes, [&](const NodeRow& node) {
+    return node.name != name && node.alive && !node.draining && !is_unreachable(node.name) &&
+           !node.has_obstacle(shard, Obstacle::kMemory);
+  });
+}
+
 bool ClusterView::is_available(const ShardRow& shard) const {
   if (!is_cut_off(shard)) return shard.served();
   const NodeRow* const owner = find_node(shard.node);

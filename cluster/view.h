@@ -50,12 +50,23 @@ inline constexpr std::string_view kShardRoleNames[] = {"catching_up", "standby",
   return kShardRoleNames[static_cast<std::size_t>(role)];
 }
 
+// Why a standby that is otherwise healthy is not given a shard. The numbers are stored.
+enum class Obstacle : std::uint8_t {
+  kNone = 0,
+  kMemory = 1,  // it has no room for the shard
+  kFormat = 2,  // no standby could follow it, so it takes over only if no other node does
+};
+inline constexpr std::string_view kRoomRemedy =
+    "raise coordinator.memory_budget, add a node, or delete keys or swarms";
+
 // What a node reports about its copy of a shard.
 struct ReplicaState {
   ShardRole role = ShardRole::kCatchingUp;
   std::int64_t lag = 0;   // confirmed entries that are not applied yet
   std::string problem{};  // makes the shard prefer other nodes
   std::string failing{};  // an owner's failed health check; another node may do no better
+  Obstacle obstacle = Obstacle::kNone;   // if that is what `problem` describes
+  std::optional<std::uint64_t> bytes{};  // of an owner's state; earlier versions do not report it
 };
 using ReplicaStates = std::map<std::int64_t, ReplicaState>;
 
@@ -83,6 +94,7 @@ struct NodeRow {
   std::int64_t report = 0;  // changes with each report of the node
   PortFindings ports{};
   std::map<std::string, std::string> digests{};  // by setting; empty for earlier versions
+  std::uint64_t format = 0;                      // its kLogFormat; 0 for earlier versions
 
   // Probes and digests were added in the same version.
   [[nodiscard]] bool probes() const { return alive && !digests.empty(); }
@@ -92,7 +104,13 @@ struct NodeRow {
   [[nodiscard]] bool fails_to_reach(const std::string& target) const {
     return alive && ports.reached.contains(target) && !ports.reached.at(target);
   }
-  [[nodiscard]] bool can_take(std::int64_t shard) const { return !draining && is_standby(shard); }
+  [[nodiscard]] bool has_obstacle(std::int64_t shard, Obstacle obstacle) const {
+    return alive && replicas.contains(shard) && replicas.at(shard).obstacle == obstacle;
+  }
+  // Whether it is ready for a failure of the owner.
+  [[nodiscard]] bool can_take(std::int64_t shard) const {
+    return !draining && (is_standby(shard) || has_obstacle(shard, Obstacle::kFormat));
+  }
   [[nodiscard]] bool is_standby(std::int64_t shard) const {
     const auto replica = replicas.find(shard);
     return alive && replica != replicas.end() && replica->second.role == ShardRole::kStandby &&
@@ -164,6 +182,8 @@ struct ClusterView {
   [[nodiscard]] bool has_better_node(const NodeRow& node, const std::string& address) const;
   // Whether the node must leave the shards to others because of its ports.
   [[nodiscard]] bool is_unreachable(std::string_view name) const;
+  // Whether a node other than `name` could serve the shard, at least once it has caught up.
+  [[nodiscard]] bool has_candidate(std::int64_t shard, std::string_view name) const;
   // Whether the shard is served, and its owner is not to blame for any failed probes.
   [[nodiscard]] bool is_available(const ShardRow& shard) const;
   // What the owner reports about the shard; null unless it is serving.

@@ -43,7 +43,10 @@ Json report_entries(const NodeRow& node) {
                                {"role", role_name(state.role)},
                                {"lag", state.lag},
                                {"problem", state.problem},
-                               {"failing", state.failing}}));
+                               {"failing", state.failing},
+                               {"obstacle", static_cast<std::int64_t>(state.obstacle)},
+                               {"bytes", state.bytes ? Json(*state.bytes) : Json()}}));
+  entries.push(Json::object({{"format", node.format}}));
   for (const auto& [address, reached] : node.ports.reached)
     entries.push(Json::object({{"probed", address}, {"reached", reached}}));
   if (!node.ports.blocked.empty()) entries.push(Json::object({{"blocked", node.ports.blocked}}));
@@ -61,10 +64,12 @@ Result<ClusterView> Catalog::read_view() {
   if (!shards) return std::unexpected(shards.error());
   const Result<SqlRows> rows = database_.query(R"(
       SELECT name, address, expires > now() AS alive, draining, replica.*,
+        bytes IS NOT NULL AS sized,
         (extract(epoch FROM expires) * 1000000)::int8 AS report,
         to_jsonb(node) ->> 'security' IS NULL AND expires > now() - interval '10 min' AS version_1
       FROM waggle.node LEFT JOIN jsonb_to_recordset(replicas)
         AS replica (shard int8, role text, lag int8, problem text, failing text,
+                    obstacle int8, bytes int8, format int8,
                     probed text, reached boolean, blocked text, setting text, digest text) ON true
       ORDER BY name)");
   if (!rows) return std::unexpected(rows.error());
@@ -80,12 +85,18 @@ Result<ClusterView> Catalog::read_view() {
                             number("draining") != 0,
                             {},
                             number("report")});
+    NodeRow& node = view.nodes.back();
     // A node also reports on shards that have been removed.
     if (const std::string role = text("role");
         !role.empty() && view.find_shard(number("shard")) != nullptr)
-      view.nodes.back().replicas[number("shard")] = {role_named(role), number("lag"),
-                                                     text("problem"), text("failing")};
-    NodeRow& node = view.nodes.back();
+      node.replicas[number("shard")] = {
+          role_named(role),
+          number("lag"),
+          text("problem"),
+          text("failing"),
+          static_cast<Obstacle>(number("obstacle")),
+          number("sized") != 0 ? std::optional<std::uint64_t>(number("bytes")) : std::nullopt};
+    if (number("format") != 0) node.format = number("format");
     if (!text("probed").empty()) node.ports.reached[text("probed")] = number("reached") != 0;
     if (!text("blocked").empty()) node.ports.blocked = text("blocked");
     if (!text("setting").empty()) node.digests[text("setting")] = text("digest");

@@ -76,6 +76,20 @@ class Administration(DatabaseCase):
         self.admin("drain", "a", "--cancel")
         self.await_shards("owner", ["a", "a", "b", "b"])
 
+    def test_a_node_without_room_is_no_standby_but_serves_when_it_starts_alone(self):
+        small = '[coordinator]\nmemory_budget = "1MiB"\n'
+        owner = self.node("a")
+        self.put("key", "value")
+        standby = self.node("b", config=small)
+        wait_until(lambda: "no room" in self.out("cluster", "status", *self.cluster), "the problem")
+        self.assertEqual(self.shards("standbys"), [0])
+        self.assertIn("room for shard 0: raise coordinator.memory_budget",
+                      self.expect(5, "cluster", "drain", "a", *self.cluster).stderr)
+        self.stop(standby)
+        self.stop(owner)
+        self.node("a", config=small)
+        self.assertEqual(self.get("key"), "value")
+
     def test_reloaded_rules_hold_after_a_takeover(self):
         rules = self.directory / "rules.toml"
         rules.write_text('[[rule]]\nagents = ["*"]\nkeys = ["*"]\nallow = ["read", "write"]\n')

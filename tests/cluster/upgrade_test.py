@@ -104,6 +104,8 @@ class Upgrade(DatabaseCase):
         term, assigned = 0x0101010101010101, 0x0202020202020202
         self.sql(f"UPDATE waggle.shard SET term = {term - 1}")
         self.add_old_node("old", self.silent_address())
+        # Otherwise the new node would leave the shards to the old one for two leases.
+        self.sql("UPDATE waggle.node SET draining = true")
         self.node("a", "--cluster-lower-security")
         self.sql(f"UPDATE waggle.placement SET assigned = {assigned}")
         self.assertIn(term.to_bytes(8, "little"), self.redirect("kept"))

@@ -1,0 +1,59 @@
+#pragma once
+
+// Decides whether this node should serve a shard whose log it follows, and if not, why. The reason
+// is reported as the replica's problem, so nodes of every version keep the shard away. Thread-safe.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "base/mutex.h"
+#include "cluster/view.h"
+#include "runtime/memory_budget.h"
+
+namespace waggle::cluster {
+
+class Readiness {
+ public:
+  // How much memory a takeover may use.
+  enum class Allowance : std::uint8_t {
+    kBudget,
+    kLimit,  // the process's limit, and any amount for the node's only shard
+    kAny,
+  };
+
+  Readiness(std::string self, std::function<MemoryUse()> measure)
+      : self_(std::move(self)), measure_(std::move(measure)) {}
+
+  void set_size(std::int64_t shard, std::uint64_t bytes);
+  // `log_format` is the store format of the shard's last entry.
+  [[nodiscard]] std::pair<Obstacle, std::string> find_obstacle(const ClusterView& view,
+                                                               const ShardRow& shard,
+                                                               std::uint64_t log_format);
+  // Sets memory aside for loading the shard. Returns false if there is too little.
+  [[nodiscard]] bool reserve(std::int64_t shard, Allowance allowance);
+  // Ends the reservation: the shard is loaded (kOwner), or no longer in memory (kStandby).
+  void settle(std::int64_t shard, ShardRole role);
+
+ private:
+  struct Shard {
+    std::uint64_t bytes = 0;
+    ShardRole role = ShardRole::kStandby;
+  };
+
+  [[nodiscard]] bool has_role(ShardRole role) const WAGGLE_REQUIRES(mutex_);
+  void refresh_memory() WAGGLE_REQUIRES(mutex_);
+  [[nodiscard]] std::uint64_t memory_with(const ClusterView& view, const ShardRow& shard)
+      WAGGLE_REQUIRES(mutex_);
+
+  const std::string self_;
+  const std::function<MemoryUse()> measure_;
+  Mutex mutex_;
+  std::map<std::int64_t, Shard> shards_ WAGGLE_GUARDED_BY(mutex_);
+  MemoryUse memory_ WAGGLE_GUARDED_BY(mutex_);  // `used` includes the reservations
+  Instant next_measurement_ WAGGLE_GUARDED_BY(mutex_);
+};
+
+}  // namespace waggle::cluster

@@ -1,0 +1,96 @@
+#include "cluster/readiness.h"
+
+#include <boost/test/unit_test.hpp>
+
+#include "cluster/balancer.h"
+#include "memory/replicated/log_record.h"
+
+namespace waggle::cluster {
+namespace {
+
+// Node c has room for one of three shards. Node a owns the first two, and b the third.
+struct ThirdNode {
+  ThirdNode() {
+    for (const char* owner : {"a", "a", "b"}) {
+      const std::int64_t id = std::ssize(view.shards);
+      view.shards.push_back({.id = id, .node = owner, .address = "served"});
+      readiness.set_size(id, 50);
+    }
+  }
+
+  // For each shard, the first letter of its obstacle, or a dash.
+  std::string obstacles(std::uint64_t format = kLogFormat) {
+    std::string letters;
+    for (const ShardRow& shard : view.shards)
+      letters += "-mf"[static_cast<int>(readiness.find_obstacle(view, shard, format).first)];
+    return letters;
+  }
+
+  ClusterView view{{}, {{"a"}, {"b"}, {"c"}}};
+  MemoryUse memory{.used = 20, .limit = 130, .budget = 100};
+  Readiness readiness{"c", [this] { return memory; }};
+};
+
+BOOST_FIXTURE_TEST_SUITE(readiness_test, ThirdNode)
+
+using enum Readiness::Allowance;
+
+BOOST_AUTO_TEST_CASE(the_shards_of_one_owner_share_the_room) {
+  BOOST_TEST(obstacles() == "-m-");
+  readiness.set_size(0, 90);
+  BOOST_TEST(obstacles() == "m--");
+}
+
+BOOST_AUTO_TEST_CASE(the_room_goes_to_the_shard_without_another_standby) {
+  view.nodes[1].replicas[0].role = ShardRole::kStandby;
+  BOOST_TEST(obstacles() == "m--");
+}
+
+BOOST_AUTO_TEST_CASE(a_shard_that_is_being_handed_over_has_the_room_already) {
+  view.shards[2].node = "c";
+  BOOST_TEST(obstacles() == "mm-");
+}
+
+BOOST_AUTO_TEST_CASE(simultaneous_takeovers_do_not_use_the_same_room) {
+  BOOST_TEST(readiness.reserve(0, kBudget));
+  BOOST_TEST(!readiness.reserve(2, kBudget));
+  readiness.settle(0, ShardRole::kStandby);
+  BOOST_TEST(readiness.reserve(2, kBudget));
+}
+
+BOOST_AUTO_TEST_CASE(a_starting_node_stops_at_its_limit_and_a_previous_owner_does_not) {
+  BOOST_TEST(readiness.reserve(0, kLimit));
+  BOOST_TEST(readiness.reserve(1, kLimit));
+  BOOST_TEST(!readiness.reserve(2, kLimit));
+  BOOST_TEST(readiness.reserve(2, kAny));
+}
+
+BOOST_AUTO_TEST_CASE(a_newer_format_waits_for_a_standby_that_can_follow) {
+  readiness.set_size(1, 0);
+  BOOST_TEST(obstacles() == "---");
+  BOOST_TEST(obstacles(kLogFormat - 1) == "fff");
+  view.nodes[1].format = kLogFormat;
+  view.nodes[1].replicas[0] = {
+      .role = ShardRole::kStandby, .problem = "waits too", .obstacle = Obstacle::kFormat};
+  BOOST_TEST(obstacles(kLogFormat - 1) == "-ff");
+}
+
+BOOST_AUTO_TEST_CASE(draining_the_last_older_node_ends_the_wait) {
+  readiness.set_size(1, 0);
+  view.nodes[0].draining = true;
+  BOOST_TEST(obstacles(kLogFormat - 1) == "fff");
+  view.nodes[1].draining = true;
+  BOOST_TEST(obstacles(kLogFormat - 1) == "---");
+}
+
+BOOST_AUTO_TEST_CASE(a_node_that_waits_is_a_standby_but_is_given_no_shard) {
+  view.nodes[2].replicas[0] = {
+      .role = ShardRole::kStandby, .problem = "waits", .obstacle = Obstacle::kFormat};
+  BOOST_TEST(view.standbys(view.shards[0]) == 1U);
+  BOOST_TEST(plan_moves(view).empty());
+}
+
+BOOST_AUTO_TEST_SUITE_END()
+
+}  // namespace
+}  // namespace waggle::cluster
