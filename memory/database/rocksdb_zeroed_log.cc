@@ -36,7 +36,8 @@ enum FragmentType : std::uint8_t { kWholeRecord = 1, kFirstPart, kMiddlePart, kL
 
 // It divides every sector size, and the header of an encrypted file.
 constexpr std::size_t kHoleBytes = 64;
-constexpr std::size_t kZeroedAheadBytes = std::size_t{256} << 10;
+constexpr std::size_t kZeroedAheadBytesMin = std::size_t{8} << 10;
+constexpr std::size_t kZeroedAheadBytesMax = std::size_t{256} << 10;
 // Zeros are written page by page, because a large page in the cache is written back whole.
 constexpr std::size_t kZeroPageBytes = 4'096;
 // Zeros double the bytes written, so they start only after several small syncs in a row.
@@ -132,10 +133,12 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
 
   IOStatus Append(const Slice& data, const IOOptions& options, IODebugContext* debug) override {
     const MutexLock lock(mutex_);
-    if (end_ + data.size() > synced_ + kTornLogBytes)
+    const std::uint64_t end = end_ + data.size();
+    const std::uint64_t zeroed = synced_zeros_ > 0 ? synced_zeros_ : zeroed_;
+    if (end > synced_ + kTornLogBytes || end + kHoleBytes > zeroed)
       if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
     IOStatus appended = target()->Append(data, options, debug);
-    if (appended.ok()) end_ += data.size();
+    if (appended.ok()) end_ = end;
     return appended;
   }
   IOStatus Append(const Slice& data, const IOOptions& options, const rocksdb::DataVerificationInfo&,
@@ -146,15 +149,17 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus Sync(const IOOptions& options, IODebugContext* debug) override {
     MutexLock lock(mutex_);
     const std::uint64_t end = end_;
-    small_syncs_ = end - synced_ <= kSmallSyncBytes ? small_syncs_ + 1 : 0;
-    const bool wants_zeros = zeroed_ > 0 || small_syncs_ >= kSmallSyncsBeforeZeros;
-    // If the disk is full, continue without zeros.
-    if (wants_zeros && zeroed_ < end + kTornLogBytes + kHoleBytes && !add_zeros())
+    const std::uint64_t ahead = plan_zeros(end - synced_);
+    if (ahead > 0 && zeroed_ < end + ahead / 4 && !add_zeros(ahead)) {
+      run_ = {};  // the disk is full, so continue without zeros
       if (IOStatus removed = remove_zeros(); !removed.ok()) return removed;
+    }
     lock.unlock();
     IOStatus synced = target()->Sync(options, debug);
     lock.lock();
-    if (synced.ok()) synced_ = std::max(synced_, end);
+    if (!synced.ok()) return synced;
+    synced_ = std::max(synced_, end);
+    synced_zeros_ = zeroed_;
     return synced;
   }
   IOStatus Close(const IOOptions& options, IODebugContext* debug) override {
@@ -165,10 +170,30 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
-  bool add_zeros() WAGGLE_REQUIRES(mutex_) {
+  // The syncs since the last one that was neither small nor written over zeros.
+  struct SyncRun {
+    std::uint64_t small_syncs = 0;
+    std::uint64_t bytes = 0;
+    std::uint64_t expected_bytes = 0;  // of the previous run, if that was long enough for zeros
+  };
+
+  // Counts a sync, and returns how many zeros should follow it. Those left at the end of a run are
+  // wasted, so they cover only its expected rest, or half of its length so far.
+  std::uint64_t plan_zeros(std::uint64_t bytes) WAGGLE_REQUIRES(mutex_) {
+    const bool small = bytes <= kSmallSyncBytes;
+    if (small) ++run_.small_syncs;
+    if (bytes <= kTornLogBytes) run_.bytes += bytes;
+    const bool long_run = run_.small_syncs >= kSmallSyncsBeforeZeros;
+    if (!small && zeroed_ == 0) run_ = {.expected_bytes = long_run ? run_.bytes : 0};
+    if (!small || (!long_run && run_.expected_bytes == 0)) return 0;
+    const std::uint64_t rest = std::max(run_.expected_bytes, run_.bytes * 3 / 2) - run_.bytes;
+    return std::clamp<std::uint64_t>(rest, kZeroedAheadBytesMin, kZeroedAheadBytesMax);
+  }
+
+  bool add_zeros(std::uint64_t ahead) WAGGLE_REQUIRES(mutex_) {
     static constexpr std::array<char, kZeroPageBytes> kZeros{};
     if (descriptor_ < 0) return false;
-    for (zeroed_ = std::max(zeroed_, end_); zeroed_ < end_ + kZeroedAheadBytes;) {
+    for (zeroed_ = std::max(zeroed_, end_); zeroed_ < end_ + ahead;) {
       const ssize_t written =
           pwrite(descriptor_, kZeros.data(), kZeroPageBytes - zeroed_ % kZeroPageBytes,
                  static_cast<off_t>(zeroed_));
@@ -181,7 +206,7 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   // Older releases accept a hole only while zeros follow it, so this syncs before and after
   // truncating.
   IOStatus remove_zeros() WAGGLE_REQUIRES(mutex_) {
-    small_syncs_ = 0;
+    synced_zeros_ = 0;
     if (std::exchange(zeroed_, 0) == 0) return IOStatus::OK();
     if ((synced_ < end_ && fdatasync(descriptor_) != 0) ||
         ftruncate(descriptor_, static_cast<off_t>(end_)) != 0 || fdatasync(descriptor_) != 0)
@@ -195,8 +220,9 @@ class ZeroedLogWriter final : public rocksdb::FSWritableFileOwnerWrapper {
   // Offsets in the stored file.
   std::uint64_t end_ WAGGLE_GUARDED_BY(mutex_);
   std::uint64_t synced_ WAGGLE_GUARDED_BY(mutex_) = 0;
-  std::uint64_t zeroed_ WAGGLE_GUARDED_BY(mutex_) = 0;  // 0: the file has no zeros
-  std::uint64_t small_syncs_ WAGGLE_GUARDED_BY(mutex_) = 0;
+  std::uint64_t zeroed_ WAGGLE_GUARDED_BY(mutex_) = 0;        // 0: the file has no zeros
+  std::uint64_t synced_zeros_ WAGGLE_GUARDED_BY(mutex_) = 0;  // `zeroed_` at the last sync
+  SyncRun run_ WAGGLE_GUARDED_BY(mutex_);
 };
 
 // RocksDB skips some damage silently, such as a zeroed header, so it gets a bad checksum instead.

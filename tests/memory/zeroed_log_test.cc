@@ -5,6 +5,7 @@
 
 #include <boost/test/data/test_case.hpp>
 #include <boost/test/unit_test.hpp>
+#include <rocksdb/file_system.h>
 
 #include "memory/database/rocksdb_zeroed_log.h"
 #include "tests/memory/rows.h"
@@ -64,7 +65,46 @@ struct RunningStore : Scratch {
   std::size_t end = 0;
 };
 
+struct LogCosts {
+  std::size_t data = 0;
+  std::size_t zeros = 0;
+  std::size_t resizes = 0;  // writes that changed the file's size
+};
+
+// Syncs `count` writes of 900 bytes, except that one in `period` has `large` bytes.
+LogCosts costs_of(std::size_t count, std::size_t period, std::size_t large) {
+  const Scratch scratch;
+  const std::string path = scratch.root() + "/1.log";
+  const auto files = with_zeroed_logs(rocksdb::FileSystem::Default(), 0);
+  std::unique_ptr<rocksdb::FSWritableFile> log;
+  BOOST_REQUIRE(files->NewWritableFile(path, {}, &log, nullptr).ok());
+  LogCosts costs;
+  for (std::size_t i = 1; i <= count; ++i) {
+    const std::string record(i % period == 0 ? large : 900, 'x');
+    const std::size_t before = fs::file_size(path);
+    BOOST_REQUIRE(log->Append(record, {}, nullptr).ok());
+    costs.data += record.size();
+    const std::size_t appended = fs::file_size(path);
+    BOOST_REQUIRE(log->Sync({}, nullptr).ok());
+    costs.zeros += fs::file_size(path) - appended;
+    if (fs::file_size(path) != before) ++costs.resizes;
+  }
+  return costs;
+}
+
 }  // namespace
+
+BOOST_AUTO_TEST_CASE(large_writes_among_small_ones_waste_few_zeros) {
+  BOOST_TEST(costs_of(40, 5, 70'000).zeros == 0U);
+  for (const std::size_t period : {20U, 50U}) {
+    const LogCosts costs = costs_of(200, period, 70'000);
+    BOOST_TEST(costs.zeros < 2U * 200 * 900);
+    BOOST_TEST(costs.resizes < 50U);
+  }
+  const LogCosts medium = costs_of(200, 20, 30'000);
+  BOOST_TEST(medium.zeros < medium.data * 3 / 2);
+  BOOST_TEST(medium.resizes < 50U);
+}
 
 BOOST_DATA_TEST_CASE(a_small_commit_changes_no_file_size, kEncrypted, encrypted) {
   RunningStore store(encrypted);
