@@ -23,7 +23,7 @@ void DeferredRows::store() {
     pending_.clear();
     for (const Place& place : stored_) pending_.try_emplace(place);
   }
-  if ((!std::exchange(is_due_, false) && step_.rows().empty()) || !step_.may_delete()) return;
+  if ((!std::exchange(is_due_, false) && !step_.needs_sync()) || !step_.may_delete()) return;
   for (auto& [place, value] : pending_) {
     if (value.empty())
       stored_.erase(place);

@@ -1,7 +1,7 @@
 #pragma once
 
 // Auxiliary rows that are not worth a disk sync of their own. They join the swarm's current or next
-// batch, so a crash can lose them only if nothing was committed with or after them.
+// synced batch, so a crash can lose them only if nothing was committed with or after them.
 
 #include <map>
 #include <set>

@@ -86,6 +86,8 @@ class StepContext {
 
   // Output. The host sends and delivers nothing before the rows are durable.
   [[nodiscard]] std::vector<Row>& rows() { return actions_->persist.rows; }
+  // False if the rows are only delivery counts, which a power failure may lose.
+  [[nodiscard]] bool needs_sync() const;
   void emit(Send action);
   void deliver(Delivery delivery);
   void keep_for_group(std::shared_ptr<const PreparedDelta> delta) {

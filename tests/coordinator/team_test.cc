@@ -93,6 +93,23 @@ BOOST_AUTO_TEST_CASE(a_retransmitted_receive_is_one_delivery) {
   BOOST_TEST((deliveries(1) == 1 && deliveries(1) == 1 && deliveries(2) == 2));
 }
 
+BOOST_AUTO_TEST_CASE(a_message_is_synced_when_sent_and_acknowledged_but_not_when_received) {
+  WriteBench bench;
+  bench.connect("a");
+  const auto receive = [&](std::uint64_t request) {
+    bench.receive("a", Query{bench.sessions.at("a").session, RequestId(request),
+                             AwaitQuery{.subject = AwaitSubject::kMessages, .limit = 1}});
+    bench.close();
+  };
+  receive(1);  // registers the agent as a receiver
+  send_message(bench, "a", "m");
+  BOOST_TEST(bench.last.persist.sync);
+  receive(2);
+  BOOST_TEST((bench.last.persist.rows.size() == 1 && !bench.last.persist.sync));
+  bench.write("a", *ack_entry({}, {"m"}));
+  BOOST_TEST(bench.last.persist.sync);
+}
+
 BOOST_AUTO_TEST_CASE(an_older_client_is_refused_what_it_would_misread) {
   WriteBench bench;
   bench.connect("a");
