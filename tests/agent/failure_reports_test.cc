@@ -26,11 +26,11 @@ struct FailedHandler : BoundsBench {
     given.asks_application = true;
     return given;
   }
-  void ask() {
+  void ask(RoundId round = RoundId(7)) {
     StateRequest request;
     request.swarm = SwarmId("s");
     request.start = kStart;
-    request.round = RoundId(7);
+    request.round = round;
     request.epoch = kEpoch;
     request.all = true;
     request.remaining_millis = 1'000;
@@ -47,6 +47,17 @@ BOOST_AUTO_TEST_CASE(a_failed_handler_is_reported_whenever_its_round_asks) {
   BOOST_TEST(bench.reported());
   bench.ask();
   BOOST_TEST(bench.reported());
+}
+
+BOOST_AUTO_TEST_CASE(later_reports_of_the_handler_are_stored_without_a_sync) {
+  FailedHandler bench;
+  for (const RoundId round : {RoundId(8), RoundId(9)}) {
+    bench.ask(round);
+    const Register changed{ContentType::kJson, std::to_string(round.value())};
+    bench.feed(Command{StateReplyCommand{round, std::vector{OfferCommand{{}, Key("k"), changed}}}});
+    BOOST_TEST(bench.up<StateResponse>() != nullptr);
+    BOOST_TEST((!bench.last.persist.empty() && !bench.last.persist.sync));
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_goodbye_says_whether_the_program_has_vanished) {
