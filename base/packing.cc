@@ -91,11 +91,19 @@ std::optional<std::string> pack_by_lz4(std::string_view bytes, std::string_view 
   std::string packed = header.take();
   const std::size_t head = packed.size();
   packed.resize(room_for(bytes));
-  thread_local LZ4_stream_t stream;
-  LZ4_initStream(&stream, sizeof stream);
-  const std::string_view before = end_of(prefix);
-  LZ4_loadDict(&stream, before.data(), static_cast<int>(before.size()));
-  const int size = LZ4_compress_fast_continue(&stream, bytes.data(), packed.data() + head,
+  thread_local LZ4_stream_t storage;
+  thread_local LZ4_stream_t* const stream = LZ4_initStream(&storage, sizeof storage);
+  // Both calls reset the stream, but loading a dictionary also clears its table of 16 KiB. A fast
+  // reset skips 64 KiB. In a new stream, and after 1 GiB, it would change which matches are found.
+  thread_local std::int64_t bytes_until_clear = 0;
+  if (const std::string_view before = end_of(prefix); before.empty() && bytes_until_clear > 0) {
+    LZ4_resetStream_fast(stream);
+  } else {
+    LZ4_loadDict(stream, before.data(), static_cast<int>(before.size()));
+    bytes_until_clear = std::int64_t{512} << 20;
+  }
+  bytes_until_clear -= std::ssize(bytes) + (std::int64_t{64} << 10);
+  const int size = LZ4_compress_fast_continue(stream, bytes.data(), packed.data() + head,
                                               static_cast<int>(bytes.size()),
                                               static_cast<int>(packed.size() - head), 1);
   if (size <= 0) return std::nullopt;

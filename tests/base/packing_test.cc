@@ -70,6 +70,17 @@ BOOST_AUTO_TEST_CASE(lz4_finds_what_is_near) {
   BOOST_TEST(!pack(far, far, Packing::kLz4));
 }
 
+BOOST_AUTO_TEST_CASE(lz4_keeps_nothing_of_earlier_values) {
+  const std::string text = words(600, 600);
+  const std::optional<std::string> first = pack(text, {}, Packing::kLz4);
+  BOOST_REQUIRE(first && unpack(*first, text.size()) == text);
+  for (const std::string& earlier : {text, text + noise(5'000, 1)})
+    for (const std::string& prefix : {std::string(), text}) {
+      (void)pack(earlier, prefix, Packing::kLz4);
+      BOOST_CHECK(pack(text, {}, Packing::kLz4) == first);
+    }
+}
+
 BOOST_AUTO_TEST_CASE(nothing_is_packed_that_would_not_save_enough) {
   BOOST_TEST(!pack(std::string(kPackLeast - 1, 'a')));
   BOOST_TEST(pack(std::string(kPackLeast, 'a')).has_value());
