@@ -1,8 +1,7 @@
 // Writing, updates and catch-up.
 
-#include <algorithm>
-#include <map>
 #include <optional>
+#include <vector>
 
 #include "base/limits.h"
 #include "capnp/codec.h"
@@ -181,22 +180,27 @@ namespace {
 // Writes them in the compact form, unless a delta or compression shortens a large value.
 void write_changes(wire::DeltaChunk::Builder to, const DeltaChunk& from) {
   constexpr std::size_t kSmallValueBytes = 256;
-  std::map<const Change*, std::optional<Body>> tried;
-  const auto fits_compact = [&](const Change& change) {
+  const auto is_large = [](const Change& change) {
     // An embedding gains nothing from the deltas and compression of the long form.
-    return !change.record || !change.record->value ||
-           size_of(*change.record->value) < kSmallValueBytes ||
-           tree::is_field(change.key, tree::Field::kVector) ||
-           (from.compact_large && !(tried[&change] = small_body(change)));
+    return change.record && change.record->value &&
+           size_of(*change.record->value) >= kSmallValueBytes &&
+           !tree::is_field(change.key, tree::Field::kVector);
   };
-  if (from.compact && std::ranges::all_of(from.changes, fits_compact))
+  std::vector<std::optional<Body>> bodies;  // of the large values
+  bool fits_compact = from.compact;
+  for (const Change& change : from.changes) {
+    if (!is_large(change)) continue;
+    bodies.push_back(small_body(change));
+    if (bodies.back() || !from.compact_large) fits_compact = false;
+  }
+  if (fits_compact)
     if (const auto compact = encode_compact(from.changes))
       return to.setCompactChanges(data_of(*compact));
+  auto body = bodies.begin();
   write_list(
       from.changes, [&](unsigned size) { return to.initChanges(size); },
       [&](auto element, const Change& change) {
-        const auto known = tried.find(&change);
-        known == tried.end() ? write(element, change) : write(element, change, known->second);
+        is_large(change) ? write(element, change, *body++) : write(element, change);
       });
 }
 
