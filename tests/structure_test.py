@@ -58,7 +58,7 @@ COORDINATOR_ORDER = """
     admission/dependencies admission/write_rules admission/proposal_rules admission/history_access
     delivery/delivery_scheduler delivery/prefix_index
     presence/markers presence/trail_gaps
-    presence/entity_table presence/entity_replacement presence/reply_stream
+    presence/entity_table presence/entity_privacy presence/entity_replacement presence/reply_stream
     presence/area_watch presence/presence_reader presence/presence_service
     realtime/peer_stream realtime/job_queue realtime/category realtime/realtime_service
     services/publisher claims/finished_requests claims/claim_service claims/claim_commits

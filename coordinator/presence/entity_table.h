@@ -19,6 +19,10 @@
 namespace waggle::coord {
 
 [[nodiscard]] presence::Viewer viewer_of(const Session& session);
+[[nodiscard]] presence::Owner owner_of(const Session& session);
+[[nodiscard]] bool has_privacy(const presence::SettingsPtr& settings);
+[[nodiscard]] Key marker_of(const std::string& space, const presence::Move& move,
+                            const presence::Profile& profile);
 
 class EntityTable {
  public:
