@@ -25,22 +25,59 @@ MoveDispute dispute_of(const PartCounts& counts) {
   return result == favored ? MoveDispute::kFavoredSideWon : MoveDispute::kUnresolved;
 }
 
+// Fewer words than a phrase recur in new text by chance. A passage never does.
+constexpr std::size_t kPhraseWords = 3;
+constexpr std::size_t kPassageWords = 8;
+
 struct PlacedWord {
   std::size_t begin, end, line;
-  std::uint32_t number;
+  std::uint32_t number = 0;
+  std::uint32_t phrase = 0;  // the number of the kPhraseWords words that begin here
 };
 using PlacedWords = std::span<const PlacedWord>;
 
-std::vector<PlacedWord> placed_words(const UnitText& tokens) {
+// The scripts that have no spaces take three or more bytes for a character.
+bool starts_wide_character(char byte) {
+  return static_cast<unsigned char>(byte) >= 0xe0;
+}
+
+// With `unspaced`, each wide character is a word.
+std::vector<PlacedWord> placed_words(std::string_view text, bool unspaced) {
   std::vector<PlacedWord> words;
-  for (std::size_t i = 0, at = 0, line = 0; i < tokens.size(); ++i) {
-    const std::string_view token = tokens.slice(i, i + 1);
-    if (is_word_byte(token.front()))
-      words.push_back({at, at + token.size(), line, tokens.numbers()[i]});
-    if (token.contains('\n')) ++line;
-    at += token.size();
+  for (std::size_t at = 0, line = 0; at < text.size(); ++at) {
+    if (text[at] == '\n') ++line;
+    if (!is_word_byte(text[at])) continue;
+    if (words.empty() || words.back().end < at ||
+        (unspaced && starts_character(text[at]) &&
+         (starts_wide_character(text[at]) || starts_wide_character(text[words.back().begin]))))
+      words.push_back({at, at, line});
+    ++words.back().end;
   }
   return words;
+}
+
+// Numbers each run of `length` words in the `field` of its first word, and counts the numbers.
+std::vector<PartCounts> count_word_runs(const std::array<std::string_view, 4>& versions,
+                                        std::array<std::vector<PlacedWord>, 4>& words,
+                                        std::size_t length, std::uint32_t PlacedWord::* field) {
+  std::string text;
+  std::vector<std::uint32_t> starts{0};
+  for (std::size_t version = 0; version < versions.size(); ++version)
+    for (PlacedWords rest = words[version]; !rest.empty(); rest = rest.subspan(1)) {
+      for (const PlacedWord& word : rest | std::views::take(length))
+        text.append(versions[version], word.begin, word.end - word.begin).push_back(' ');
+      starts.push_back(static_cast<std::uint32_t>(text.size()));
+    }
+  UnitText runs(text, std::move(starts));
+  number_units({&runs});
+  std::vector<PartCounts> counts;
+  for (std::size_t version = 0, run = 0; version < versions.size(); ++version)
+    for (PlacedWord& word : words[version]) {
+      word.*field = runs.numbers()[run++];
+      if (word.*field >= counts.size()) counts.resize(word.*field + 1);
+      ++counts[word.*field][version];
+    }
+  return counts;
 }
 
 PlacedWords words_touching(PlacedWords words, std::size_t begin, std::size_t end) {
@@ -105,6 +142,50 @@ MoveDispute dispute_of(const std::vector<WordEdit>& edits, const std::vector<Par
   return worst;
 }
 
+// Words that recur in order have moved, whatever surrounds them, if they are a passage or most of
+// what the edit removed.
+MoveDispute dispute_of(const WordEdit& edit, const std::vector<PartCounts>& phrases) {
+  MoveDispute worst = MoveDispute::kNone;
+  if (edit.inserted.size() >= edit.removed.size()) return worst;
+  const std::size_t enough = std::min(edit.removed.size() / 2 + 1, kPassageWords);
+  for (std::size_t first = 0, i = 0; i + kPhraseWords <= edit.removed.size(); ++i) {
+    const auto& counts = phrases[edit.removed[i].phrase];
+    // A phrase that the base repeats continues a run, but does not start one.
+    if (dispute_of(counts) == MoveDispute::kNone && (counts[0] == 1 || first == i))
+      first = i + 1;
+    else if (i + kPhraseWords - first >= enough)
+      worst = std::max(worst, dispute_of(counts));
+  }
+  return worst;
+}
+
+MoveDispute dispute_of(const std::array<std::string_view, 4>& versions, bool unspaced) {
+  std::array<std::vector<PlacedWord>, 4> words;
+  for (std::size_t version = 0; version < versions.size(); ++version)
+    words[version] = placed_words(versions[version], unspaced);
+  const auto counts = count_word_runs(versions, words, 1, &PlacedWord::number);
+  const auto phrases = count_word_runs(versions, words, kPhraseWords, &PlacedWord::phrase);
+  MoveDispute worst = MoveDispute::kNone;
+  const auto is_undisputed = [](const PartCounts& one) {
+    return dispute_of(one) == MoveDispute::kNone;
+  };
+  if ((std::ranges::all_of(counts, is_undisputed) && std::ranges::all_of(phrases, is_undisputed)) ||
+      !std::ranges::all_of(versions, is_utf8))
+    return worst;
+  for (const std::size_t side : {1U, 2U}) {
+    std::vector<WordEdit> edits;
+    for (const TextEdit& edit :
+         find_edits(versions[0], versions[side]).value_or(std::vector<TextEdit>())) {
+      const auto at = static_cast<std::size_t>(edit.inserted.data() - versions[side].data());
+      edits.push_back({words_touching(words[0], edit.begin, edit.end),
+                       words_touching(words[side], at, at + edit.inserted.size())});
+      worst = std::max(worst, dispute_of(edits.back(), phrases));
+    }
+    worst = std::max(worst, dispute_of(edits, counts));
+  }
+  return worst;
+}
+
 // The items of all arrays in the four versions of a document.
 class ItemCensus {
  public:
@@ -117,25 +198,34 @@ class ItemCensus {
     }
   }
 
-  [[nodiscard]] MoveDispute dispute() {
-    std::vector<const PartCounts*> movable;
+  // A cell is an item without an id, in an array whose length neither side has changed.
+  [[nodiscard]] MoveDispute dispute(bool with_cells) {
+    counts_.clear();
+    origins_.clear();
+    std::vector<std::pair<const Item*, const PartCounts*>> movable;
+    std::map<std::pair<const Node*, std::size_t>, int> new_values;  // of the sides, by cell
     for (const Item& item : items_) {
-      // Cells are overwritten, not moved.
       const auto& lengths = item.array->lengths;
-      if (!item.has_id && lengths[0] == lengths[1] && lengths[0] == lengths[2]) continue;
+      const bool is_cell = !item.has_id && lengths[0] == lengths[1] && lengths[0] == lengths[2];
+      if (is_cell && (!with_cells || item.is_blank)) continue;
       if (item.version == 0) {
         PartCounts& counts = counts_[item.words];
         ++counts[0];
         // What was removed along with its enclosing item has not moved.
-        if (item.owner->present[1] && item.owner->present[2]) movable.push_back(&counts);
+        if (item.owner->present[1] && item.owner->present[2]) movable.emplace_back(&item, &counts);
         for (const std::string& word : item.words)
           if (!origins_.emplace(word, &item).second) origins_[word] = nullptr;
       } else if (PartCounts* counts = recognize(item)) {
         ++(*counts)[item.version];
+      } else if (is_cell && item.version < 3) {
+        ++new_values[{item.array, item.index}];
       }
     }
     MoveDispute worst = MoveDispute::kNone;
-    for (const PartCounts* counts : movable) worst = std::max(worst, dispute_of(*counts));
+    // A cell that both sides have overwritten with new values has not moved.
+    for (const auto& [item, counts] : movable)
+      if (dispute_of(*counts) > worst && new_values[{item->array, item->index}] < 2)
+        worst = dispute_of(*counts);
     return worst;
   }
 
@@ -150,7 +240,9 @@ class ItemCensus {
     std::size_t version;
     const Node* array;
     const Node* owner;  // the enclosing item, or the root
+    std::size_t index;
     bool has_id = false;
+    bool is_blank = false;
     Words words = {};
   };
 
@@ -176,6 +268,8 @@ class ItemCensus {
     add_words(value, item.words);
     if (const Json::Array* tuple = value.array())
       for (const Json& cell : *tuple) add_words(cell, item.words);
+    item.is_blank =
+        std::ranges::all_of(item.words, [](const auto& word) { return word == "null"; });
   }
 
   void collect(const Json& value, Node& node, const Node& owner) {
@@ -184,9 +278,9 @@ class ItemCensus {
       for (const auto& [name, member] : *object)
         if (nests(member)) collect(member, nodes_[{&node, {name}}], owner);
     } else if (const Json::Array* array = value.array()) {
-      node.lengths[version_] += array->size();
       for (const Json& element : *array) {
-        identify(element, items_.emplace_back(Item{version_, &node, &owner}));
+        identify(element,
+                 items_.emplace_back(Item{version_, &node, &owner, node.lengths[version_]++}));
         if (!nests(element)) continue;
         Node& child = nodes_[{&node, items_.back().words}];
         child.present[version_] = true;
@@ -222,39 +316,15 @@ class ItemCensus {
 }  // namespace
 
 MoveDispute check_moved_words(const std::array<std::string_view, 4>& versions) {
-  std::vector<UnitText> tokens;
-  tokens.reserve(versions.size());
-  for (const std::string_view text : versions) tokens.emplace_back(text, TextUnit::kToken);
-  number_units({&tokens.at(0), &tokens.at(1), &tokens.at(2), &tokens.at(3)});
-  std::array<std::vector<PlacedWord>, 4> words;
-  std::vector<PartCounts> counts;
-  for (std::size_t version = 0; version < versions.size(); ++version) {
-    words[version] = placed_words(tokens[version]);
-    for (const PlacedWord& word : words[version]) {
-      if (word.number >= counts.size()) counts.resize(word.number + 1);
-      ++counts[word.number][version];
-    }
-  }
-  MoveDispute worst = MoveDispute::kNone;
-  if (std::ranges::all_of(counts,
-                          [&](const PartCounts& one) { return dispute_of(one) == worst; }) ||
-      !std::ranges::all_of(versions, is_utf8))
-    return worst;
-  for (const std::size_t side : {1U, 2U}) {
-    std::vector<WordEdit> edits;
-    for (const TextEdit& edit :
-         find_edits(versions[0], versions[side]).value_or(std::vector<TextEdit>())) {
-      const auto at = static_cast<std::size_t>(edit.inserted.data() - versions[side].data());
-      edits.push_back({words_touching(words[0], edit.begin, edit.end),
-                       words_touching(words[side], at, at + edit.inserted.size())});
-    }
-    worst = std::max(worst, dispute_of(edits, counts));
-  }
-  return worst;
+  const MoveDispute spaced = dispute_of(versions, false);
+  if (std::ranges::none_of(versions[0], starts_wide_character)) return spaced;
+  return std::max(spaced, dispute_of(versions, true));
 }
 
 MoveDispute check_moved_items(const std::array<const Json*, 4>& versions, const MergeRule& rule) {
-  return ItemCensus(versions, rule).dispute();
+  ItemCensus census(versions, rule);
+  // A cell that happens to equal an item of a list must not hide that item's move.
+  return std::max(census.dispute(false), census.dispute(true));
 }
 
 }  // namespace waggle

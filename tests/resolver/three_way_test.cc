@@ -138,12 +138,39 @@ BOOST_AUTO_TEST_CASE(words_are_followed_within_a_line_and_through_an_edit) {
                     {"dig a hole\nw x\ny z\n", "w x\ny z\ndig a deep hole\n", "w x\ny z\n"}});
 }
 
+BOOST_AUTO_TEST_CASE(an_item_is_followed_between_cells) {
+  check_disputed(
+      ContentType::kJson, TextUnit::kLine,
+      {{R"(["ada",null])", R"([null,"ada"])", "[null,null]"},
+       {"[7,0,0]", "[0,0,7]", "[0,0,0]"},
+       {R"({"a":["x"],"b":["y"]})", R"({"a":["y"],"b":["x"]})", R"({"a":["z"],"b":["y"]})"},
+       {R"({"a":[1,2],"b":[]})", R"({"a":[2,3],"b":[1]})", R"({"a":[2,3],"b":[]})"},
+       {R"({"a":[1],"p":[1]})", R"({"a":[],"b":[1],"p":[1]})", R"({"a":[],"p":[1]})"}});
+  check_rows(ContentType::kJson, {{"[1,2,3]", "[4,2,3]", "[1,2,1]", "[4,2,1]"},
+                                  {"[1,2,3]", "[2,1,3]", "[1,2,4]", "[2,1,4]"},
+                                  {R"(["busy","idle"])", R"(["done","idle"])", R"(["done","busy"])",
+                                   R"(["done","busy"])"}});
+}
+
+BOOST_AUTO_TEST_CASE(a_phrase_is_followed_into_new_or_unspaced_text) {
+  for (const TextUnit unit : {TextUnit::kLine, TextUnit::kToken, TextUnit::kCharacter})
+    check_disputed(ContentType::kText, unit,
+                   {{"feed the cat\nx\ny\n", "x\ny\nif you can, feed the cat at noon\n", "x\ny\n"},
+                    {"a b c\nc b a\nx\ny\n", "c b a\nx\ny a b c\n", "c b a\nx\ny\n"},
+                    {"买牛奶。写报告。\nx\n开会。\n", "写报告。\nx\n开会。明天下午请买牛奶。\n",
+                     "写报告。\nx\n开会。\n"},
+                    {"牛奶、鸡蛋、大米、绿茶", "绿茶、牛奶、鸡蛋、大米", "牛奶、鸡蛋、大米"}});
+}
+
 BOOST_AUTO_TEST_CASE(a_removed_word_or_value_may_recur_in_something_new) {
   const auto includes = [](std::string_view base, std::string_view ours, std::string_view theirs) {
     return Row{base, ours, theirs, theirs};
   };
   check_rows(ContentType::kText,
              {includes("feed the cat\nx\ny\n", "x\ny\n", "x\ny\nwalk the dog\n"),
+              includes("ask one of the new staff today\nx\ny\n", "x\ny\n",
+                       "x\ny\nwe sold one of the old cars\n"),
+              includes("我去买牛奶\nx\ny\n", "x\ny\n", "x\ny\n我去写报告\n"),
               includes("now 2\nx\nold 1\n", "now 3\nx\nold 1\n", "now 3\nx\nold 1 2\n")});
   check_rows(
       ContentType::kJson,
