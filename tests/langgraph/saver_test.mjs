@@ -328,7 +328,7 @@ scenario("a run that pauses after its thread has expired can be resumed", async 
   await assert.rejects(oneStep(saver, Deltas, ask).invoke({ messages: ["a"] }, config), NotFound);
 });
 
-scenario("a subgraph restores a freed thread but not a deleted one", async ({ open }) => {
+scenario("a subgraph restores an expired thread but not a deleted one", async ({ open }) => {
   const saver = open({ threadTtl: "1h" });
   async function pauseAfter(...steps) {
     async function slow() {
@@ -340,10 +340,23 @@ scenario("a subgraph restores a freed thread but not a deleted one", async ({ op
     await oneStep(saver, State, paused).invoke({ messages: [] }, { ...CONFIG, durability: "sync" });
     return (await oneStep(saver).getState(CONFIG)).next;
   }
-  const expire = () => saver.connection.client.delete("langgraph/thread/t");
+  const { client } = saver.connection;
+  async function pruneAndExpire() {
+    await open().prune(["t"]);
+    await client.put("langgraph/thread/t", "x", { ttl: 1 });
+    while ((await saver.connection.versions("langgraph/thread/t"))[0]) await sleep(20);
+  }
+  const sweep = () => saver.sweep();
   const remove = () => saver.deleteThread("t");
-  assert.deepEqual(await pauseAfter(expire, () => saver.sweep()), ["node"]);
-  for (const steps of [[remove], [expire, remove]]) {
+  const forget = () => client.call("compact", { history: true });
+  const passTime = () => (saver.cache.use("t").writtenAt -= 3_600_000);
+  assert.deepEqual(await pauseAfter(pruneAndExpire), ["node"]);
+  assert.deepEqual(await pauseAfter(pruneAndExpire, forget, passTime), ["node"]);
+  for (const steps of [
+    [remove, passTime],
+    [remove, forget],
+    [pruneAndExpire, sweep, remove],
+  ]) {
     await assert.rejects(pauseAfter(...steps), NotFound);
     assert.deepEqual(await listed(saver, CONFIG), []);
   }

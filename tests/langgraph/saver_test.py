@@ -686,21 +686,44 @@ class CleanUpTest(SaverCase):
         state = graph.get_state(CONFIG)
         self.assertEqual((state.values, state.next), ({"messages": ["early"]}, ("node",)))
 
-    def test_a_subgraph_restores_a_freed_thread_but_not_a_deleted_one(self):
-        def pause_after(node):
-            inner = StateGraph(State).add_sequence([("slow", node), ("send", lambda state: {})])
+    def test_a_subgraph_restores_an_expired_thread_but_not_a_deleted_one(self):
+        def pause_after(*steps):
+            def slow(state):
+                for step in steps:
+                    step()
+
+            inner = StateGraph(State).add_sequence([("slow", slow), ("send", lambda state: {})])
             inner = inner.add_edge(START, "slow").compile(interrupt_before=["send"])
             graph = one_step(self.opened(thread_ttl="1h"), inner)
             graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
             return graph.get_state(CONFIG).next
 
-        self.assertEqual(pause_after(lambda _: self.expire(_) or self.saver.sweep()), ("node",))
-        for node in (lambda _: self.saver.delete_thread("t"),
-                     lambda _: self.expire(_) or self.saver.delete_thread("t")):
-            self.assertRaises(waggle.NotFound, pause_after, node)
-            self.assertEqual([*self.saver.list(None)], [])
-        self.serve("--memory")  # it has no history
-        self.assertEqual(pause_after(lambda _: self.expire(_) or self.opened().sweep()), ("node",))
+        def prune_and_expire():
+            self.opened().prune(["t"])
+            self.out("state", "put", "langgraph/thread/t", "x", "--ttl", "1ms")
+            self.until(lambda: not self.keys("langgraph/thread/*"), "the expiry")
+
+        def delete():
+            self.opened().delete_thread("t")
+
+        def forget():
+            self.out("compact", "--history")
+
+        def pass_time():
+            clock.time.return_value += 3600
+
+        with mock.patch("waggle.langgraph._thread.time") as clock:
+            clock.time.return_value = time.time()
+            self.assertEqual(pause_after(prune_and_expire), ("node",))
+            self.assertEqual(pause_after(lambda: self.expire({}), self.saver.sweep, forget,
+                                         pass_time), ("node",))
+            for steps in ((delete, pass_time), (delete, forget),
+                          (prune_and_expire, self.saver.sweep, delete)):
+                self.assertRaises(waggle.NotFound, pause_after, *steps)
+                self.assertEqual([*self.saver.list(None)], [])
+            self.serve("--memory")  # it has no history
+            self.assertRaises(waggle.NotFound, pause_after, lambda: self.out("compact"), delete,
+                              pass_time)
 
     def test_an_interrupt_does_not_bring_a_deleted_thread_back(self):
         def ask(state):
@@ -856,7 +879,7 @@ class FaultTest(SaverCase):
 
     def test_a_deletion_is_repeated_after_a_conflict(self):
         put(self.saver, "1", "value")
-        with stalling_after(self.saver, 0, mock.Mock(side_effect=waggle.Conflict("written"))):
+        with stalling_after(self.saver, 1, mock.Mock(side_effect=waggle.Conflict("written"))):
             self.saver.delete_thread("t")
         self.assertEqual(self.keys(), [])
 

@@ -77,17 +77,18 @@ class Connection(Operations[Reply]):
         """The version of each key, or 0 if it is absent."""
         return list(map(version_of, self.read(keys)))
 
-    def last_change(self, key: str) -> int:
-        """The revision of the key's last write or deletion, or 0 if it is no longer known."""
-        revisions = [0]
-        with contextlib.suppress(NotFound, Stale):
+    def last_writer(self, key: str) -> str | None:
+        """Who last wrote or deleted the key, if that is still known."""
+        changes = []
+        with contextlib.suppress(NotFound, Stale, Denied):
             try:
-                log = self._call("log", {"key": key})["operations"]
-                revisions += [one["revision"] for one in log]
+                changes = self._call("log", {"key": key})["operations"]
             except Unsupported:  # an in-memory coordinator has only tombstones
-                changes = self._call("changes", {"since": 1, "prefix": key})["changes"]
-                revisions += [one["version"] for one in changes if one["key"] == key]
-        return revisions[-1]
+                floors = {one["swarm"]: one["floor"]
+                          for one in self._call("coordinator_status", {})["swarms"]}
+                since = floors.get(self.options["swarm"]) or 1
+                changes = self._call("changes", {"since": since, "prefix": key})["changes"]
+        return next((one["writer"] for one in reversed(changes) if one["key"] == key), None)
 
     def scan(self, glob: str, *, page: int = 64, **options: Any) -> Iterator[Reply]:
         """Lists records page by page. The options are those of list_records()."""

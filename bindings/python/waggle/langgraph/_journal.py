@@ -30,7 +30,7 @@ class Journal:
     def __init__(self) -> None:
         self._entries: dict[Entry, None] = {}  # oldest first
         self._lost: dict[Entry, None] = {}
-        self._has_expired = False  # otherwise it was deleted, or the history no longer tells
+        self._has_expired = False  # otherwise it was deleted
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
 

@@ -6,6 +6,7 @@ import json
 import os
 import re
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -37,6 +38,7 @@ class Known:
 
     version: int = 0  # 0 if nothing is known
     generation: int = 0
+    written_at: float = 0  # when this saver began its last commit
     chunks: set[bytes] = field(default_factory=set)
     last_checkpoint: tuple[str, Record] | None = None  # with its key
     writing: threading.Lock = field(default_factory=threading.Lock)
@@ -145,6 +147,10 @@ class Thread:
 
     def delete(self) -> None:
         """The first commit ends the thread. The rest only frees its keys."""
+        # A run would restore an expired thread, so an empty one is deleted in its place.
+        if not self.exists() and self._has_expired():
+            with contextlib.suppress(WaggleError):  # a full swarm takes only the deletion
+                self._survey(Known())
         despite_conflicts(lambda: self.delete_keys([[self.key, self.generation_key]], {}))
         self.clear()
 
@@ -153,11 +159,9 @@ class Thread:
         version, marker = self.connection.versions(self.key, self._marker_key)
         if version:
             return
-        units = itertools.chain(
-            ([key] for key in self.own_keys("*") if not marker or key != self.generation_key),
-            [[self.generation_key, self._marker_key]] if marker else [])
+        keys = itertools.chain(self.own_keys("*"), [self._marker_key] if marker else [])
         with contextlib.suppress(Conflict):
-            self.delete_keys(units, {self.key: 0, self._marker_key: marker})
+            self.delete_keys(([key] for key in keys), {self.key: 0, self._marker_key: marker})
 
     def own_keys(self, glob: str) -> Iterable[str]:
         """The keys in the folder that a saver has written, except for the marker."""
@@ -198,10 +202,13 @@ class Thread:
                 with contextlib.suppress(Denied):
                     thread.clear()
 
-    def _was_freed(self) -> bool:
-        """After expiry, one commit deletes these two keys. A deletion takes two commits."""
-        revision = self.connection.last_change(self.generation_key)
-        return revision > 0 and revision == self.connection.last_change(self._marker_key)
+    def _has_expired(self, written_at: float = 0) -> bool:
+        """Whether the absent thread has expired rather than been deleted, or at least may have."""
+        if self.connection.versions(self.generation_key) != [0]:
+            return True
+        if writer := self.connection.last_writer(self.key):
+            return writer == "~coordinator"
+        return self._ttl is not None and time.time() >= written_at + self._ttl
 
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
@@ -213,7 +220,7 @@ class Thread:
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
                 self._run_of(self.key).journal.mark_lost(
-                    lambda: generation > 0 or self._was_freed())
+                    lambda: self._has_expired(known.written_at))
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]
@@ -243,9 +250,11 @@ class Thread:
             known.last_checkpoint = None if is_large else (draft.key, draft.record)
 
     def _advance(self, known: Known, entries: list[dict[str, Any]]) -> None:
+        began = time.time()
         known.version = self.connection.detaching(lambda metadata: self._commit(
             [self._touch(known.version), *({**one, "metadata": metadata} for one in entries)],
             {self.generation_key: known.generation}))["revision"]
+        known.written_at = began
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""

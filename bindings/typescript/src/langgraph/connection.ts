@@ -119,19 +119,24 @@ export class Connection {
     return (await this.read(keys)).map(versionOf);
   }
 
-  /** The revision of the key's last write or deletion, or 0 if it is no longer known. */
-  async lastChange(key: string): Promise<number> {
-    try {
-      const log = await this.client.call("log", { key }).catch(ignoreNotFound);
-      return log?.operations.at(-1)?.revision ?? 0;
-    } catch (error) {
-      if (!(error instanceof Unsupported)) throw error;
+  /** Who last wrote or deleted the key, if that is still known. */
+  async lastWriter(key: string): Promise<string | undefined> {
+    function unknown(error: unknown): undefined {
+      if (![NotFound, Stale, Denied].some((one) => error instanceof one)) throw error;
     }
-    // An in-memory coordinator has only tombstones.
-    const delta = await this.client
-      .call("changes", { since: 1, prefix: key })
-      .catch((error) => (error instanceof Stale ? undefined : ignoreNotFound(error)));
-    return delta?.changes.find((one) => one.key === key)?.version ?? 0;
+    try {
+      return (await this.client.call("log", { key })).operations.at(-1)?.writer;
+    } catch (error) {
+      if (!(error instanceof Unsupported)) return unknown(error);
+    }
+    // An in-memory coordinator has only tombstones. The lowest floor that works is this swarm's.
+    const status = await this.client.call("coordinator_status", {}).catch(unknown);
+    for (const since of new Set(status?.swarms.map((one) => one.floor).sort((a, b) => a - b))) {
+      const args = { since: since || 1, prefix: key };
+      const delta = await this.client.call("changes", args).catch(unknown);
+      if (delta) return delta.changes.find((one) => one.key === key)?.writer;
+    }
+    return undefined;
   }
 
   async page(

@@ -25,7 +25,7 @@ interface Entry {
 export class Journal {
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
-  private hasExpired = false; // otherwise it was deleted, or the history no longer tells
+  private hasExpired = false; // otherwise it was deleted
   private hasLoaded = false;
   private wasLost = false;
 

@@ -3,7 +3,9 @@
 import { randomUUID } from "node:crypto";
 
 import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from "waggle-swarm";
+import { WaggleError } from "waggle-swarm";
 
+import { millis } from "../values.js";
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
 import { type Connection, ignoreNotFound } from "./connection.js";
@@ -30,6 +32,8 @@ export interface Known {
   /** 0 if nothing is known. */
   version: number;
   generation: number;
+  /** When this saver began its last commit. */
+  writtenAt?: number;
   chunks: Set<string>;
   lastCheckpoint?: { key: string; record: CheckpointRecord };
   lastWrite: Promise<void>;
@@ -160,6 +164,11 @@ export class Thread {
 
   /** The first commit ends the thread. The rest only frees its keys. */
   async delete(): Promise<void> {
+    // A run would restore an expired thread, so an empty one is deleted in its place.
+    if (!(await this.exists()) && (await this.hasExpired()))
+      await this.survey({}).catch((error) => {
+        if (!(error instanceof WaggleError)) throw error;
+      });
     // Even a deletion without a condition conflicts with a concurrent write.
     for (let attempt = 1; ; attempt++) {
       try {
@@ -177,17 +186,17 @@ export class Thread {
     if (version) return;
     const dependsOn = { [this.key]: 0, [this.markerKey]: marker };
     try {
-      await this.deleteKeys(this.ownKeys("*", marker ? this.generationKey : ""), dependsOn);
-      if (marker) await this.deleteKeys([this.generationKey, this.markerKey], dependsOn);
+      await this.deleteKeys(this.ownKeys("*"), dependsOn);
+      if (marker) await this.deleteKeys([this.markerKey], dependsOn);
     } catch (error) {
       ignoreConflict(error);
     }
   }
 
   /** The keys in the folder that a saver has written, except for the marker. */
-  async *ownKeys(glob: string, except = ""): AsyncGenerator<string> {
+  async *ownKeys(glob: string): AsyncGenerator<string> {
     for await (const key of this.connection.keys(this.folder + glob))
-      if (key !== except && OWN_KEY.test(key.slice(this.folder.length))) yield key;
+      if (OWN_KEY.test(key.slice(this.folder.length))) yield key;
   }
 
   /** In order. These commits hold only deletions, which a full swarm still takes. */
@@ -229,21 +238,23 @@ export class Thread {
       });
   }
 
-  /** After expiry, one commit deletes these two keys. A deletion takes two commits. */
-  private async wasFreed(): Promise<boolean> {
-    const revision = await this.connection.lastChange(this.generationKey);
-    return revision > 0 && revision === (await this.connection.lastChange(this.markerKey));
+  /** Whether the absent thread has expired rather than been deleted, or at least may have. */
+  private async hasExpired(writtenAt = 0): Promise<boolean> {
+    if ((await this.connection.versions(this.generationKey))[0]) return true;
+    const writer = await this.connection.lastWriter(this.key);
+    if (writer) return writer === "~coordinator";
+    return !!this.ttl && Date.now() >= writtenAt + millis(this.ttl);
   }
 
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
-  private async survey(known: Known): Promise<void> {
+  private async survey(known: Partial<Known>): Promise<void> {
     let [version = 0, generation] = await this.connection.versions(this.key, this.generationKey);
     if (this.ttl) await this.freeExpired();
     if (!version || !generation) {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
-        await this.runOf(this.key).journal.markLost(async () => !!generation || this.wasFreed());
+        await this.runOf(this.key).journal.markLost(() => this.hasExpired(known.writtenAt));
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }
@@ -281,9 +292,11 @@ export class Thread {
 
   private async advance(known: Known, entries: JsonObject[]): Promise<void> {
     const dependsOn = { [this.generationKey]: known.generation };
+    const began = Date.now();
     known.version = await this.connection.detaching(entries, (puts) =>
       this.commit([this.touch(known.version), ...puts], dependsOn),
     );
+    known.writtenAt = began;
   }
 
   /** Each commit changes the thread's key, so a claim on that key fences them all. */
