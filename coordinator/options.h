@@ -2,6 +2,7 @@
 
 // The settings of a coordinator. They are fixed for the life of the process.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -71,6 +72,16 @@ struct CoordinatorOptions {
   std::optional<std::set<std::string>> keys;
   // The same for the ids of HTTP tokens.
   std::optional<std::set<std::string>> tokens;
+
+  // Without a disk, detached values are in memory after all, and the state's limit applies too.
+  [[nodiscard]] std::uint64_t detached_quota() const {
+    return std::min(detached_bytes_max, level == Level::kMemory ? state_bytes_max : UINT64_MAX);
+  }
 };
+
+// For messages. Each of these is admitted while a swarm is full.
+inline constexpr const char* kHowToMakeRoom =
+    "delete keys, run or cancel tasks, acknowledge mail (`waggle state rm`, `task run`, `task "
+    "cancel`, `message ack`)";
 
 }  // namespace waggle

@@ -93,6 +93,8 @@ struct Measured {  // what transport and store counted, to be told with the stat
   std::int64_t memory_room = INT64_MAX;     // what is left of the process's budget; may be negative
   std::uint64_t history_room = UINT64_MAX;  // the largest state whose history can be discarded
   std::uint64_t disk_room = UINT64_MAX;     // the free bytes above the reserve
+  std::uint64_t start_room = UINT64_MAX;    // the free bytes until no more tasks are assigned
+  std::uint64_t progress_room = UINT64_MAX;  // and until the writes of their holders are deferred
 };
 struct HistoryRead;
 struct AncestorLoaded {  // answers a LoadAncestor

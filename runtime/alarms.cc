@@ -23,7 +23,8 @@ void Alarms::watch_memory(const MemoryUse& memory) {
   const std::string measured = fmt::format("the process uses {} of its memory budget of {}",
                                            mebibytes(memory.used), mebibytes(memory.budget));
   if (memory.used > memory.budget - memory.budget / 20 && raised_.insert("memory").second)
-    raise(measured + "; writes that grow the state are deferred until keys are deleted");
+    raise(measured + "; writes that grow the state are deferred; " + kHowToMakeRoom +
+          ", or give it more memory");
   if (memory.used <= memory.budget - memory.budget / 10 && raised_.erase("memory") != 0)
     clear(measured + ": there is room again");
 }
@@ -58,9 +59,8 @@ void Alarms::watch_states(const Coordinator& core, std::uint64_t most) {
         fmt::format("the state of swarm '{}' uses {}, limits.state_bytes_max is {}", id.value(),
                     mebibytes(bytes), mebibytes(most));
     if (bytes > most && raised_.insert("state " + id.value()).second)
-      raise(
-          measured +
-          "; writes that grow the state are refused until keys are deleted or the limit is raised");
+      raise(measured + "; writes that grow the state are deferred; " + kHowToMakeRoom +
+            ", or raise the limit");
     if (bytes <= most - most / 10 && raised_.erase("state " + id.value()) != 0)
       clear(measured + ": below the limit again");
   }

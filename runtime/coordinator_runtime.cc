@@ -399,6 +399,9 @@ void CoordinatorRuntime::Parts::measure() {
   monitor.sample(*service.host, options, counters);
   Measured measured{std::move(counters)};
   measured.disk_room = upload_room(measured.counters, options.disk_reserve_bytes);
+  const std::uint64_t for_deletions = deletion_reserve(options.disk_reserve_bytes);
+  measured.start_room = disk_room(measured.counters, 3 * for_deletions);
+  measured.progress_room = disk_room(measured.counters, 2 * for_deletions);
   measured.history_room = history_room(measured.counters, options.disk_reserve_bytes);
   if (options.memory_budget_bytes != UINT64_MAX) {
     alarms.watch_memory(memory);

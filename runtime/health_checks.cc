@@ -88,17 +88,19 @@ constexpr HealthRule kHealthRules[] = {
     {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
      "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,
-     "the largest swarm uses {} of {}", "Delete keys, or raise limits.state_bytes_max."},
+     "the largest swarm uses {} of {}",
+     "Delete keys, run or cancel tasks, acknowledge mail, or raise limits.state_bytes_max."},
     {"detached_size", "resources", "detached_bytes_largest", "detached_bytes_limit",
      exceeds_percent<90>, "detached values and uploads use {} of a swarm's {}",
-     "Delete keys, or raise limits.detached_bytes_max (with --memory also "
+     "Delete keys, run or cancel tasks, or raise limits.detached_bytes_max (with --memory also "
      "limits.state_bytes_max)."},
     {"mail", "resources", "mail_bytes_largest", "mail_bytes_limit", exceeds_percent<50>,
      "unacknowledged messages use {} of a swarm's {}",
      "Find the mailboxes with `waggle agent ls`; remove departed agents with `waggle agent rm`."},
     {"memory", "resources", "memory_used_bytes", "memory_budget_bytes", exceeds_percent<90>,
      "the process uses {} of {}",
-     "Delete keys or swarms and run `waggle compact`, or give the process more memory."},
+     "Delete keys or swarms, run or cancel tasks or acknowledge mail, and then run `waggle "
+     "compact`. Or give the process more memory."},
     {"connections", "resources", "descriptors_used", "descriptors_usable", exceeds_percent<90>,
      "open files: {}; connections are refused at {}", "Raise the open file limit (LimitNOFILE)."},
 };

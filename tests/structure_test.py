@@ -49,7 +49,7 @@ COORDINATOR_ORDER = """
     state/record_table
     state/version_chains state/earlier_versions state/stored_offers state/history state/swarm_state
     state/outcome_queue state/refused_writes state/writers state/log_encoder
-    state/signed_record state/step_context state/swarm_service state/ledger
+    state/signed_record state/step_context state/swarm_service state/capacity state/ledger
     state/member_entry state/members state/write_jobs state/deferred_rows state/stored_names
     rounds/spent_offers rounds/early_decisions
     admission/access_history

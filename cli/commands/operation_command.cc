@@ -25,14 +25,21 @@
 namespace waggle::cli {
 namespace {
 
-// Lets `waggle why` see which task or claim a nested `task wait` keeps from ending.
+FenceToken token_in(const char* variable) {
+  const char* text = std::getenv(variable);
+  const auto number = parse_number<std::uint64_t>(text != nullptr ? text : "");
+  return FenceToken(number && *number <= limits::kNumberMax ? *number : 0);
+}
+
+// Lets `waggle why` see which task or claim a nested `task wait` keeps from ending, and a full
+// swarm that a nested `task add` is part of a running task.
 void name_enclosing_claim(Request& request) {
   auto* wait = request.command ? get_if<AwaitCommand>(&*request.command) : nullptr;
-  const char* token = std::getenv("WAGGLE_FENCE_TOKEN");
-  if (wait == nullptr || token == nullptr || wait->query.subject != AwaitSubject::kTasks) return;
-  if (const auto number = parse_number<std::uint64_t>(token);
-      number && *number <= limits::kNumberMax)
-    wait->query.enclosing = FenceToken(*number);
+  if (wait != nullptr && wait->query.subject == AwaitSubject::kTasks)
+    wait->query.enclosing = token_in("WAGGLE_FENCE_TOKEN");
+  if (const FenceToken token = token_in("WAGGLE_TASK_TOKEN");
+      token && request.operation->name == std::string_view("task_add"))
+    request.arguments.set("token", token.value());
 }
 
 std::string plain_cell(const Json* value) {

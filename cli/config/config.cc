@@ -131,9 +131,9 @@ const Setting kSettings[] = {
      "reuses them after a restart where possible.",
      set_ports},
     {"coordinator", "disk_reserve", "WAGGLE_DISK_RESERVE", "\"256MiB\"",
-     "Minimum free space on the data directory's file system; below it, writes other than\n"
-     "deletions are refused. With less than 128MiB, a full disk may stop the coordinator, which\n"
-     "then recovers at the next start.",
+     "Minimum free space on the data directory's file system; below it, new work is deferred\n"
+     "(disk_full), but tasks still run and keys can be deleted. With less than 128MiB, a full\n"
+     "disk may stop the coordinator, which then recovers at the next start.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw), config.disk_reserve_bytes);
      }},
@@ -176,8 +176,8 @@ const Setting kSettings[] = {
      }},
 
     {"limits", "state_bytes_max", "WAGGLE_STATE_BYTES_MAX", "\"1GiB\"",
-     "Maximum size of one swarm's state, which is held in memory. Further writes are refused\n"
-     "(state_full).",
+     "Maximum size of one swarm's state, which is held in memory. Writes that add more are\n"
+     "deferred (state_full), but running tasks may exceed it so that the queue drains.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.state_bytes_max);
      }},

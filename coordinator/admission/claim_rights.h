@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "features/claims/claims.h"
 #include "features/claims/path_pattern.h"
 #include "protocol/actor.h"
+#include "protocol/work_keys.h"
 
 namespace waggle::coord {
 
@@ -33,6 +35,20 @@ namespace waggle::coord {
   if (is_anonymous(claim.holder.agent) && !claim.key.empty())
     return session.who != nullptr && claim.key == session.who->key;
   return acts_as_owner(session, claim.holder.agent);
+}
+
+// True if the session holds a task, acts for an agent that does, or has a task's token. Mail and
+// uploads cannot carry a token, so for them all anonymous clients count as one agent.
+[[nodiscard]] inline bool works_on_task(const Session& session, const Claims& claims,
+                                        std::optional<FenceToken> token) {
+  const auto name_of = [&](const AgentId& id) {
+    return token ? AgentId(shown_name(id)) : actor_name(id);
+  };
+  const AgentId name = name_of(session.holder_id());
+  return std::ranges::any_of(claims.all(), [&](const Claim* claim) {
+    return is_task_key(claim->pattern) &&
+           (claim->token == token || name_of(claim->holder.agent) == name);
+  });
 }
 
 }  // namespace waggle::coord

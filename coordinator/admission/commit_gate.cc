@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "coordinator/admission/older_agents.h"
+#include "coordinator/state/record_terms.h"
 #include "crdt/extensions.h"
 #include "protocol/actor.h"
 #include "protocol/detached.h"
@@ -17,6 +18,8 @@
 
 namespace waggle::coord {
 namespace {
+
+constexpr std::int64_t kStubBytes = 64;  // at most
 
 struct OriginRules {
   std::string_view name;          // plural, for messages
@@ -180,12 +183,17 @@ std::expected<Permit, WriteRefusal> CommitGate::admit(const Attempt& attempt,
                                                       std::span<const Candidate> changes) const {
   const bool counted = attempt.payer != nullptr && step_.options().limits.keys > 0;
   std::uint64_t new_keys = 0;
+  std::uint64_t freed_keys = 0;
   bool reserved = false;
   for (const Candidate& change : changes) {
     if (auto refusal = check(attempt, change)) return std::unexpected(*std::move(refusal));
     if (counted && change.stores && !is_live(*change.key)) ++new_keys;
+    if (counted && !change.stores && is_live(*change.key) &&
+        quota_owner(*ledger_.find(*change.key)) == owner_name(*attempt.payer))
+      ++freed_keys;
     reserved = reserved || change.key->value().starts_with('~');
   }
+  new_keys -= std::min(new_keys, freed_keys);
   if (reserved && !attempt.dry_run)
     for (KeyspaceRules* rules : keyspaces_)
       if (auto refusal = rules->validate(changes)) return std::unexpected(*std::move(refusal));
@@ -380,6 +388,33 @@ Violation CommitGate::check_quota(const AgentId& payer, std::uint64_t new_keys,
       is_anonymous(payer) ? std::string("clients")
                           : fmt::format("agent '{}'", owner_name(payer).value()),
       owned, new_keys, limit);
+}
+
+// The writer's name and signature are left out, so that any agent can replace a value.
+std::int64_t CommitGate::added_bytes(std::span<const Candidate> changes) const {
+  std::int64_t in_memory = 0;
+  std::int64_t detached = 0;
+  const auto count = [&](std::int64_t sign, const Candidate& one, const Metadata& metadata) {
+    Record bare;
+    bare.metadata = metadata;
+    in_memory += sign * static_cast<std::int64_t>(wire_size(*one.key, bare));
+    const std::optional<Stub> stub = stub_of(one.value);
+    const bool detaches =
+        sign > 0 && one.value != nullptr && step_.detaches(one.key->value(), metadata);
+    (stub || detaches ? detached : in_memory) +=
+        sign * static_cast<std::int64_t>(stub ? stub->size : one.bytes);
+  };
+  for (const Candidate& change : changes) {
+    const Key& key = *change.key;
+    const RecordPtr current = ledger_.find(key);
+    const Metadata before = current ? current->metadata : Metadata();
+    if (current)
+      count(-1, current->live() ? Candidate::of(key, *current->value) : Candidate::deletion(key),
+            before);
+    count(1, change, change.stored_metadata != nullptr ? *change.stored_metadata : before);
+  }
+  // A value may move to the disk as it shrinks, and a short one may take the place of a stub.
+  return in_memory > (detached < 0 ? kStubBytes : 0) ? in_memory : in_memory + detached;
 }
 
 std::vector<Key> CommitGate::expiring_with(const Key& due) const {

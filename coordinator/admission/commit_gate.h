@@ -65,6 +65,7 @@ struct Candidate {
   const Op* op = nullptr;            // of an entry
   const Value* mergeable = nullptr;  // of a resolved value of another type
   const Op* applied = nullptr;       // if set, it turned the key's current value into `mergeable`
+  const Metadata* stored_metadata = nullptr;  // if set, it replaces that of the current record
 };
 
 struct WriteRefusal {
@@ -110,6 +111,9 @@ class CommitGate {
   [[nodiscard]] std::optional<WriteRefusal> check_clear(Origin origin) const;
   [[nodiscard]] Violation check_quota(const AgentId& payer, std::uint64_t new_keys,
                                       std::int64_t pending_keys = 0) const;
+  // What the changes add to the state or to its detached values. Negative if they only free bytes.
+  [[nodiscard]] std::int64_t added_bytes(std::span<const Candidate> changes) const;
+  [[nodiscard]] const Claims& claims() const { return claims_; }
   // The keys to delete because the time to live of `due` has passed.
   [[nodiscard]] std::vector<Key> expiring_with(const Key& due) const;
   // A running total of what validation has cost, in bytes of an equally long scan.

@@ -126,8 +126,6 @@ std::optional<Outcome> WriteRules::authorize_attached(
 
 std::expected<Permit, WriteRefusal> WriteRules::admit_attached(
     const Attempt& attempt, const std::vector<ProposedWrite>& writes) const {
-  if (ledger_.over_limit())  // this refusal is final
-    return std::unexpected(inapplicable(Reason::kStateFull, ledger_.state_full_text()));
   std::vector<Candidate> changes;
   changes.reserve(writes.size());
   for (const ProposedWrite& write : writes)

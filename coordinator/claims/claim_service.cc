@@ -84,13 +84,13 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
         Code::kRejected, Reason::kTooLarge,
         fmt::format("the checkpoint has {} bytes, at most {} are allowed",
                     request.checkpoint->bytes.size(), step_.options().limits.small_value_bytes()));
-  if (request.checkpoint && ledger_.full())
-    return claim_refusal(Code::kOverloaded, Reason::kStateFull, ledger_.state_full_text());
-  // A claim that could not end on a low disk would block the deletion of its keys.
-  const bool adds = request.verb == ClaimVerb::kTake || request.checkpoint.has_value();
-  if (!(adds ? step_.writable() : step_.may_delete()))
-    return claim_refusal(Code::kUnavailable, Reason::kDiskFull, step_.read_only_reason());
-  end_expired();
+  // Renewing stores nothing, so a worker keeps its task until the disk can take its report.
+  const bool only_extends =
+      request.verb == ClaimVerb::kRenew && !request.checkpoint && is_task_key(request.pattern);
+  if (!only_extends && ledger_.capacity().is_short())
+    if (auto later = check_room(session, request))
+      return claim_refusal(later->code, later->reason, std::move(later->text));
+  if (step_.may_delete()) end_expired();
   const Claim* claim = table_.find(request.pattern);
   if (std::optional<std::string> text = check_access(session, request, claim))
     return claim_refusal(Code::kDenied, Reason::kNotAllowed, *std::move(text));
@@ -145,6 +145,23 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
                        "this coordinator does not support that claim operation; upgrade it");
 }
 
+std::optional<Outcome> ClaimService::check_room(const Session& session,
+                                                const ClaimRequest& request) {
+  std::int64_t added = 0;
+  if (request.checkpoint) {
+    const auto before = checkpoint_of(ledger_.find(claim_key(request.pattern)).get());
+    added = std::ssize(request.checkpoint->bytes) - (before ? std::ssize(before->bytes) : 0);
+  }
+  // A claim that could not end would block the deletion of its keys. The delegate judges tasks.
+  const bool stores = request.verb == ClaimVerb::kTake
+                          ? !is_task_key(request.pattern)
+                          : request.checkpoint && request.verb != ClaimVerb::kRelease;
+  if (!stores && added <= 0) return ledger_.capacity().admit(Purpose::kFinish, 0);
+  return ledger_.capacity().admit(
+      works_on_task(session, table_, request.token) ? Purpose::kProgress : Purpose::kNewWork,
+      added);
+}
+
 // Tokens are not secret, so knowing one grants no permission.
 std::optional<std::string> ClaimService::check_access(const Session& session,
                                                       const ClaimRequest& request,
@@ -191,6 +208,7 @@ ClaimResult ClaimService::not_held(const Session& session, const ClaimRequest& r
 }
 
 ClaimResult ClaimService::renew(Claim renewed, const ClaimRequest& request) {
+  if (!step_.may_delete()) return extend(*table_.find(request.pattern));
   if (is_task_key(renewed.pattern)) delegate_->on_claim_renewed(renewed);
   if (!request.checkpoint && renewed == *table_.find(request.pattern)) return extend(renewed);
   table_.end(request.pattern);

@@ -97,6 +97,8 @@ class ClaimService final : public SwarmService {
   enum class ClaimEnd { kReleased, kLeft, kLost, kRevoked };
 
   [[nodiscard]] ClaimResult decide(const Session& session, const ClaimRequest& request);
+  [[nodiscard]] std::optional<Outcome> check_room(const Session& session,
+                                                  const ClaimRequest& request);
   // Returns the reason if the access rules deny the request. `held` is the claim of that name.
   [[nodiscard]] std::optional<std::string> check_access(const Session& session,
                                                         const ClaimRequest& request,

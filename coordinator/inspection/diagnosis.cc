@@ -78,7 +78,7 @@ void describe_agent(Diagnosis& diagnosis) {
 void find_reached_limit(Diagnosis& diagnosis) {
   const Context& context = diagnosis.context;
   const Ledger& ledger = context.swarm.ledger;
-  if (context.step.writable() && !ledger.full()) return;
+  if (!ledger.capacity().is_short()) return;
   // It concerns only a subject that has something to finish.
   if (!diagnosis.subject.empty() && diagnosis.graph.nodes().empty()) return;
   Finding finding{Cause::kLimitReached,
@@ -88,7 +88,7 @@ void find_reached_limit(Diagnosis& diagnosis) {
   std::string reason =
       context.step.writable() ? ledger.state_full_text() : context.step.read_only_reason();
   if (!context.reader.rights->everything(Act::kRead)) reason = "there is no room";
-  finding.text = fmt::format("Writes are refused: {}.", reason);
+  finding.text = fmt::format("Writes that add data are deferred: {}.", reason);
   finding.advice = "Make room, or raise the limit.";
   finding.commands = {diagnosis.command("health")};
   diagnosis.add(std::move(finding));

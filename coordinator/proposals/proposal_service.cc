@@ -547,13 +547,13 @@ void ProposalService::restore() {
 
 Instant ProposalService::next_wake() const {
   Instant wake = Instant::never();
-  if (!step_.writable()) return wake;
+  if (!step_.may_delete()) return wake;
   for (const auto& [name, open] : open_) wake = std::min(wake, open.closes);
   return wake;
 }
 
 void ProposalService::tick() {
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   for (auto at = open_.begin(); at != open_.end();) {
     const auto open = at++;
     if (step_.now() >= open->second.closes) close_if_decided(open, true);
@@ -562,7 +562,7 @@ void ProposalService::tick() {
 
 // Closes proposals whose deciding vote was stored just before a shutdown.
 void ProposalService::on_space_changed() {
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   for (auto at = open_.begin(); at != open_.end();) close_if_decided(at++, false);
 }
 

@@ -57,16 +57,24 @@ void credit_interrupted(const Ledger& ledger, RoundId interrupted, Settlement& s
       report.outcome = RoundOutcome::kResolved;
 }
 
+std::optional<Outcome> check_room(Swarm& swarm, const Settlement& settlement) {
+  if (!swarm.ledger.capacity().is_short()) return std::nullopt;
+  std::vector<Candidate> changes;
+  changes.reserve(settlement.puts.size());
+  for (const Settlement::Put& put : settlement.puts)
+    changes.push_back(Candidate::of(put.key, put.value));
+  return swarm.ledger.check_room(swarm.gate.added_bytes(changes));
+}
+
 }  // namespace
 
 void RoundService::amend_round(DecidedRound& decided) {
   Swarm& swarm = *swarms_.find(decided.round.request.swarm);
-  const bool room = !swarm.ledger.full();
   Settlement settlement = rounds_.amend(
       decided, {swarm.ledger.state(), swarm.ledger.history(), &swarm.members, &swarm.spent_offers},
       step_.now());
   const Permit permit = swarm.committer.admit(settlement);
-  const bool is_possible = step_.writable() && room;
+  const bool is_possible = !check_room(swarm, settlement);
   step_.count(is_possible && !settlement.puts.empty() ? "rounds_amended" : "late_round_answers");
   if (!is_possible) return;
   const std::map<Key, Revision> versions =
@@ -256,17 +264,12 @@ bool RoundService::settle_slice(Round& round) {
     add_key_reports(round, settlement, {}, swarm.filter.visible_to(*caller));
     return advance(round, settlement);
   }
-  const auto stop = [&round](Code code, std::string text) {
-    round.settling.stopped = Error{code, std::move(text)};
-    return true;
-  };
   // Losing offers leave receipts, so even a round without a commit writes to the store.
-  if (!step_.writable() && (!settlement.puts.empty() || !settlement.weighed.empty()))
-    return stop(Code::kUnavailable, step_.read_only_reason());
-  if (!settlement.puts.empty() && swarm.ledger.full()) {
-    step_.count("overloaded");
-    return stop(Code::kOverloaded, swarm.ledger.state_full_text());
-  }
+  if (!settlement.puts.empty() || !settlement.weighed.empty())
+    if (std::optional<Outcome> later = check_room(swarm, settlement)) {
+      round.settling.stopped = Error{later->code, std::move(later->text)};
+      return true;
+    }
 
   const std::map<Key, Revision> versions = swarm.committer.commit(round.id, settlement, permit);
   round.result.weighed = round.result.weighed || !settlement.weighed.empty();

@@ -243,7 +243,7 @@ void ConflictService::on_clear() {
 }
 
 void ConflictService::sweep() {
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   std::vector<ConflictId> aged;
   for (const ParkedConflict* parked : inbox_.list({}, {})) {
     const Policy& policy = step_.policy(parked->key.value());

@@ -40,14 +40,6 @@ Outcome DryRuns::answer(const Session& session, const Mutation& mutation) {
     return ledger_.refusal(first.key, Code::kRejected, Reason::kInvalid,
                            "a dry run needs a valid tally, and puts, replacements or deletions "
                            "with version conditions");
-  const std::int64_t bytes = static_cast<std::int64_t>(ledger_.state().bytes()) + tally->bytes;
-  if (std::cmp_greater(bytes, step_.options().state_bytes_max) &&
-      std::ranges::any_of(entries, grows, &Entry::op))
-    return ledger_.refusal(
-        first.key, Code::kRejected, Reason::kStateFull,
-        fmt::format("the swarm's state would have {} bytes, at most {} are allowed; delete keys or "
-                    "raise limits.state_bytes_max",
-                    bytes, step_.options().state_bytes_max));
   if (std::optional<Outcome> refusal = presence_.owns(first.key.value())
                                            ? check_entity(session, first, *tally)
                                            : check_keys(session, mutation, *tally))
@@ -55,6 +47,16 @@ Outcome DryRuns::answer(const Session& session, const Mutation& mutation) {
   Outcome outcome = ledger_.unchanged();
   outcome.text = fmt::format("{};{};{};", tally->keys, tally->entities, tally->bytes);
   return outcome;
+}
+
+std::optional<Outcome> DryRuns::check_room(const Key& key, const Tally& tally) const {
+  const std::int64_t bytes = static_cast<std::int64_t>(ledger_.state().bytes()) + tally.bytes;
+  if (std::cmp_less_equal(bytes, step_.options().state_bytes_max)) return std::nullopt;
+  return ledger_.refusal(
+      key, Code::kRejected, Reason::kStateFull,
+      fmt::format("the swarm's state would have {} bytes, at most {} are allowed; {}, or "
+                  "raise limits.state_bytes_max",
+                  bytes, step_.options().state_bytes_max, kHowToMakeRoom));
 }
 
 std::optional<DryRuns::Tally> DryRuns::parse_tally(std::string_view text) {
@@ -79,6 +81,7 @@ std::optional<Outcome> DryRuns::check_keys(const Session& session, const Mutatio
                         .payer = payer_of(session),
                         .dry_run = true,
                         .pending_keys = tally.keys};
+  std::optional<Outcome> full = check_room(mutation.entries.front().key, tally);
   std::vector<Verdict> verdicts;  // the candidates point into them
   verdicts.reserve(mutation.entries.size());
   std::vector<Candidate> changes;
@@ -102,6 +105,7 @@ std::optional<Outcome> DryRuns::check_keys(const Session& session, const Mutatio
     }
     Candidate& change = changes.emplace_back(
         verdict.value ? Candidate::of(entry.key, *verdict.value) : Candidate::deletion(entry.key));
+    change.stored_metadata = &entry.metadata;
     change.is_signed = entry.signature.has_value();
     change.adds_to_crdt = verdict.value && change.value == nullptr && grows(entry.op);
     if (current && current->live() && quota_owner(*current) == owner_name(session.writer()))
@@ -109,6 +113,8 @@ std::optional<Outcome> DryRuns::check_keys(const Session& session, const Mutatio
     if (verdict.value) ++tally.keys;
     tally.bytes += growth(session, entry, verdict.value);
   }
+  if (full && std::ranges::any_of(changes, &Candidate::stores) && gate_.added_bytes(changes) > 0)
+    return full;
   std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, changes);
   if (permit) return std::nullopt;
   return refused_outcome(ledger_, std::move(permit.error()));
@@ -116,6 +122,7 @@ std::optional<Outcome> DryRuns::check_keys(const Session& session, const Mutatio
 
 std::optional<Outcome> DryRuns::check_entity(const Session& session, const Entry& entry,
                                              Tally& tally) {
+  if (auto full = check_room(entry.key, tally); full && grows(entry.op)) return full;
   Outcome outcome = presence_.check_replacement(session, entry, tally.entities);
   if (outcome.code != Code::kCommitted) return outcome;
   std::optional<Value> value;

@@ -35,6 +35,7 @@ class DryRuns {
   };
 
   [[nodiscard]] static std::optional<Tally> parse_tally(std::string_view text);
+  [[nodiscard]] std::optional<Outcome> check_room(const Key& key, const Tally& tally) const;
   // Both return the refusal, or add the write to the tally.
   [[nodiscard]] std::optional<Outcome> check_keys(const Session& session, const Mutation& mutation,
                                                   Tally& tally) const;

@@ -106,7 +106,7 @@ Outcome KeyWriter::apply(const Session& session, const Mutation& mutation, Autho
   }
   Outcome outcome =
       resolved.empty()
-          ? ledger_.unchanged()
+          ? ledger_.check_room(0).value_or(ledger_.unchanged())
           : commit(resolved, {Origin::kSubmit, mutation.fence, payer_of(session)}, author);
   if (outcome.code != Code::kCommitted || jobs_.must_wait()) return outcome;
   for (const Entry* entry : unchanged)
@@ -146,6 +146,8 @@ Outcome KeyWriter::park(const Mutation& mutation, const ResolvedEntry& item, con
   if (auto refusal = check_parkable(mutation)) return *std::move(refusal);
   // A parked write would be settled later, when its dependencies may no longer hold.
   if (has_dependencies(mutation.entries)) return hand_back(item);
+  if (auto later = ledger_.check_room(static_cast<std::int64_t>(wire_size(mutation))))
+    return *std::move(later);
   const Entry& entry = *item.entry;
   if (objects_.resolves(entry.key))
     return objects_.park_write(mutation, entry, author, item.verdict, item.ancestor.get());
@@ -266,6 +268,7 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
                                                        : Candidate::deletion(entry.key));
     change.is_signed = entry.signature.has_value();
     change.applied = &entry.op;
+    change.stored_metadata = &entry.metadata;
     change.merged = item.verdict.merged;
     change.adds_to_crdt = value && change.value == nullptr && grows(entry.op);
     bytes += change.bytes + entry.key.value().size();
@@ -277,6 +280,8 @@ Outcome KeyWriter::commit(std::vector<ResolvedEntry>& resolved, const Attempt& a
         fmt::format(
             "the group would commit {} bytes and the limit is {}; split it into several groups",
             bytes, limits::kCommitBytes));
+  if (ledger_.capacity().is_short())
+    if (auto later = ledger_.check_room(gate_.added_bytes(candidates_))) return *std::move(later);
   std::expected<Permit, WriteRefusal> permit = gate_.admit(attempt, candidates_);
   if (!permit) return refused_outcome(ledger_, std::move(permit.error()));
   if (!prepare_deltas(resolved)) return {};

@@ -36,6 +36,7 @@ class KeyWriter {
   // it change anything if the write must wait for a job. It may advance the author's timestamp.
   [[nodiscard]] Outcome apply(const Session& session, const Mutation& mutation, Author& author);
   [[nodiscard]] ObjectResolver& objects() const { return objects_; }
+  [[nodiscard]] const CommitGate& gate() const { return gate_; }
   // A running total of the value bytes that resolving and validation had to scan.
   [[nodiscard]] std::size_t scanned_bytes() const {
     return scanned_bytes_ + gate_.validation_work();

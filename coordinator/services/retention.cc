@@ -17,6 +17,12 @@ constexpr std::int64_t kHeadSamples = 16;
 // After a start, members have this long to reconnect before their records can be purged.
 constexpr std::int64_t kForgetGraceMillis = 10 * 60 * 1000;
 
+// Three times as many take less than a tenth of the state.
+std::uint64_t tombstones_when_full(const StepContext& step) {
+  const std::uint64_t share = std::max<std::uint64_t>(step.options().state_bytes_max / 8'192, 16);
+  return step.memory_is_short() ? std::min(share, kTombstonesWhenShort) : share;
+}
+
 }  // namespace
 
 void Retention::compact(const Session& session, const CompactRequest& request,
@@ -59,15 +65,15 @@ void Retention::compact(const Session& session, const CompactRequest& request,
   }
 }
 
-// A tombstone takes more memory than a small value, so deleting must not pile them up.
+// A tombstone takes more room than a small value or task, so deleting must not pile them up.
 Instant Retention::next_wake() const {
-  const bool due = step_.memory_is_short() && step_.may_delete() &&
-                   ledger_.state().tombstones() > 3 * kTombstonesWhenShort;
+  const bool due = ledger_.full() && step_.may_delete() &&
+                   ledger_.state().tombstones() > 3 * tombstones_when_full(step_);
   return due ? step_.now() : Instant::never();
 }
 
 void Retention::tick() {
-  if (next_wake() <= step_.now()) purge_tombstones(kTombstonesWhenShort, {});
+  if (next_wake() <= step_.now()) purge_tombstones(tombstones_when_full(step_), {});
 }
 
 void Retention::sweep() {

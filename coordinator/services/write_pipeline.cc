@@ -12,11 +12,14 @@
 #include "base/check.h"
 #include "base/excerpt.h"
 #include "base/limits.h"
+#include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/dependencies.h"
 #include "protocol/actor.h"
+#include "protocol/decision_keys.h"
 #include "protocol/detached.h"
 #include "protocol/dry_run.h"
 #include "protocol/keyspace.h"
+#include "protocol/mail_keys.h"
 #include "protocol/request_note.h"
 #include "protocol/shape.h"
 #include "protocol/work_keys.h"
@@ -63,6 +66,14 @@ std::optional<Register> value_to_return(ObjectResolver& objects, const Session& 
   const auto entry = std::ranges::find(mutation.entries, outcome.key, &Entry::key);
   const auto* put = entry != mutation.entries.end() ? std::get_if<PutOp>(&entry->op) : nullptr;
   return put != nullptr ? std::optional(Register{put->content, put->bytes}) : std::nullopt;
+}
+
+// The sign of the fewest bytes that the mutation can add. KeyWriter measures ordinary keys later. A
+// message is refused for good instead, so that it does not hold up its sender's acknowledgements.
+std::int64_t least_growth(const Mutation& mutation) {
+  const std::string& key = mutation.entries.front().key.value();
+  if (!is_counted_key(key) || dry_run_tally(mutation)) return 0;
+  return is_own_key(key) ? 1 : -1;
 }
 
 bool rebuilds_writes(const Session& session) {
@@ -275,9 +286,11 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
   // The store was rolled back without a new epoch; `seen` is capped at the head.
   if (context.seen > head && context.epoch == step_.epoch(ledger_.id()))
     step_.count("contexts_beyond_head");
-  if (auto refusal = check_capacity(mutation)) return *std::move(refusal);
+  const Purpose purpose =
+      ledger_.capacity().is_short() ? purpose_of(session, mutation) : Purpose::kNewWork;
+  if (auto refusal = check_capacity(session, mutation, purpose)) return *std::move(refusal);
 
-  ledger_.set_cause(&session, &mutation);
+  ledger_.set_cause(&session, &mutation, purpose);
   jobs_.set_write(&write_.jobs);
   Outcome outcome = apply(session, mutation, seen, confirmed, checked);
   if (jobs_.must_wait()) {
@@ -383,15 +396,27 @@ std::optional<Outcome> WritePipeline::check_sequence(const Session& session,
   return std::nullopt;
 }
 
-std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
+// An agent's writes are ordered, so all those of a task's holder count as part of the task.
+Purpose WritePipeline::purpose_of(const Session& session, const Mutation& mutation) const {
+  if (std::ranges::none_of(mutation.entries, grows, &Entry::op)) return Purpose::kFinish;
+  const Key& key = mutation.entries.front().key;
+  const bool is_task = is_task_key(key.value());
+  const bool is_report = is_task && register_in(ledger_.find(key).get()) != nullptr;
+  if (is_report || key.value().starts_with(kVoteKeys)) return Purpose::kFinish;
+  const bool is_mail = key.value().starts_with(kMailKeys);
+  if (works_on_task(session, keys_.gate().claims(),
+                    is_mail ? std::nullopt : std::optional(mutation.fence)))
+    return is_task ? Purpose::kFollowUp : Purpose::kProgress;
+  return is_profile_key(key.value()) ? Purpose::kStart : Purpose::kNewWork;
+}
+
+std::optional<Outcome> WritePipeline::check_capacity(const Session& session,
+                                                     const Mutation& mutation, Purpose purpose) {
   const Revision head = ledger_.head();
-  const auto adds = [](const Entry& entry) {
-    return grows(entry.op) || std::holds_alternative<SettleOp>(entry.op);
-  };
-  if (!step_.writable() && (!step_.may_delete() || std::ranges::any_of(mutation.entries, adds))) {
-    step_.count("refused_disk_full");
-    return make_outcome(Code::kUnavailable, Reason::kDiskFull, head, step_.read_only_reason());
-  }
+  if (Capacity& capacity = ledger_.capacity(); capacity.is_short())
+    if (auto later =
+            capacity.admit(purpose, purpose == Purpose::kFinish ? 0 : least_growth(mutation)))
+      return later;
   if (HlcClock::too_far_ahead(mutation.hlc, step_.wall_millis())) {
     step_.count("clocks_ahead");
     Outcome outcome = make_outcome(
@@ -404,37 +429,33 @@ std::optional<Outcome> WritePipeline::check_capacity(const Mutation& mutation) {
         static_cast<std::uint64_t>(std::max<std::int64_t>(step_.wall_millis(), 0));
     return outcome;
   }
-  // The others are refused for good. Deferring a message would hold up the sender's
-  // acknowledgements, which free space.
-  const bool needs_space = std::ranges::any_of(mutation.entries, [](const Entry& entry) {
-    return grows(entry.op) && is_counted_key(entry.key.value());
-  });
-  if (needs_space && ledger_.full() && !dry_run_tally(mutation)) {
-    step_.count("overloaded");
-    return make_outcome(Code::kOverloaded, Reason::kStateFull, head, ledger_.state_full_text());
-  }
-  if (const std::uint64_t bytes = bytes_to_detach(mutation); bytes > 0)
-    if (Violation text = values_.make_room(bytes)) {
+  // The margin is tried second, because finding the purpose scans the claims.
+  if (const std::uint64_t bytes = bytes_to_detach(mutation);
+      bytes > 0 && values_.make_room(bytes)) {
+    purpose = purpose_of(session, mutation);
+    if (purpose == Purpose::kFinish) return std::nullopt;
+    if (Violation text =
+            values_.make_room(bytes, margin_of(step_.options().detached_quota(), purpose))) {
       step_.count("overloaded");
       return make_outcome(Code::kOverloaded, Reason::kStateFull, head, *std::move(text));
     }
+  }
   return std::nullopt;
 }
 
-// A task's report does not count, so that the work that was begun can end.
 std::uint64_t WritePipeline::bytes_to_detach(const Mutation& mutation) const {
   std::uint64_t bytes = 0;
   for (const Entry& entry : mutation.entries) {
     const auto* put = std::get_if<PutOp>(&entry.op);
     if (put == nullptr || put->content == ContentType::kDetached) continue;
     const std::string& key = entry.key.value();
-    const auto is_report = [&] {
-      return mutation.fence && register_in(ledger_.find(entry.key).get()) != nullptr;
-    };
-    if (is_task_key(key) ? put->bytes.size() > kInlineTaskMemberBytes && !is_report()
+    if (is_task_key(key) ? put->bytes.size() > kInlineTaskMemberBytes
                          : step_.detaches(key, entry.metadata))
       bytes += put->bytes.size();
   }
+  for (const Entry& entry : mutation.entries)
+    if (bytes > 0 && is_one_of<PutOp, DeleteOp>(entry.op))
+      bytes -= std::min(bytes, values_.bytes_of(entry.key));
   return bytes;
 }
 

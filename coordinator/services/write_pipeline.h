@@ -6,7 +6,7 @@
 //                temporary and does not consume the sequence number.
 //   2. Guard     shape, WriteRules, then earlier refusals that the mutation may have counted on.
 //   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter. KeyWriter may ask for a
-//                resend, which does not consume the sequence number either.
+//                resend or find no room, which does not consume the sequence number either.
 //   4. Reply     audit, redact, and store the outcome for retries.
 //
 // A mutation that needs a job, or must follow one that does, leaves stage 3 without any effect. It
@@ -89,7 +89,9 @@ class WritePipeline {
   [[nodiscard]] std::optional<Outcome> check_sequence(const Session& session,
                                                       const Mutation& mutation, Seq confirmed,
                                                       Revision heard);
-  [[nodiscard]] std::optional<Outcome> check_capacity(const Mutation& mutation);
+  [[nodiscard]] Purpose purpose_of(const Session& session, const Mutation& mutation) const;
+  [[nodiscard]] std::optional<Outcome> check_capacity(const Session& session,
+                                                      const Mutation& mutation, Purpose purpose);
   [[nodiscard]] std::uint64_t bytes_to_detach(const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);

@@ -4,8 +4,6 @@
 #include <cstddef>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "base/check.h"
 #include "base/limits.h"
 #include "coordinator/limits.h"
@@ -48,16 +46,6 @@ void Ledger::restore(RecordTable records) {
 
 std::vector<AuxRow> Ledger::take_restored(AuxTable table) {
   return std::exchange(restored_aux_[table], {});
-}
-
-std::string Ledger::state_full_text() const {
-  if (!over_limit())
-    return "the coordinator has used up its memory budget; delete keys or swarms, or give it more "
-           "memory (coordinator.memory_budget)";
-  return fmt::format(
-      "the swarm's state has {} bytes, at most {} are allowed; delete keys or raise "
-      "limits.state_bytes_max",
-      state_.bytes(), step_.options().state_bytes_max);
 }
 
 Revision Ledger::local_revision(const Cursor& cursor) const {

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "coordinator/state/capacity.h"
 #include "coordinator/state/history.h"
 #include "coordinator/state/log_encoder.h"
 #include "coordinator/state/step_context.h"
@@ -59,10 +60,14 @@ class Ledger {
   [[nodiscard]] Revision head() const { return state_.head(); }
   // The result may be null or a tombstone.
   [[nodiscard]] RecordPtr find(const Key& key) const { return state_.find(key); }
-  [[nodiscard]] bool over_limit() const { return state_.bytes() > step_.options().state_bytes_max; }
-  // True while the state must not grow. A lack of memory may pass within a second.
-  [[nodiscard]] bool full() const { return over_limit() || step_.memory_is_short(); }
-  [[nodiscard]] std::string state_full_text() const;
+  [[nodiscard]] Capacity& capacity() { return capacity_; }
+  [[nodiscard]] const Capacity& capacity() const { return capacity_; }
+  // These two concern the mutation that is being applied, or else new work.
+  [[nodiscard]] bool full() const { return capacity_.is_full(cause_.purpose); }
+  [[nodiscard]] std::optional<Outcome> check_room(std::int64_t added_bytes) {
+    return capacity_.admit(cause_.purpose, added_bytes);
+  }
+  [[nodiscard]] std::string state_full_text() const { return capacity_.full_text(); }
   // The newest revision that this history shares with a cursor of any epoch.
   [[nodiscard]] Revision local_revision(const Cursor& cursor) const;
   // True if the cursor names a revision that a restore has undone. The number may be in use again.
@@ -82,7 +87,9 @@ class Ledger {
 
   // Names the session and any mutation being applied, for the operation log. Reset it with nulls
   // afterwards.
-  void set_cause(const Session* session, const Mutation* mutation) { cause_ = {session, mutation}; }
+  void set_cause(const Session* session, const Mutation* mutation, Purpose purpose = {}) {
+    cause_ = {session, mutation, purpose};
+  }
   // Applies the changes atomically at the next revision. Only the records of claims, tasks,
   // proposals and entities need no permit.
   void commit(std::vector<Change> changes, const Author& author, Permit permit = {});
@@ -179,6 +186,7 @@ class Ledger {
   StepContext& step_;
   const std::vector<SwarmService*>& observers_;
   SwarmState state_;
+  Capacity capacity_{step_, state_};
   Writers writers_;
   History history_;
   LogEncoder encoder_;
@@ -190,6 +198,7 @@ class Ledger {
   struct Cause {
     const Session* session = nullptr;
     const Mutation* mutation = nullptr;
+    Purpose purpose = Purpose::kNewWork;
   };
   Cause cause_;
   bool row_dirty_ = false;

@@ -75,10 +75,15 @@ class StepContext {
   [[nodiscard]] bool memory_is_short() const { return memory_room_ < 0; }
   [[nodiscard]] std::uint64_t history_room() const { return history_room_; }
   [[nodiscard]] std::uint64_t disk_room() const { return disk_room_; }
+  [[nodiscard]] std::int64_t memory_room() const { return memory_room_; }
+  [[nodiscard]] std::uint64_t start_room() const { return start_room_; }
+  [[nodiscard]] std::uint64_t progress_room() const { return progress_room_; }
   void set_room(const Measured& measured) {
     memory_room_ = measured.memory_room;
     history_room_ = measured.history_room;
     disk_room_ = measured.disk_room;
+    start_room_ = measured.start_room;
+    progress_room_ = measured.progress_room;
   }
   void note_state_growth(std::uint64_t bytes) {
     memory_room_ -= kMemoryPerStateByte * static_cast<std::int64_t>(bytes);
@@ -149,6 +154,8 @@ class StepContext {
   std::int64_t memory_room_ = INT64_MAX;
   std::uint64_t history_room_ = UINT64_MAX;
   std::uint64_t disk_room_ = UINT64_MAX;
+  std::uint64_t start_room_ = UINT64_MAX;
+  std::uint64_t progress_room_ = UINT64_MAX;
   Sessions sessions_;
   std::map<PeerId, Instant> last_error_reply_;
   std::map<std::string, std::uint64_t> counters_;

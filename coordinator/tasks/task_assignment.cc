@@ -59,7 +59,13 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   }
   if (const Status room = claims_.table().room_for(claim_on(kTaskKeys)); !room)
     return claim_refusal(room.error().code, Reason::kNone, room.error().text);
-  if (const auto id = queue_.next(request.pattern, wanted.can, step_.now())) {
+  const auto id = queue_.next(request.pattern, wanted.can, step_.now());
+  const std::optional<Outcome> paused = id ? ledger_.capacity().check_assignment() : std::nullopt;
+  if (paused && request.wait_millis <= 0) {
+    queue_.line().stop_waiting(wanted.wanted.holder, request.request);
+    return claim_refusal(Code::kUnavailable, paused->reason, paused->text);
+  }
+  if (id && !paused) {
     queue_.line().stop_waiting(wanted.wanted.holder, request.request);
     // A crash in the next task could lose this one's report, which must not make it dead.
     const Task& task = active_.find(*id)->second;
@@ -90,7 +96,7 @@ ClaimResult TaskService::take(const Session& session, const ClaimRequest& reques
   if (!place)
     return claim_refusal(place.error().code, Reason::kNone, std::move(place.error().text));
   ClaimResult result;
-  result.text = "no task is ready";
+  result.text = paused ? paused->text : "no task is ready";
   result.place = static_cast<std::uint32_t>(*place);
   return result;
 }
@@ -251,17 +257,18 @@ void TaskService::on_claim_dropped(const Claim& claim) {
 }
 
 void TaskService::serve_waiters() {
+  const std::optional<Outcome> paused = ledger_.capacity().check_assignment();
   for (const WaitingClaim& timed_out : queue_.line().take_tired(step_.now())) {
     ClaimResult result;
     result.code = Code::kTimeout;
-    result.text = "no task became ready before the timeout";
+    result.text = paused ? paused->text : "no task became ready before the timeout";
     claims_.notify_waiter(timed_out, std::move(result));
   }
-  if (!step_.writable()) return;
+  if (!step_.may_delete()) return;
   follow_wall_clock();
   // Promote even if no claim can be granted, or next_wake() would stay in the past.
   queue_.promote(step_.now());
-  while (claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
+  while (!paused && claims_.table().room_for(claim_on(kTaskKeys)).has_value()) {
     const auto next = queue_.next_in_line(step_.now());
     if (!next) return;
     const auto& [waiting, id] = *next;

@@ -26,6 +26,7 @@ constexpr Millis kEvictionAlarmInterval{3'600'000};
 // Ended tasks may take this fraction of limits.state_bytes_max, so that new work has room.
 constexpr std::uint64_t kEndedTaskQuotaDivisor = 4;
 constexpr std::size_t kEvictionsAtOnce = 4'096;
+constexpr std::int64_t kAwaitRoomMillis = 3'600'000;
 // A smaller difference between the clocks is noise.
 constexpr std::int64_t kClockStepMillis = 500;
 
@@ -66,8 +67,7 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   unconfirmed_.erase(task.id);
   lost_prefetched_.erase(task.id);
   set_deadline(task.id, Instant::never());
-  ended_.add(
-      {task.id, task.ended_wall_millis, memory_bytes(changes.back(), step_.options().level)});
+  ended_.add({task.id, task.ended_wall_millis, retained_bytes(changes.back())});
   if (state == TaskState::kDone) done_.insert(task.id);
   step_.count(state == TaskState::kDone ? "tasks_done" : "tasks_cancelled");
   for (const std::string& dependency : task.after) unpin(dependency);
@@ -126,6 +126,15 @@ std::uint64_t TaskService::ended_bytes_max() const {
                   step_.options().state_bytes_max / kEndedTaskQuotaDivisor);
 }
 
+// Detached parts are scaled so that they take no more than the same fraction of their own limit.
+std::size_t TaskService::retained_bytes(const Change& task) const {
+  const std::size_t in_memory = memory_bytes(task, step_.options().level);
+  const double scale = static_cast<double>(ended_bytes_max() * kEndedTaskQuotaDivisor) /
+                       static_cast<double>(step_.options().detached_quota());
+  const std::size_t detached = std::max(attached_size(task), in_memory) - in_memory;
+  return std::max(in_memory, static_cast<std::size_t>(static_cast<double>(detached) * scale));
+}
+
 void TaskService::warn_of_early_eviction() {
   if (step_.now() < next_eviction_alarm_) return;
   next_eviction_alarm_ = step_.now() + kEvictionAlarmInterval;
@@ -133,7 +142,7 @@ void TaskService::warn_of_early_eviction() {
       Alarm{fmt::format("swarm '{}' deletes ended tasks and their results before "
                         "limits.ended_task_time, because they "
                         "exceed {} bytes; raise limits.ended_task_bytes, which may be a quarter of "
-                        "limits.state_bytes_max",
+                        "limits.state_bytes_max, or for large tasks limits.detached_bytes_max",
                         ledger_.id().value(), ended_bytes_max())});
 }
 
@@ -157,7 +166,13 @@ void TaskService::evict_ended() {
 
 void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
-  ++task.attempts;
+  // The attempt may have failed because its writes were deferred, and so would the next.
+  const bool awaits_room =
+      report.retry && task.retries > 0 && !ledger_.capacity().has_room_for(Purpose::kFollowUp);
+  if (awaits_room)
+    retries_await_room_ = true;
+  else
+    ++task.attempts;
   if (!task.failures.empty()) task.failures.back().output.clear();
   task.failures.push_back(
       {by, step_.wall_millis(), std::move(report.why), std::move(report.output)});
@@ -178,7 +193,9 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     const std::int64_t backoff =
         std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
-    queue_.give_back(task.id, ready_at(step_.now(), backoff));
+    queue_.give_back(
+        task.id,
+        ready_at(step_.now(), awaits_room ? std::max(backoff, kAwaitRoomMillis) : backoff));
     step_.count("tasks_failed");
   }
   changes.push_back(task_change(task));
@@ -201,7 +218,7 @@ void TaskService::restore() {
       step_.count("tasks_unreadable");
     } else if (task->state == TaskState::kDone || task->state == TaskState::kCancelled) {
       ended.push_back(
-          {record->version, {task->id, task->ended_wall_millis, wire_size(key, *record)}});
+          {record->version, {task->id, task->ended_wall_millis, retained_bytes({key, record})}});
       if (task->state == TaskState::kDone) done_.insert(task->id);
       if (const Claim* claim = claims_.table().find(key.value()); claim && claim->stopping) {
         task->after.clear();
@@ -247,10 +264,19 @@ void TaskService::restore() {
     if (stop_millis > 0) reserve_slot(task, step_.now() + Millis{stop_millis});
     remember(std::move(task));
   }
+  on_space_changed();
+}
+
+// A worker that gives up because its report cannot be stored has not failed.
+void TaskService::on_space_changed() {
+  if (step_.may_delete()) return;
+  for (const Claim* claim : claims_.table().all())
+    if (is_task_key(claim->pattern) && !claim->stopping)
+      unconfirmed_.emplace(task_id_of(claim->pattern));
 }
 
 Instant TaskService::next_wake() const {
-  if (!step_.writable()) return Instant::never();
+  if (!step_.may_delete()) return Instant::never();
   return std::min({queue_.next_wake(),
                    by_deadline_.empty() ? Instant::never() : by_deadline_.begin()->first,
                    reserved_slots_.empty() ? Instant::never() : reserved_slots_.begin()->first});
@@ -273,6 +299,11 @@ void TaskService::tick() {
 void TaskService::sweep() {
   follow_wall_clock();
   evict_ended();
+  ledger_.capacity().forget_past_shortage();
+  if (ledger_.capacity().has_room_for(Purpose::kFollowUp) &&
+      std::exchange(retries_await_room_, false))
+    reschedule();
+  if (queue_.line().size() > 0) serve_waiters();  // assignment may have been paused
 }
 
 Instant TaskService::start_time(const Task& task, std::int64_t backoff_max) const {
@@ -286,6 +317,10 @@ void TaskService::follow_wall_clock() {
   const std::int64_t offset = step_.wall_millis() - step_.now().millis;
   if (std::abs(offset - wall_offset_millis_) < kClockStepMillis) return;
   wall_offset_millis_ = offset;
+  reschedule();
+}
+
+void TaskService::reschedule() {
   queue_.reschedule([this](const std::string& id, Instant before) {
     // A time that has come is left to promote(), which next_wake() then asks for.
     return std::max(start_time(active_.at(id), (before - step_.now()).count), step_.now());

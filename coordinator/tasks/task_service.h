@@ -56,6 +56,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   void tick() override;
   void sweep() override;
   void on_stall(Millis duration) override;
+  void on_space_changed() override;
   void on_clear() override;
   void check_invariants() const override { queue_.check_invariants(); }
 
@@ -85,7 +86,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   }
 
   [[nodiscard]] Outcome add(const Session& session, const Entry& entry, Result<Task> read,
-                            const Author& author);
+                            FenceToken fence, const Author& author);
   [[nodiscard]] Outcome apply_report(const Session& session, const Mutation& mutation,
                                      const std::string& id, Result<TaskReport> report,
                                      const Author& author);
@@ -128,6 +129,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Keeps a cancelled task, which is held in queue_, there until its stopping claim ends.
   void await_stop(const std::string& id);
   [[nodiscard]] std::uint64_t ended_bytes_max() const;
+  // What the record of an ended task counts against that limit, before or after its commit.
+  [[nodiscard]] std::size_t retained_bytes(const Change& task) const;
   // Deletes the oldest ended tasks beyond the retention limits. Commits.
   void evict_ended();
   void warn_of_early_eviction();
@@ -135,6 +138,7 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   [[nodiscard]] Instant start_time(const Task& task, std::int64_t backoff_max) const;
   // Moves the start times in queue_ if the wall clock was set, or the machine has slept.
   void follow_wall_clock();
+  void reschedule();
   void enqueue(const Task& task, Instant not_before);
   void remember(Task task);
   [[nodiscard]] Change task_change(const Task& task);
@@ -151,7 +155,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::map<Revision, std::string> by_age_;
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
-  std::set<std::string> unconfirmed_;         // assigned to a waiter that has not renewed yet
+  bool retries_await_room_ = false;
+  std::set<std::string> unconfirmed_;         // losing these costs no attempt until a renewal
   std::set<std::string> lost_prefetched_;     // not prefetched again after their worker was lost
   std::map<std::string, Instant> deadlines_;  // of running attempts
   std::set<std::pair<Instant, std::string>> by_deadline_;

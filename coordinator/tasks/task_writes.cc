@@ -52,11 +52,11 @@ Outcome TaskService::apply(const Session& session, const Mutation& mutation, con
   if (document && document->contains("state"))
     return apply_report(session, mutation, id, read_task_report(*document), author);
   return add(session, entry, document ? read_task(id, *document) : read_task(id, put->bytes),
-             author);
+             mutation.fence, author);
 }
 
 Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task> read,
-                         const Author& author) {
+                         FenceToken fence, const Author& author) {
   const auto refused = [&](Code code, Reason reason, std::string text) {
     return ledger_.refusal(entry.key, code, reason, std::move(text));
   };
@@ -69,7 +69,9 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
     outcome.committed = current;
     return outcome;
   }
-  if (active_.size() >= step_.options().tasks_max)
+  if (const std::size_t limit = step_.options().tasks_max;
+      active_.size() >= limit &&
+      (active_.size() >= limit + limit / 4 || !works_on_task(session, claims_.table(), fence)))
     return refused(Code::kRejected, Reason::kTooMany,
                    fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
                                "until some are done, or cancel some",
@@ -174,6 +176,7 @@ Outcome TaskService::apply_report(const Session& session, const Mutation& mutati
     if (!permit)
       return refused(permit.error().code, permit.error().reason,
                      permit.error().text + "; you still hold the task");
+    if (!report->writes.empty()) ledger_.capacity().note_task_data();
     Metadata metadata{{"task", id}, {"done_by", by.value()}};
     // A client chooses its own label, so the label cannot identify a quota.
     if (by != actor_name(author.agent)) metadata["charged_to"] = actor_name(author.agent).value();

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/bytes.h"
+#include "coordinator/admission/claim_rights.h"
 #include "protocol/detached.h"
 #include "protocol/store_reads.h"
 
@@ -43,7 +44,8 @@ void ValueService::on_upload(const Session& session, const UploadRequest& reques
       found->second.received.same_value(request.before) &&
       request.before.size % kValueChunkBytes == 0 && step_.may_delete())
     abandon(found);
-  const Result<Stub> received = allowed ? append(name, request) : std::unexpected(allowed.error());
+  const Result<Stub> received =
+      allowed ? append(purpose_of(session), name, request) : std::unexpected(allowed.error());
   if (!received)
     return step_.send_error(session, request.request, received.error().code, received.error().text);
   step_.send(session.peer, make_message(UploadResult{session.id, request.request, *received}));
@@ -65,34 +67,42 @@ Status ValueService::check_upload(const Session& session, const UploadRequest& r
   return {};
 }
 
-Status ValueService::check_room(const Key& key, std::uint64_t arrived, std::uint64_t total) {
+Status ValueService::check_room(Purpose purpose, const Key& key, std::uint64_t arrived,
+                                std::uint64_t total) {
   const std::uint64_t rest = total - std::min(total, arrived);
-  if (Violation text = make_room(rest)) return failed(Code::kOverloaded, *std::move(text));
+  if (Violation text = make_room(rest, margin_for(purpose, key, std::max(total, arrived))))
+    return failed(Code::kOverloaded, *std::move(text));
   // The disk is measured only now and then, so a value of unknown size must stop in good time.
   std::uint64_t margin = total == 0 ? arrived : 0;
   if (arrived == 0) margin = total;
   const std::uint64_t needed = rest + std::min(margin, kStoredTwiceBytes);
-  if (needed <= step_.disk_room()) return {};
+  if (needed <= step_.disk_room() ||
+      (purpose == Purpose::kProgress && needed <= step_.progress_room()))
+    return {};
   return failed(Code::kUnavailable,
                 fmt::format("the coordinator's disk has no room for '{}': the upload needs {} MiB "
                             "beyond the reserve, and {} MiB are free",
                             key.value(), ((needed - 1) >> 20) + 1, step_.disk_room() >> 20));
 }
 
-Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& request) {
+Result<Stub> ValueService::append(Purpose purpose, const UploadName& name,
+                                  const UploadRequest& request) {
   const auto found = uploads_.find(name);
   const ContentType content = request.before.content;
   Upload upload =
       found != uploads_.end() ? found->second : Upload{{content}, 0, ContentCheck(content)};
   const bool continues = upload.received.same_value(request.before);
   if (!continues && (found != uploads_.end() || request.total == 0)) return upload.received;
-  if (!step_.writable()) return failed(Code::kUnavailable, step_.read_only_reason());
-  if (ledger_.full()) return failed(Code::kOverloaded, ledger_.state_full_text());
+  const std::uint64_t size = std::max(request.total, request.before.size + request.bytes.size());
+  if (auto later = admit(purpose, request.key, size)) return failed(later->code, later->text);
+  upload.purpose = purpose;
   upload.reserved_until = step_.wall_millis() + kUploadReservedMillis;
   if (found != uploads_.end()) found->second = upload;
-  Status fits = check_room(request.key, upload.received.size, request.total);
+  Status fits = check_room(purpose, request.key, upload.received.size, request.total);
   if (fits && !continues) return upload.received;  // its sender has only asked
-  if (Violation text = fits ? make_room(request.bytes.size()) : std::nullopt)
+  if (Violation text = fits
+                           ? make_room(request.bytes.size(), margin_for(purpose, request.key, size))
+                           : std::nullopt)
     fits = failed(Code::kOverloaded, *std::move(text));
   if (const Status valid = fits ? upload.check.add(request.bytes) : fits; !valid) {
     if (found != uploads_.end()) abandon(found);  // it would only take up room
@@ -111,28 +121,41 @@ Result<Stub> ValueService::append(const UploadName& name, const UploadRequest& r
   return uploads_.insert_or_assign(name, upload).first->second.received;
 }
 
-std::uint64_t ValueService::quota() const {
-  const CoordinatorOptions& options = step_.options();
-  return options.level == Level::kMemory
-             ? std::min(options.state_bytes_max, options.detached_bytes_max)
-             : options.detached_bytes_max;
+Purpose ValueService::purpose_of(const Session& session) const {
+  return works_on_task(session, gate_.claims(), std::nullopt) ? Purpose::kProgress
+                                                              : Purpose::kNewWork;
 }
 
-Violation ValueService::make_room(std::uint64_t more) {
+std::uint64_t ValueService::bytes_of(const Key& key) const {
+  return stub_of(register_in(ledger_.find(key).get())).value_or(Stub{}).size;
+}
+
+std::uint64_t ValueService::margin_for(Purpose purpose, const Key& key, std::uint64_t size) const {
+  if (size > bytes_of(key)) return margin_of(quota(), purpose);
+  return margin_of(quota(), Purpose::kProgress) + bytes_of(key);
+}
+
+// With a disk, an upload adds nothing to the state until its put, which is judged on its own.
+std::optional<Outcome> ValueService::admit(Purpose purpose, const Key& key, std::uint64_t size) {
+  const bool adds = step_.options().level == Level::kMemory && size > bytes_of(key);
+  return ledger_.capacity().admit(purpose, adds ? static_cast<std::int64_t>(size) : 0);
+}
+
+Violation ValueService::make_room(std::uint64_t more, std::uint64_t margin) {
   if (bytes() + more <= quota()) return std::nullopt;
   const auto is_idle = [this](const Upload& one) {
     return one.reserved_until <= step_.wall_millis();
   };
   std::uint64_t needed = bytes() + more;
   for (const auto& [name, upload] : uploads_) needed -= is_idle(upload) ? upload.received.size : 0;
-  if (needed <= quota()) {
-    for (auto upload = uploads_.begin(); bytes() + more > quota();)
+  if (needed <= quota() + margin) {
+    for (auto upload = uploads_.begin(); upload != uploads_.end() && bytes() + more > quota();)
       upload = is_idle(upload->second) ? abandon(upload) : std::next(upload);
     return std::nullopt;
   }
   return fmt::format(
       "the swarm's detached values and unfinished uploads would have {} bytes, and at most {} are "
-      "allowed; delete keys or raise limits.{}",
+      "allowed; delete keys, run or cancel tasks, or raise limits.{}",
       needed, quota(),
       quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
@@ -194,12 +217,13 @@ ValueService::Uploads::iterator ValueService::abandon(Uploads::iterator upload) 
 
 void ValueService::sweep() {
   if (!step_.may_delete()) return;
-  // On a low disk, no upload can finish, and they would block the writes of every swarm.
-  if (!step_.writable()) return on_clear();
+  const auto is_hopeless = [this](const Upload& one) {
+    // On a low disk, an upload that cannot finish would block the writes of every swarm.
+    return step_.wall_millis() - one.reserved_until >= kUnreservedUploadMillis ||
+           !ledger_.capacity().has_disk_for(one.purpose);
+  };
   for (auto upload = uploads_.begin(); upload != uploads_.end();)
-    upload = step_.wall_millis() - upload->second.reserved_until >= kUnreservedUploadMillis
-                 ? abandon(upload)
-                 : std::next(upload);
+    upload = is_hopeless(upload->second) ? abandon(upload) : std::next(upload);
 }
 
 void ValueService::on_clear() {
@@ -238,8 +262,10 @@ Outcome ValueService::await_upload(const Session& session, const Key& key, const
   for (const auto& [name, upload] : uploads_of(session, key))
     if (upload.reserved_until > step_.wall_millis())
       arrived = std::max(arrived, std::min(upload.received.size, stub.size));
+  const Purpose purpose = purpose_of(session);
+  if (auto refusal = admit(purpose, key, stub.size)) return *std::move(refusal);
   Outcome later = ledger_.unchanged();
-  if (Status fits = check_room(key, arrived, stub.size); !fits) {
+  if (Status fits = check_room(purpose, key, arrived, stub.size); !fits) {
     later.code = fits.error().code;
     later.reason = later.code == Code::kOverloaded ? Reason::kStateFull : Reason::kDiskFull;
     later.text = std::move(fits.error().text);

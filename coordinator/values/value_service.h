@@ -51,8 +51,10 @@ class ValueService final : public SwarmService {
   [[nodiscard]] std::uint64_t bytes() const {
     return ledger_.state().detached_bytes() + conflicts_.detached_bytes() + uploaded_;
   }
+  // The size of the key's value if that is detached, or else 0.
+  [[nodiscard]] std::uint64_t bytes_of(const Key& key) const;
   // Discards unreserved uploads until that many more detached bytes fit. Says why if they do not.
-  [[nodiscard]] Violation make_room(std::uint64_t more);
+  [[nodiscard]] Violation make_room(std::uint64_t more, std::uint64_t margin = 0);
   // Call it before the ledger finishes the group.
   void release_unused();
 
@@ -68,16 +70,22 @@ class ValueService final : public SwarmService {
     // In wall time. Each chunk extends it, and a put of the stub ends it, even if it is refused.
     std::int64_t reserved_until = 0;
     ContentCheck check = ContentCheck();
+    Purpose purpose = Purpose::kNewWork;
   };
   using Uploads = std::map<UploadName, Upload>;
   using UploadRange = std::ranges::subrange<Uploads::iterator>;
 
-  // Without a disk, the values are in memory after all, and the state's limit applies too.
-  [[nodiscard]] std::uint64_t quota() const;
+  [[nodiscard]] std::uint64_t quota() const { return step_.options().detached_quota(); }
+  [[nodiscard]] Purpose purpose_of(const Session& session) const;
+  // By how much the upload of a value of that size may exceed the quota.
+  [[nodiscard]] std::uint64_t margin_for(Purpose purpose, const Key& key, std::uint64_t size) const;
+  [[nodiscard]] std::optional<Outcome> admit(Purpose purpose, const Key& key, std::uint64_t size);
   [[nodiscard]] Status check_upload(const Session& session, const UploadRequest& request) const;
   // Fails unless the rest of a value fits in the quota and on the disk. `total` is 0 if unknown.
-  [[nodiscard]] Status check_room(const Key& key, std::uint64_t arrived, std::uint64_t total);
-  [[nodiscard]] Result<Stub> append(const UploadName& name, const UploadRequest& request);
+  [[nodiscard]] Status check_room(Purpose purpose, const Key& key, std::uint64_t arrived,
+                                  std::uint64_t total);
+  [[nodiscard]] Result<Stub> append(Purpose purpose, const UploadName& name,
+                                    const UploadRequest& request);
   [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key);
   // The answer to a put whose value is still queued at its agent.
   [[nodiscard]] Outcome await_upload(const Session& session, const Key& key, const Stub& stub);

@@ -129,6 +129,20 @@ class LongTasks(program.Case):
         self.assertEqual(len(done.stdout.splitlines()), 100_000)
         self.assertIn("too large", self.expect(1, "task", "wait", "a").stderr)
 
+    def test_commands_write_and_add_tasks_in_a_full_swarm(self) -> None:
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.add("first", "--retries", "0")
+        self.attached_agent("ada")
+        self.out("state", "put", "k", "x" * (80 << 10))
+        script = """[ $WAGGLE_TASK != first ] || "$0" task add second || exit
+                    "$0" message send ada "ran $WAGGLE_TASK" || exit
+                    "$0" state put out/$WAGGLE_TASK done"""
+        self.out("task", "run", "--count", "2", "--", "sh", "-c", script, program.PROGRAM)
+        self.assertEqual(self.json("task", "ls")["tasks"], [])
+        self.assertEqual(self.out("state", "get", "out/first"), "done")
+        self.out("state", "put", "k", "x")
+        self.add("third")
+
     def test_a_wait_behind_a_deferred_write_times_out(self) -> None:
         self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "k", "x" * (80 << 10))

@@ -1,11 +1,12 @@
-// What a coordinator still does when its disk or its memory is nearly full.
+// What a coordinator still does when its state, its disk or its memory is nearly full.
 
 #include <string>
 
 #include <boost/test/unit_test.hpp>
 
+#include "protocol/detached.h"
 #include "protocol/messages/admin.h"
-#include "tests/coordinator/bench_of_core.h"
+#include "tests/coordinator/task_bench.h"
 
 namespace waggle::shortage_test {
 namespace {
@@ -33,6 +34,47 @@ struct Shortage {
   CoreBench bench{with_log()};
   Welcome agent = bench.join("a");
   std::uint64_t seq = 0;
+};
+
+enum class Limit : std::uint8_t { kState, kDetached, kMemory, kDisk };
+
+// A swarm whose backlog has reached the limit.
+struct Backlog : TaskBench {
+  static CoordinatorOptions options_for(Limit limit) {
+    CoordinatorOptions options = defaults();
+    options.level = Level::kDurable;
+    if (limit == Limit::kState) options.state_bytes_max = 40'000;
+    if (limit == Limit::kDetached) options.detached_bytes_max = 40'000;
+    return options;
+  }
+  explicit Backlog(Limit limit) : TaskBench(options_for(limit)) {
+    BOOST_REQUIRE(stores("a", "old", 100));
+    BOOST_REQUIRE(stores("a", "detached", 3'000, {{kDetachMetadata, kDetachWanted}}));
+    while (adds("a", std::to_string(tasks))) {
+      BOOST_REQUIRE(++tasks < 200);
+      if (tasks == 5 && limit == Limit::kMemory) feed(Measured{{}, -1});
+      if (tasks == 5 && limit == Limit::kDisk) feed(SpaceChanged{false, "low", true});
+    }
+  }
+  // False if the write is deferred.
+  bool admits(const std::string& agent, Entry entry) {
+    const Outcome outcome = write(agent, std::move(entry));
+    BOOST_TEST(outcome.final() == outcome.changed, outcome.text);
+    if (!outcome.final()) --seqs[agent];
+    return outcome.final();
+  }
+  bool stores(const std::string& agent, const std::string& name, std::size_t bytes,
+              Metadata metadata = {}) {
+    const std::string value(bytes, letter++);
+    return admits(agent, {Key(name), {}, PutOp{ContentType::kText, value}, std::move(metadata)});
+  }
+  bool adds(const std::string& agent, const std::string& id) {
+    const std::string json = fmt::format(R"({{"title":"t","body":"{:2000}"}})", "");
+    return admits(agent, {task_key(id), {}, PutOp{ContentType::kJson, json}, {}});
+  }
+
+  int tasks = 0;
+  char letter = 'a';
 };
 
 }  // namespace
@@ -112,6 +154,121 @@ BOOST_AUTO_TEST_CASE(a_clear_logs_many_keys_in_one_row_with_the_bytes_that_it_re
   BOOST_TEST((write("", ClearOp{}) == Reason::kNone));
   BOOST_TEST(bench.rows<ForgetRow>().empty());
   BOOST_TEST(bench.rows<LogRow>().at(0)->removed_bytes == 1'000U);
+}
+
+BOOST_AUTO_TEST_CASE(a_write_is_judged_by_the_bytes_that_it_adds) {
+  const Metadata detach{{kDetachMetadata, kDetachWanted}};
+  for (const Limit limit : {Limit::kState, Limit::kDetached, Limit::kMemory, Limit::kDisk}) {
+    Backlog full(limit);
+    BOOST_TEST(!full.stores("a", "detached", 6'000, detach));
+    BOOST_TEST(full.stores("a", "detached", 2'999, detach));
+    if (limit == Limit::kDetached) continue;
+    BOOST_TEST(!full.stores("a", "old", 101));
+    BOOST_TEST(!full.stores("a", "old", 100, {{"note", "longer"}}));
+    BOOST_TEST(full.stores("a", "old", 100) == (limit != Limit::kDisk));
+    BOOST_TEST(full.stores("a", "old", 99));
+    BOOST_TEST(full.stores("a", "detached", 1));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(workers_drain_a_backlog_at_each_limit) {
+  for (const Limit limit : {Limit::kState, Limit::kDetached, Limit::kMemory, Limit::kDisk}) {
+    Backlog full(limit);
+    full.enter("new");
+    const ClaimResult taken = full.take("new", "~task/0");
+    BOOST_TEST(full.stores("new", "progress", 3'000, {{kDetachMetadata, kDetachWanted}}));
+    BOOST_TEST(full.adds("new", "follow-up"));
+    BOOST_TEST((full.tell("new", ClaimVerb::kRenew, taken.pattern, taken.token, "half").code ==
+                Code::kCommitted));
+    BOOST_TEST(!full.adds("a", "more"));
+    BOOST_TEST(
+        full.report("new", taken, fmt::format(R"({{"state":"done","result":"{:5000}"}})", ""))
+            .changed);
+    full.kill("1");
+    BOOST_TEST(full.cancel("1").changed);
+    for (int id = 2; id < full.tasks; ++id) full.complete(std::to_string(id));
+    full.pass(2'000);
+    // The other two are measured outside the core.
+    if (limit == Limit::kState || limit == Limit::kDetached) BOOST_TEST(full.adds("a", "more"));
+  }
+}
+
+BOOST_AUTO_TEST_CASE(workers_exceed_a_limit_only_by_its_margin) {
+  Backlog full(Limit::kState);
+  const ClaimResult taken = full.take("b", "~task/0");
+  for (const char* name : {"1", "2"}) BOOST_TEST(full.stores("b", name, 900'000));
+  BOOST_TEST(!full.adds("b", "follow-up"));
+  BOOST_TEST(full.starts("1"));
+  BOOST_TEST(full.stores("b", "3", 900'000));
+  BOOST_TEST(!full.starts("2"));
+  BOOST_TEST(full.stores("b", "4", 900'000));
+  BOOST_TEST(!full.stores("b", "5", 1));
+  BOOST_TEST(full.report("b", taken, R"({"state":"done"})").changed);
+  for (const char* name : {"1", "2"}) BOOST_TEST(full.stores("a", name, 1));
+  BOOST_TEST(full.starts("2"));
+}
+
+BOOST_AUTO_TEST_CASE(a_task_that_fails_beyond_the_margin_keeps_its_retries_and_waits_for_room) {
+  Backlog full(Limit::kState);
+  const ClaimResult taken = full.take("b", "~task/0");
+  for (const char* name : {"1", "2"}) BOOST_TEST(full.stores("b", name, 900'000));
+  BOOST_TEST(full.report("b", taken, R"({"state":"failed"})").changed);
+  BOOST_TEST(full.task("0").attempts == 0U);
+  full.pass(10'000);
+  BOOST_TEST(!full.starts("0"));
+  BOOST_TEST(full.stores("a", "1", 1));
+  full.pass(2'000);
+  BOOST_TEST(full.starts("0"));
+}
+
+BOOST_AUTO_TEST_CASE(tasks_that_wrote_data_in_an_earlier_shortage_do_not_pause_the_queue) {
+  Backlog full(Limit::kMemory);
+  BOOST_TEST((full.starts("0") && full.stores("c", "out", 1)));
+  full.feed(Measured{});
+  full.pass(2'000);
+  full.feed(Measured{{}, -(std::int64_t{1} << 30)});
+  BOOST_TEST(full.starts("1"));
+}
+
+BOOST_AUTO_TEST_CASE(a_disk_that_takes_no_report_costs_no_attempt) {
+  Backlog full(Limit::kDisk);
+  const ClaimResult kept = full.take("b", "~task/0");
+  BOOST_TEST(full.starts("1"));
+  full.feed(Measured{.counters = {}, .start_room = 0});
+  BOOST_TEST(!full.starts("2"));
+  full.feed(SpaceChanged{false, "full", false});
+  full.pass(2 * Backlog::kTtl);
+  BOOST_TEST(
+      (full.tell("b", ClaimVerb::kRenew, kept.pattern, kept.token).code == Code::kCommitted));
+  BOOST_TEST(full.last.persist.rows.empty());
+  full.feed(SpaceChanged{true, {}});
+  full.pass(1'000);
+  BOOST_TEST(full.report("b", kept, R"({"state":"done"})").changed);
+  BOOST_TEST(!full.held("~task/1").has_value());
+  BOOST_TEST(full.task("1").attempts == 0U);
+}
+
+BOOST_AUTO_TEST_CASE(a_worker_adds_a_follow_up_at_the_limit_on_tasks) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.tasks_max = 4;
+  TaskBench full(options);
+  for (const char* id : {"1", "2", "3", "4"}) full.add(id);
+  BOOST_TEST(full.starts("1"));
+  BOOST_TEST(!full.put_json("a", "~task/5", R"({"title":"t"})").changed);
+  BOOST_TEST(full.put_json("c", "~task/5", R"({"title":"t"})").changed);
+  BOOST_TEST(!full.put_json("c", "~task/6", R"({"title":"t"})").changed);
+}
+
+BOOST_AUTO_TEST_CASE(a_group_that_renames_a_key_fits_a_full_key_quota) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.limits.keys = 1;
+  WriteBench full(options);
+  full.connect("a");
+  BOOST_TEST(full.put("a", "old") == "committed");
+  BOOST_TEST(full.put("a", "new") == "too_many");
+  Mutation rename = CoreBench::put(3, "new", "v", full.sessions.at("a"), full.head());
+  rename.entries.push_back({Key("old"), {}, DeleteOp{}, {}});
+  BOOST_TEST(full.submit("a", full.sessions.at("a"), {rename}, 2).at(0).outcome.changed);
 }
 
 BOOST_AUTO_TEST_SUITE_END()

@@ -1,6 +1,7 @@
 """What the store does beyond the in-memory one: timestamps, expiry, sharing and errors."""
 
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from langgraph.store.base import GetOp, PutOp
 
@@ -68,13 +69,16 @@ class StoreTest(Case):
         with self.assertLogs("waggle", "WARNING"):
             self.assertEqual(self.store.get(NOTES, "tea").value, {})
 
-    def test_reads_in_a_full_swarm_warn_of_each_item_that_is_not_renewed(self):
+    def test_reads_renew_items_in_a_full_swarm_and_warn_of_each_that_is_not_renewed(self):
         self.serve("--memory", config='[limits]\nstate_bytes_max = "1MiB"\n')
         store = self.opened()
         for key in "ab":
             store.put(NOTES, key, {"text": "x" * 400_000}, ttl=10)
-        with self.assertLogs("waggle", "WARNING") as logs:
-            found = self.opened(timeout=3).search(NOTES)
+        with self.assertNoLogs("waggle", "WARNING"):
+            store.search(NOTES)
+        failing = mock.patch.object(store, "_commit", side_effect=waggle.Unavailable("no disk"))
+        with failing, self.assertLogs("waggle", "WARNING") as logs:
+            found = store.search(NOTES)
         self.assertEqual(([item.key for item in found], len(logs.output)), (["a", "b"], 2))
 
     def test_the_reads_of_a_batch_do_not_see_its_writes(self):
