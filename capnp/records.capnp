@@ -103,6 +103,7 @@ struct SwarmRow {
   floorHlc @15 :UInt64;
   cleared @16 :UInt64;
   clearedHlc @17 :UInt64;
+  auxMaintained @18 :Bool;  # an older release drops it
 }
 
 struct HeadSample {

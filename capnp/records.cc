@@ -203,6 +203,7 @@ std::string encode_stored(const SwarmRow& row) {
     to.setFloorHlc(row.floor_hlc.bits);
     to.setCleared(row.cleared.value());
     to.setClearedHlc(row.cleared_hlc.bits);
+    to.setAuxMaintained(!row.aux_outdated);
     codec::write_list(
         row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
         write_head_sample);
@@ -231,7 +232,8 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
         .public_through = codec::read_revision(from.getPublicThrough()),
         .floor_hlc = Hlc{from.getFloorHlc()},
         .cleared = codec::read_revision(from.getCleared()),
-        .cleared_hlc = Hlc{from.getClearedHlc()}};
+        .cleared_hlc = Hlc{from.getClearedHlc()},
+        .aux_outdated = !from.getAuxMaintained()};
   });
 }
 

@@ -26,7 +26,7 @@ Swarm::Swarm(StepContext& step, AccessControl& access, SwarmRow row)
       waits(step, ledger, filter, tasks, proposals, mail),
       conflicts(step, ledger, gate),
       values(step, ledger, access, filter, gate, conflicts.inbox()),
-      ephemeral(step, filter, rules, publisher, deferred_rows),
+      ephemeral(step, ledger, filter, rules, publisher, deferred_rows),
       subscriptions(step, ledger, filter, ephemeral.keys()),
       retention(step, ledger, access),
       expiry(step, ledger, gate),

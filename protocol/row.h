@@ -104,6 +104,8 @@ struct SwarmRow {
   Hlc floor_hlc = {};     // of the latest deletion at or below the floor
   Revision cleared = {};  // the last clear
   Hlc cleared_hlc = {};
+  // The row was written by a release that does not maintain all auxiliary tables.
+  bool aux_outdated = false;
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

@@ -11,10 +11,12 @@ namespace waggle::coord {
 
 class EphemeralWriters {
  public:
-  EphemeralWriters(StepContext& step, DeferredRows& rows) : step_(step), rows_(rows) {}
+  EphemeralWriters(StepContext& step, const Ledger& ledger, DeferredRows& rows)
+      : step_(step), ledger_(ledger), rows_(rows) {}
 
   void restore() {
     writers_.restore();
+    if (ledger_.state().row().aux_outdated) writers_.erase_if([](const auto&) { return true; });
     restored_ = {step_.now(), step_.wall_millis()};
   }
   // True if the entry repeats a write that another process may have replaced since.
@@ -29,6 +31,7 @@ class EphemeralWriters {
   void prune(const EphemeralKeys& keys);
 
   StepContext& step_;
+  const Ledger& ledger_;
   DeferredRows& rows_;
   // The process, and when it became the key's writer.
   StoredNames writers_{rows_, AuxTable::kEphemeralWriters};

@@ -34,7 +34,7 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
       history_(id()),
       encoder_(id()),
       published_(head()),
-      row_dirty_(step.epoch_is_new()) {
+      row_dirty_(step.epoch_is_new() || (state_.row().aux_outdated && step.writable())) {
   step_.advance_clock(state_.row().floor_hlc);
   if (step_.options().limits.keys > 0) state_.count_owners();
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);

@@ -202,7 +202,7 @@ inline constexpr int kFields<StoreRow> = 3;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 16;
+inline constexpr int kFields<SwarmRow> = 17;
 template <>
 inline constexpr int kFields<WriterRow> = 10;
 template <>

@@ -41,7 +41,8 @@ EphemeralEntry entry(const std::string& key, std::optional<std::string> text) {
 }
 
 struct Place : CoreBench {
-  explicit Place(CoordinatorOptions of = options()) : CoreBench(std::move(of)) {}
+  explicit Place(CoordinatorOptions of = options(), CoordinatorState state = {})
+      : CoreBench(std::move(of), std::move(state)) {}
 
   // The process of an agent, which the hello names.
   Welcome enter(const std::string& agent, std::uint64_t process, const std::string& peer) {
@@ -384,6 +385,20 @@ BOOST_AUTO_TEST_CASE(only_the_last_writer_republishes_a_key) {
   BOOST_TEST(place.refused("bee", bee, 2, unanswered).contains("deleted"));
   unanswered.age_millis = 99;
   BOOST_TEST(place.refused("bee", bee, 3, unanswered).empty());
+}
+
+BOOST_AUTO_TEST_CASE(the_last_writer_is_unknown_after_an_older_release) {
+  Place first;
+  (void)first.write("ada", first.enter("ada", 2, "ada"), 1, {entry("here/a", std::nullopt)});
+  CoordinatorState state = first.stored();
+  for (const AuxRow* row : first.rows<AuxRow>()) state.aux.push_back(*row);
+  for (const bool outdated : {false, true}) {
+    state.swarms[0].aux_outdated = outdated;
+    Place next(options(), state);
+    if (outdated) BOOST_TEST(!next.rows<SwarmRow>().at(0)->aux_outdated);
+    BOOST_TEST(next.refused("bee", next.enter("bee"), 1, republished("here/a")).empty() ==
+               outdated);
+  }
 }
 
 BOOST_AUTO_TEST_CASE(a_key_stays_deleted_when_its_deletion_is_forgotten) {

@@ -1,4 +1,6 @@
+#include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include <boost/test/unit_test.hpp>
@@ -37,6 +39,31 @@ BOOST_AUTO_TEST_CASE(a_presence_marker_is_renewed_by_updates_and_expires_without
   pass_days(2);
   BOOST_TEST(marked("busy"));
   BOOST_TEST(!marked("idle"));
+}
+
+BOOST_AUTO_TEST_CASE(an_older_release_outdates_the_row_of_a_marker_that_has_a_key) {
+  CoreBench first;
+  const SessionId session = first.join("a").session;
+  presence::SetCall call{.space = "yard"};
+  call.updates.push_back({{"van", presence::Position::lat_lon(54, 11)}});
+  call.settings = std::make_shared<const presence::Settings>(
+      presence::Settings{.privacy = presence::Privacy{.precision = 100}});
+  first.receive("a", PresenceRequest{session, RequestId(1), 1, encode(presence::Call{call})});
+  first.close();
+  CoordinatorState state = first.stored();
+  for (const AuxRow* row : first.rows<AuxRow>()) state.aux.push_back(*row);
+  const auto erases_row = [&] {
+    CoreBench next(CoreBench::defaults(), state);
+    next.wait(1);
+    return std::ranges::any_of(next.rows<AuxRow>(), [](const AuxRow* row) {
+      return row->table == AuxTable::kPresenceMarkers && row->value.empty();
+    });
+  };
+  BOOST_TEST(!erases_row());
+  state.swarms[0].aux_outdated = true;
+  BOOST_TEST(erases_row());
+  state.records.clear();
+  BOOST_TEST(!erases_row());
 }
 
 }  // namespace waggle
