@@ -17,7 +17,8 @@ class Node:
         self.data = data
         self.log = data.with_suffix(".log")
         self.endpoint = "tcp://127.0.0.1:0"
-        self._command = [*command, "--json", "--cluster-node", self.name, "--data", str(data)]
+        self.program, *options = command
+        self._options = [*options, "--json", "--cluster-node", self.name, "--data", str(data)]
         self._environment = environment
 
     def start(self) -> None:
@@ -25,7 +26,8 @@ class Node:
         for listen in (self.endpoint, "tcp://127.0.0.1:0"):
             with self.log.open("a") as log:
                 self.process = subprocess.Popen(
-                    ["setpriv", "--pdeathsig=KILL", *self._command, "--listen", listen],
+                    ["setpriv", "--pdeathsig=KILL", self.program, *self._options,
+                     "--listen", listen],
                     env=self._environment, cwd=self.data.parent, stdout=subprocess.PIPE, stderr=log)
             output = self.process.stdout
             assert output is not None
@@ -51,7 +53,7 @@ class LocalCluster:
                  options: Sequence[object] = ()) -> None:
         """`options` are passed to every `waggle serve`."""
         self.nodes: list[Node] = []
-        self._program = program
+        self.program = program
         self._database = database
         self._directory = directory
         self._options = [str(option) for option in options]
@@ -68,7 +70,7 @@ class LocalCluster:
 
     def add_node(self, database_host: str = "127.0.0.1") -> Node:
         conninfo = self._database.conninfo(host=database_host)
-        node = Node([self._program, "serve", "--cluster", conninfo, *self._options],
+        node = Node([self.program, "serve", "--cluster", conninfo, *self._options],
                     self._directory / f"node-{len(self.nodes) + 1}", self._database.environment())
         node.start()
         self.nodes.append(node)
@@ -77,7 +79,7 @@ class LocalCluster:
     def admin(self, *arguments: str) -> Any:
         """Runs `waggle cluster ARGUMENTS`."""
         return json.loads(subprocess.check_output(
-            [self._program, "cluster", *arguments, "--json", "--timeout", f"{TIMEOUT_SECONDS}s",
+            [self.program, "cluster", *arguments, "--json", "--timeout", f"{TIMEOUT_SECONDS}s",
              "--cluster", self._database.conninfo()],
             cwd=self._directory, env=self._database.environment()))
 
