@@ -56,6 +56,9 @@ int synchronise(const CommandLine& line, const Config& config, const SyncCommand
 inline constexpr std::string_view kNoStoreDirectory =
     "no default data directory, because HOME and XDG_DATA_HOME are unset; use --store DIR";
 
+// The option of the commands that save a snapshot.
+[[nodiscard]] Parameter for_version_parameter();
+
 // The number of rows in each column family of a store or snapshot.
 [[nodiscard]] Json families_json(const std::vector<FamilyRows>& families);
 [[nodiscard]] std::string family_table(const std::vector<FamilyRows>& families);

@@ -116,7 +116,8 @@ bool is_shard_copy(const std::filesystem::path& directory) {
 // Of the store itself when nobody holds it, else of the process that does. A coordinator that is
 // starting holds it before it answers, so both are tried until the time is over.
 Status save_to(const std::string& directory, const StoreKeyPtr& key, const SnapshotSink& sink,
-               const Config& config, bool& live) {
+               const CommandLine& line, const Config& config, bool& live) {
+  const bool downgrade = line.arguments.has("for_version");
   const std::chrono::milliseconds time(config.timeout_millis);
   const auto until = std::chrono::steady_clock::now() + time;
   // Between two parts: a large store on a busy disk takes its time.
@@ -129,7 +130,8 @@ Status save_to(const std::string& directory, const StoreKeyPtr& key, const Snaps
   if (is_shard_copy(directory) || is_shard_copy(directory + "/shard-0")) {
     // Only a shard's current owner serves snapshots, so there is nothing to wait for.
     live = true;
-    Status fetched = fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience);
+    Status fetched =
+        fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience, downgrade);
     const std::string advice =
         directory +
         ": belongs to a cluster node; save the cluster with `waggle cluster snapshot FILE`";
@@ -139,13 +141,14 @@ Status save_to(const std::string& directory, const StoreKeyPtr& key, const Snaps
   }
   while (true) {
     std::string holder;
-    const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis};
+    const SnapshotStamp stamp{WAGGLE_VERSION, SystemClock().now().wall_millis, downgrade};
     live = false;
     const auto saved = save_store(directory, stamp, key, watched, holder);
     if (saved) return {};
     if (holder.empty()) return std::unexpected(saved.error());
     live = true;
-    Status fetched = fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience);
+    Status fetched =
+        fetch_snapshot(directory, StoreDirectory::kSocket, watched, patience, downgrade);
     if (fetched || began || fetched.error().code != Code::kUnavailable) return fetched;
     if (std::chrono::steady_clock::now() >= until)
       return failed(
@@ -168,7 +171,7 @@ int save_to_output(const CommandLine& line, const Config& config, const std::str
     if (print(bytes)) return {};
     return failed(Code::kUnavailable, "standard output can't be written");
   };
-  const Status saved = save_to(directory, key, sink, config, live);
+  const Status saved = save_to(directory, key, sink, line, config, live);
   return saved ? kExitDone : fail(saved.error(), line.json);
 }
 
@@ -180,6 +183,12 @@ Result<StoreKeyPtr> key_of_snapshot(const CommandLine& line, const Config& confi
 }
 
 }  // namespace
+
+Parameter for_version_parameter() {
+  return Parameter{"for_version", ParameterType::kString, "--for-version",
+                   "Save in the format of this older version, or name the keys that do not fit"}
+      .one_of({"0.3.0"});
+}
 
 // Checked before it gets its name: what is there under it can be restored.
 int snapshot_save(const CommandLine& line, const Config& config) {
@@ -194,7 +203,7 @@ int snapshot_save(const CommandLine& line, const Config& config) {
     return fail(opened.error(), line.json);
   bool live = false;
   const auto sink = [&](std::string_view bytes) { return file.write(bytes); };
-  if (Status saved = save_to(directory, *key, sink, config, live); !saved)
+  if (Status saved = save_to(directory, *key, sink, line, config, live); !saved)
     return fail(saved.error(), line.json);
   const Result<CheckedSnapshot> checked = check_snapshot(file.part(), *key);
   if (!checked && checked.error().code == Code::kDenied) return fail(checked.error(), line.json);

@@ -18,6 +18,7 @@
 #include "memory/rows/stored_rows.h"
 #include "memory/snapshot/cluster_snapshot.h"
 #include "memory/snapshot/encrypted_snapshot.h"
+#include "memory/snapshot/rocksdb_downgrade.h"
 #include "protocol/revision_bump.h"
 #include "protocol/swarm_epoch.h"
 
@@ -204,8 +205,11 @@ Result<SnapshotSummary> write_snapshot(RocksdbDatabase& database, const Snapshot
                                        const StoreKeyPtr& own_key, const SnapshotSink& sink) {
   rocksdb::ManagedSnapshot moment(&database.db());
   const rocksdb::Snapshot* const at = moment.snapshot();
-  const Result<SnapshotHead> head = head_of(database, at, stamp);
+  Result<SnapshotHead> head = head_of(database, at, stamp);
   if (!head) return std::unexpected(head.error());
+  SnapshotDowngrade downgrade(database, at);
+  if (const Status fits = stamp.downgrade ? downgrade.prepare(*head) : Status(); !fits)
+    return std::unexpected(fits.error());
   SnapshotEncryption out(own_key, sink);
   SnapshotWriter writer([&](std::string_view bytes) { return out.write(bytes); });
   Status written = writer.begin(*head);
@@ -213,13 +217,14 @@ Result<SnapshotSummary> write_snapshot(RocksdbDatabase& database, const Snapshot
     const auto add = [&](std::string_view key, std::string_view value) {
       if (family == kMetaFamily && key == keys::kFormat)
         return writer.add(family, key, std::to_string(head->store_format));
-      return writer.add(family, key, value);
+      return stamp.downgrade ? downgrade.add(writer, family, key, value)
+                             : writer.add(family, key, value);
     };
     return oplog::scan_checkpointed(database, family, add, at);
   };
   if (written) written = write(kMetaFamily);
   for (const std::string& family : coordinator_database().families)
-    if (written) written = write(family);
+    if (written && !(stamp.downgrade && family == kDetachedFamily)) written = write(family);
   if (written) written = writer.end();
   if (written) written = out.finish();
   if (!written) return std::unexpected(written.error());

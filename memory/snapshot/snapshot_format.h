@@ -60,10 +60,11 @@ struct FamilyRows {
   std::uint64_t rows = 0;
   friend bool operator==(const FamilyRows&, const FamilyRows&) = default;
 };
-// Who makes a snapshot, and when.
+// Who makes a snapshot, when, and for which release.
 struct SnapshotStamp {
   std::string program;  // version
   std::int64_t wall_millis = 0;
+  bool downgrade = false;  // for release 0.3.0; see rocksdb_downgrade.h
 };
 // What a writer wrote, and what a reader knows once it came to the end.
 struct SnapshotSummary {

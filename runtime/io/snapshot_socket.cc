@@ -21,6 +21,8 @@ namespace waggle {
 namespace {
 
 constexpr std::string_view kRequest = "snapshot 1\n";
+constexpr std::string_view kDowngradeRequest = "snap 0.3.0\n";
+static_assert(kDowngradeRequest.size() == kRequest.size());
 constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 constexpr std::size_t kTextBytesMax = std::size_t{64} << 10;
 constexpr int kSnapshotBacklog = 8;
@@ -166,17 +168,18 @@ void SnapshotSocket::serve(int caller) {
   Status made =
       failed(Code::kUnsupported,
              "the coordinator does not support this request; use the same Waggle version");
-  if (std::string_view(request.data(), request.size()) == kRequest)
-    made = make_([&](std::string_view bytes) -> Status {
-      for (; !bytes.empty(); bytes.remove_prefix(std::min(bytes.size(), kPartBytes))) {
-        const std::string_view part = bytes.substr(0, kPartBytes);
-        int error = send_all(caller, length_bytes(part.size()));
-        if (error == 0) error = send_all(caller, part);
-        if (error != 0)
-          return failed(Code::kUnavailable, error_text(file_, "the client disconnected", error));
-      }
-      return {};
-    });
+  const auto sink = [&](std::string_view bytes) -> Status {
+    for (; !bytes.empty(); bytes.remove_prefix(std::min(bytes.size(), kPartBytes))) {
+      const std::string_view part = bytes.substr(0, kPartBytes);
+      int error = send_all(caller, length_bytes(part.size()));
+      if (error == 0) error = send_all(caller, part);
+      if (error != 0)
+        return failed(Code::kUnavailable, error_text(file_, "the client disconnected", error));
+    }
+    return {};
+  };
+  const std::string_view asked(request.data(), request.size());
+  if (asked == kRequest || asked == kDowngradeRequest) made = make_(sink, asked != kRequest);
   std::string end = length_bytes(0);
   end.push_back(static_cast<char>(made ? Code::kCommitted : made.error().code));
   const std::string text = made ? std::string() : made.error().text.substr(0, kTextBytesMax);
@@ -200,12 +203,12 @@ class Connection {
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  [[nodiscard]] Status dial(const Address& address) {
+  [[nodiscard]] Status dial(const Address& address, std::string_view request) {
     if (socket_ < 0 || connect(socket_, address.get(), Address::size()) != 0)
       return failed(errno == EACCES || errno == EPERM ? Code::kDenied : Code::kUnavailable,
                     error_text(file_, "no coordinator is serving snapshots on this socket", errno));
     give_patience(socket_, patience_);
-    return ended(send_all(socket_, kRequest));
+    return ended(send_all(socket_, request));
   }
   // False: that was the end.
   [[nodiscard]] Result<bool> take(const ByteSink& sink) {
@@ -256,10 +259,11 @@ class Connection {
 }  // namespace
 
 Status fetch_snapshot(const std::string& directory, std::string_view name, const ByteSink& sink,
-                      std::chrono::milliseconds patience) {
+                      std::chrono::milliseconds patience, bool downgrade) {
   Connection connection(fmt::format("{}/{}", directory, name), patience);
   const Address address(directory, name);
-  if (Status dialled = connection.dial(address); !dialled) return dialled;
+  if (Status dialled = connection.dial(address, downgrade ? kDowngradeRequest : kRequest); !dialled)
+    return dialled;
   Result<bool> more = true;
   while (more && *more) more = connection.take(sink);
   return to_status(more);

@@ -10,6 +10,8 @@
 //                         <--      length(4) bytes, again and again
 //                         <--      0(4) code(1) length(4) text: the end, and whether all of it came
 //
+// With `downgrade`, the request is "snap 0.3.0\n", for a snapshot that 0.3.0 can restore.
+//
 // The bytes are those of a snapshot; nothing here knows what is in them. The loop and the commits
 // of the coordinator don't wait for a caller; one that takes nothing for kSnapshotPatience is cut
 // off, since the store keeps what it overwrites for as long as it is read.
@@ -35,7 +37,7 @@ using ByteSink = std::function<Status(std::string_view bytes)>;
 class SnapshotSocket {
  public:
   // Writes one snapshot. Called on a thread of the socket's own.
-  using Make = std::function<Status(const ByteSink& sink)>;
+  using Make = std::function<Status(const ByteSink& sink, bool downgrade)>;
 
   // A socket that an earlier process left is replaced. REQUIRES: the caller holds the lock of the
   // directory. Errors: kUnavailable.
@@ -68,6 +70,7 @@ class SnapshotSocket {
 // (another user's), what its Make or the sink gave.
 [[nodiscard]] Status fetch_snapshot(const std::string& directory, std::string_view name,
                                     const ByteSink& sink,
-                                    std::chrono::milliseconds patience = kSnapshotPatience);
+                                    std::chrono::milliseconds patience = kSnapshotPatience,
+                                    bool downgrade = false);
 
 }  // namespace waggle

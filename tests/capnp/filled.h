@@ -198,7 +198,7 @@ inline constexpr int kFields<Outcome> = 15;
 template <>
 inline constexpr int kFields<StoredSchedule> = 7;
 template <>
-inline constexpr int kFields<StoreRow> = 3;
+inline constexpr int kFields<StoreRow> = 4;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>

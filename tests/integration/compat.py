@@ -376,6 +376,27 @@ class Compat(program.Case):
             self.serve("--data", "back")
             self.assertEqual(len(self.json("state", "get", "set")["value"]), 202)
 
+    def test_a_snapshot_with_detached_values_goes_back_and_its_tasks_run(self):
+        self.require_option("--at", "state", "get")
+        self.out("keys", "new", "disk.key")
+        self.out("keys", "group", "group.key", "--for", "d/sealed")
+        encrypted, sealed = ("--store-key", "disk.key"), ("--group-key", "group.key")
+        self.serve(*encrypted, config=DETACH)
+        values = self.write_detached(self.join(THIS, "writer"), "ended")
+        self.out("state", "put", "d/sealed", "secret", *sealed)
+        self.out("task", "add", "waits", "--id", "waits", "--after", "ended", "--body", "w" * 1_100)
+        self.out("snapshot", "save", "all.wsnap", "--store", "coordinator", *encrypted,
+                 "--for-version", "0.3.0")
+        with run_by(OTHER):
+            self.out("snapshot", "restore", "all.wsnap", "--store", "back", *encrypted)
+            self.serve("--data", "back", *encrypted)
+            self.assertEqual(self.out("state", "get", "d/sealed", *sealed), "secret")
+        worker = self.join(OTHER, "worker")
+        self.check_reads_whole(worker, "ended", values, True)
+        grant = json.dumps(worker.ask(op="task_claim", of="waits"))
+        self.assertTrue("w" * 1_100 in grant and "r" * 5_000 in grant, grant)
+        self.assertTrue(worker.ask(op="task_done", task_id="waits")["ok"])
+
     def test_a_list_of_paths_survives_or_ends_at_the_other_coordinator(self):
         serve = self.serve()
         self.out("claim", "take", "--path", "a", "--path", "b", "--ttl", "1h")

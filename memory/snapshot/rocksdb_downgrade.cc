@@ -1,0 +1,139 @@
+#include "memory/snapshot/rocksdb_downgrade.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "base/json/document_fields.h"
+#include "memory/database/rocksdb_recovery.h"
+#include "memory/rows/store_keys.h"
+#include "memory/rows/stored_rows.h"
+#include "protocol/detached.h"
+#include "protocol/work_keys.h"
+
+namespace waggle {
+namespace {
+
+constexpr std::uint64_t kNamedKeysMax = 50;
+
+bool holds_large_value(const Register* value) {
+  return stub_of(value).value_or(Stub()).large();
+}
+
+// 0.3.0 would ignore the flag, and not run the task after a dependency has failed.
+bool is_unfinished_always_task(std::string_view document) {
+  const std::string_view state = member_text(document, "state");
+  return member_text(document, "always") == "true" && state != R"("done")" &&
+         state != R"("cancelled")";
+}
+
+}  // namespace
+
+Status SnapshotDowngrade::prepare(SnapshotHead& head) {
+  for (const SnapshotSwarm& swarm : head.swarms) digests_[swarm.swarm] = swarm.digest;
+  const auto survey_all = [this](std::string_view family, auto decode) {
+    const auto visit = [&](std::string_view key, std::string_view value) {
+      const auto row = decode(key, value);
+      return row ? survey(*row) : std::unexpected(database_.bad_row(family, row.error()));
+    };
+    return oplog::scan_checkpointed(database_, family, visit, at_);
+  };
+  Status read = survey_all("state", stored_rows::record);
+  if (read) read = survey_all("conflicts", stored_rows::conflict);
+  if (!read) return read;
+  if (refused_ > 0)
+    return failed(Code::kRejected, fmt::format("version 0.3.0 cannot hold some keys ({} in all){}",
+                                               refused_, refused_keys_));
+  head.store_format = std::min(head.store_format, kStoreFormat);
+  for (SnapshotSwarm& swarm : head.swarms) swarm.digest = digests_.at(swarm.swarm);
+  return {};
+}
+
+Status SnapshotDowngrade::survey(const RecordRow& row) {
+  latest_stamp_ = std::max({latest_stamp_, row.record->hlc, row.record->stamp()});
+  const Register* const value = register_in(row.record.get());
+  if (value == nullptr) return {};
+  if (holds_large_value(value)) refuse(row.swarm, row.key, "has more than 1 MiB (delete it)");
+  if (!is_task_key(row.key.value())) return {};
+  if (is_unfinished_always_task(value->bytes))
+    refuse(row.swarm, row.key, "is a task with `always` (finish or cancel it)");
+  const Result<Record> whole = whole_record(row);
+  if (std::optional<Hash128>& digest = digests_[row.swarm]; whole && digest) {
+    *digest -= digest_part(row.key, *row.record);
+    *digest += digest_part(row.key, *whole);
+  }
+  return to_status(whole);
+}
+
+Status SnapshotDowngrade::survey(const ConflictRow& row) {
+  const auto is_large = [](const auto& side) {
+    return side.value && holds_large_value(&*side.value);
+  };
+  if (std::ranges::any_of(row.conflict->sides, is_large))
+    refuse(row.swarm, row.conflict->key, "has a parked value of more than 1 MiB (resolve it)");
+  return {};
+}
+
+void SnapshotDowngrade::refuse(const SwarmId& swarm, const Key& key, std::string_view why) {
+  if (++refused_ <= kNamedKeysMax)
+    refused_keys_ += fmt::format("; '{}' in swarm '{}' {}", key.value(), swarm.value(), why);
+}
+
+Status SnapshotDowngrade::attach_parts(const SwarmId& swarm, const Key& key,
+                                       Register& value) const {
+  return attach(key, value, [&](const Key& /*key*/, const Stub& stub) -> Result<std::string> {
+    auto bytes = database_.get(kDetachedFamily, store_keys::chunk({swarm, key, stub.id}), at_);
+    if (!bytes && bytes.error().code != Code::kNotFound) return bytes;
+    if (bytes && content_hash(Register{stub.content, *bytes}) == stub.hash) return bytes;
+    return std::unexpected(database_.damaged(
+        kDetachedFamily, fmt::format("the value of '{}' is missing or damaged", key.value())));
+  });
+}
+
+Result<Record> SnapshotDowngrade::whole_record(const RecordRow& row) const {
+  Record whole = *row.record;
+  if (stubs_in(row.key.value(), register_in(&whole)).empty()) return whole;
+  const Status attached = attach_parts(row.swarm, row.key, std::get<Register>(*whole.value));
+  if (!attached) return std::unexpected(attached.error());
+  whole.content = content_hash(*whole.value);
+  return whole;
+}
+
+// Stored outcomes and receipts never hold stubs.
+Status SnapshotDowngrade::add(SnapshotWriter& writer, std::string_view family, std::string_view key,
+                              std::string_view value) const {
+  // 0.3.0 would keep auxiliary rows without updating them, which would mislead the next upgrade.
+  if (family == "meta" && key.starts_with(store_keys::kAuxPrefix)) return {};
+  if (family == "meta" && key.starts_with(store_keys::kSwarmPrefix)) {
+    Result<SwarmRow> row = stored_rows::swarm(key, value);
+    if (!row) return to_status(row);
+    row->digest = digests_.at(row->swarm);
+    return writer.add(family, key, encode_stored(*row));
+  }
+  if (family == "meta" && key == store_keys::kStore) {
+    Result<StoreRow> row = stored_rows::decode<StoreRow>(key, value);
+    if (!row) return to_status(row);
+    row->hlc_bound = latest_stamp_;
+    return writer.add(family, key, encode_stored(*row));
+  }
+  if (family == "state") {
+    const Result<RecordRow> row = stored_rows::record(key, value);
+    if (!row) return to_status(row);
+    const Result<Record> whole = whole_record(*row);
+    return whole ? writer.add(family, key, encode_stored(*whole)) : to_status(whole);
+  }
+  if (family == "history") {
+    const Result<HistoryRow> row = stored_rows::version(key, value);
+    if (row && stub_of(register_in(row->record.get()))) return {};  // no merge can begin from it
+  }
+  if (family != "conflicts") return writer.add(family, key, value);
+  Result<ConflictRow> row = stored_rows::conflict(key, value);
+  if (!row) return to_status(row);
+  Status attached;
+  for (ConflictSide& side : row->conflict->sides)
+    if (attached && side.value)
+      attached = attach_parts(row->swarm, row->conflict->key, *side.value);
+  return attached ? writer.add(family, key, encode_stored(*row->conflict)) : attached;
+}
+
+}  // namespace waggle
