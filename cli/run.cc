@@ -9,7 +9,6 @@
 #include "cli/guard/settings.h"
 #include "cli/process/output.h"
 #include "cli/process/repository.h"
-#include "cli/snapshots/snapshot_taker.h"
 #include "cli/source_commit.h"
 #include "ops/record_json.h"
 #include "protocol/message.h"
@@ -58,9 +57,7 @@ int config_check(const CommandLine& line, const Config& /*config*/) {
   std::string used;
   const Result<Config> config = load_config(path, &used);
   if (!config) return fail_usage(config.error().text, line.json);
-  if (const Status apart = check_snapshot_directory(config->snapshots.directory, config->data);
-      !apart)
-    return fail_usage(apart.error().text, line.json);
+  if (const int exit = check_serve_settings(line, *config); exit != kExitDone) return exit;
   const std::uint64_t count = config->policy_count;
   const Json out = Json::object(
       {{"ok", true}, {"file", used.empty() ? Json() : Json(used)}, {"policies", count}});

@@ -25,18 +25,6 @@ bool is_specific_address(const std::string& host) {
   return host != "0.0.0.0" && host.find_first_not_of("0123456789.") == std::string::npos;
 }
 
-Result<std::string> advertised_host(const ClusterOptions& cluster, const Endpoint& listen) {
-  if (listen.kind != Endpoint::Kind::kTcp)
-    return failed(Code::kRejected, "a cluster node must listen on a tcp:// address");
-  std::string host = cluster.advertise.empty() ? listen.host : cluster.advertise;
-  if (host == "*" || host == "0.0.0.0" || host == "[::]")
-    return failed(Code::kRejected,
-                  fmt::format("clients cannot be redirected to '{}'; name this machine with "
-                              "--cluster-advertise HOST",
-                              host));
-  return host;
-}
-
 Status prepare_directory(const std::filesystem::path& path) {
   if (path.empty())
     return failed(Code::kRejected, "a cluster node needs a data directory; omit --memory");
@@ -65,6 +53,18 @@ Status report_reserved_names(Catalog& catalog, const NodeContext& node) {
 }
 
 }  // namespace
+
+Result<std::string> advertised_host(const ClusterOptions& cluster, const Endpoint& listen) {
+  if (listen.kind != Endpoint::Kind::kTcp)
+    return failed(Code::kRejected, "a cluster node must listen on a tcp:// address");
+  std::string host = cluster.advertise.empty() ? listen.host : cluster.advertise;
+  if (host == "*" || host == "0.0.0.0" || host == "[::]")
+    return failed(Code::kRejected,
+                  fmt::format("clients cannot be redirected to '{}'; name this machine with "
+                              "--cluster-advertise HOST",
+                              host));
+  return host;
+}
 
 Result<NodeContext> prepare_node(const ClusterOptions& cluster,
                                  const CoordinatorRuntimeOptions& runtime, const Endpoint& listen) {

@@ -8,6 +8,10 @@
 
 namespace waggle::cluster {
 
+// The host to which clients of this node are redirected.
+[[nodiscard]] Result<std::string> advertised_host(const ClusterOptions& cluster,
+                                                  const Endpoint& listen);
+
 // Validates the settings, reads the keys and creates the schema. Leaves the default name open,
 // since it depends on the port.
 [[nodiscard]] Result<NodeContext> prepare_node(const ClusterOptions& cluster,

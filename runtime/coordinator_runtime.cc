@@ -503,13 +503,8 @@ void CoordinatorRuntime::Parts::start_again() {
 Result<std::unique_ptr<CoordinatorRuntime>> CoordinatorRuntime::open(
     const CoordinatorRuntimeOptions& options) {
   const bool keys = !options.key.empty();
-  Result<Endpoint> listen = parse_listen(options.listen, options.allow_remote || keys);
+  Result<Endpoint> listen = parse_server_listen(options.listen, options.allow_remote || keys);
   if (!listen) return std::unexpected(std::move(listen.error()));
-  if (listen->kind == Endpoint::Kind::kInproc)
-    return failed(Code::kRejected,
-                  fmt::format("'{}': inproc endpoints are not supported; listen on tcp:// or "
-                              "ipc:// (callers in this process need no endpoint)",
-                              options.listen));
   auto parts = std::make_unique<Parts>();
   parts->options = options;
   parts->alarms = Alarms(options.on_alarm, options.on_alarm_over);

@@ -205,7 +205,10 @@ void add_local_commands(CLI::App& app, Commands& commands) {
           "Changes nothing. Run it before you change a coordinator's policy.");
   declare(
       app, commands, config_check, "config check", "Check a configuration file",
-      {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()})
+      {Parameter{"file", kString, "FILE", "File to check [the active configuration]"}.cli_only()},
+      "Also reads the rules, keys, tokens and certificates that `waggle serve` would read, so run\n"
+      "it as the same user. It only warns of an omission that an option of `serve` can supply.\n"
+      "It does not open the store, the access log, any port or the cluster's database.")
       .needs_config = false;
   declare(app, commands, mcp_serve, "mcp", "Serve the Model Context Protocol as one agent",
           {{"id", kString, "--id NAME",

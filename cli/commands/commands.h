@@ -51,6 +51,9 @@ CommandFunction config_check, config_default, version;                          
 
 int synchronise(const CommandLine& line, const Config& config, const SyncCommand& sync);  // sync.cc
 
+// Reads and checks what `serve` does before it starts, and returns the exit code.
+[[nodiscard]] int check_serve_settings(const CommandLine& line, const Config& config);
+
 // Of the commands that work on a store: --store, or as of `waggle serve`. Empty: it can't be told.
 [[nodiscard]] std::string store_directory(const CommandLine& line, const Config& config);
 inline constexpr std::string_view kNoStoreDirectory =

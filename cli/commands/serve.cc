@@ -20,6 +20,7 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/serve_cluster.h"
 #include "cli/commands/serve_http.h"
+#include "cli/commands/serve_settings.h"
 #include "cli/config/access_file.h"
 #include "cli/process/access_log.h"
 #include "cli/process/log.h"
@@ -32,7 +33,6 @@
 #include "ops/record_json.h"
 #include "runtime/coordinator_runtime.h"
 #include "runtime/io/addresses/beacon.h"
-#include "runtime/io/addresses/endpoint.h"
 
 namespace waggle::cli {
 namespace {
@@ -202,55 +202,6 @@ Result<OpenedServer> open_single(const CoordinatorRuntimeOptions& options,
                       to_hex(ready.first_epoch().value())};
 }
 
-CoordinatorRuntimeOptions runtime_options(const CommandLine& line, const Config& config) {
-  CoordinatorRuntimeOptions options;
-  options.listen = config.listen;
-  options.key = config.serve_key;
-  options.authorized_keys = config.authorized_keys_file();
-  options.allow_remote = line.serve.insecure_listen;
-  options.channel_port_low = config.broadcast_port_low;
-  options.channel_port_high = config.broadcast_port_high;
-  if (!line.serve.memory)
-    options.data = config.data.empty() ? default_data_directory() : config.data;
-  options.store_key = config.store_key;
-  options.sync = config.sync;
-  options.history = config.history;
-  options.accept_rollback = line.serve.accept_rollback;
-  options.disk_reserve_bytes = config.disk_reserve_bytes;
-  options.memory_budget_bytes = config.memory_budget_bytes;
-  options.on_alarm = [](const std::string& text) { log_error("ALARM: " + text); };
-  options.on_alarm_over = [](const std::string& text) { say(text); };
-  options.core.policies = config.policies;
-  options.core.schedules = config.schedules;
-  options.core.beat.interval_millis = config.heartbeat_millis;
-  options.core.round_timeout_millis = config.round_timeout_millis;
-  options.core.tombstone_millis = config.tombstone_age_millis;
-  options.core.tombstones_max = config.tombstones_max;
-  options.core.state_bytes_max = config.state_bytes_max;
-  options.core.detached_bytes_max = config.detached_bytes_max;
-  options.core.ended_task_millis = config.ended_task_millis;
-  options.core.ended_task_bytes = config.ended_task_bytes;
-  options.core.limits = config.limits;
-  options.peer_queue_bytes = config.peer_queue_bytes;
-  return options;
-}
-
-// Null if no snapshots are scheduled. `options` borrows the result.
-Result<std::unique_ptr<SnapshotSchedule>> open_snapshot_schedule(
-    const CommandLine& line, const Config& config, CoordinatorRuntimeOptions& options) {
-  if (config.snapshots.directory.empty()) {
-    if (line.arguments.has("snapshots.interval") || line.arguments.has("snapshots.keep"))
-      return failed(Code::kRejected,
-                    "--snapshot-interval and --snapshot-keep need --snapshot-dir DIR");
-    return nullptr;
-  }
-  Result<SnapshotTaker> taker = SnapshotTaker::open(config, options.data);
-  if (!taker) return std::unexpected(taker.error());
-  auto schedule = std::make_unique<SnapshotSchedule>(config.snapshots, *std::move(taker));
-  options.counters = std::bind_front(&SnapshotSchedule::counters, schedule.get());
-  return schedule;
-}
-
 // `snapshots` may be null.
 Backend backend_with_snapshots(Server& server, const SnapshotSchedule* snapshots) {
   Backend backend = server.backend();
@@ -268,38 +219,15 @@ int serve(const CommandLine& line, const Config& config) {
   configure_log(config.log);
   Signals signals;
   MessageThread messages;
-  CoordinatorRuntimeOptions options = runtime_options(line, config);
-  if (const Status flags = check_cluster_flags(line, config); !flags)
-    return fail_usage(flags.error().text, line.json);
-  const bool keys = !options.key.empty();
-  const auto listen = parse_listen(options.listen, true);
-  if (!listen) return fail_usage("--listen: " + listen.error().text, line.json);
-  if (!keys && !config.authorized_keys.empty())
-    return fail_usage(fmt::format("the authorized keys in '{}' have no effect without a "
-                                  "coordinator key; add --key or remove the setting",
-                                  config.authorized_keys),
-                      line.json);
+  auto settings = read_serve_settings(
+      line, config, [](const Error& missing) -> Status { return std::unexpected(missing); });
+  if (!settings) return settings.error();
+  CoordinatorRuntimeOptions& options = settings->options;
+  const std::unique_ptr<SnapshotSchedule>& snapshots = settings->snapshots;
   if (line.coordinator && *line.coordinator != options.listen)
     log_warning(
         fmt::format("serve ignores --coordinator and listens on {}; use --listen", options.listen));
-  if (listen->remote() && !keys && !options.allow_remote)
-    return fail(
-        {Code::kDenied,
-         fmt::format("'{}' is reachable from other machines, and without keys anyone could read "
-                     "and write every swarm. Use --key (create one with `waggle keys new`), listen "
-                     "on 127.0.0.1, or add --insecure-listen on a trusted network",
-                     options.listen)},
-        line.json);
-  if (!line.serve.memory && options.data.empty())
-    return fail_usage(
-        "no data directory: neither HOME nor XDG_DATA_HOME is set; use --data DIR or --memory",
-        line.json);
-  if (listen->remote() && !keys)
-    log_warning(
-        fmt::format("{} accepts connections from any host: no encryption, no "
-                    "authentication",
-                    listen->text()));
-  const auto http_endpoint = open_http(line, config);
+  const auto http_endpoint = open_http(settings->http);
   if (!http_endpoint) return fail(http_endpoint.error(), line.json);
   gateway::http::ValidTokens tokens;
   if (*http_endpoint && (*http_endpoint)->credentials.tokens) {
@@ -309,13 +237,6 @@ int serve(const CommandLine& line, const Config& config) {
   if (const Status made = make_default_parents(options.data); !made)
     return fail(made.error(), line.json);
 
-  cluster::ClusterOptions cluster = config.cluster;
-  if (!config.access_rules.empty()) {
-    Result<AccessRulesPtr> rules =
-        read_access_file(config.access_rules, config.policies, &cluster.digests.access_rules);
-    if (!rules) return fail(rules.error(), line.json);
-    options.core.access = std::move(*rules);
-  }
   std::unique_ptr<AccessLog> access;
   if (!config.access_log.empty()) {
     Result<std::unique_ptr<AccessLog>> opened = AccessLog::open(config.access_log);
@@ -328,11 +249,9 @@ int serve(const CommandLine& line, const Config& config) {
     if (!note.refused && note.on == "purge") stamps.note_purge(SwarmId(note.swarm));
     if (log != nullptr) log->add(note);
   };
-  const auto snapshots = open_snapshot_schedule(line, config, options);
-  if (!snapshots) return fail_usage(snapshots.error().text, line.json);
   Result<OpenedServer> opened = config.cluster.database.empty()
                                     ? open_single(options, started)
-                                    : open_cluster_node(cluster, options);
+                                    : open_cluster_node(settings->cluster, options);
   if (!opened)
     return fail({opened.error().code, "cannot start: " + opened.error().text}, line.json);
   auto& [server, json, text, origin] = *opened;
@@ -343,7 +262,7 @@ int serve(const CommandLine& line, const Config& config) {
         start_beacon(server->endpoint(), server->fingerprint(), static_cast<std::uint16_t>(port));
   }
   if (!beacon) return fail(beacon.error(), line.json);
-  if (keys && server->authorized() == 0)
+  if (!options.key.empty() && server->authorized() == 0)
     log_warning(
         fmt::format("no client can connect because '{}' has no keys; add one with `waggle "
                     "keys authorize`, then send SIGHUP",
@@ -355,7 +274,7 @@ int serve(const CommandLine& line, const Config& config) {
     if (*http_endpoint)
       http = std::make_unique<HttpService>(
           **http_endpoint, config,
-          HttpCoordinator{server->endpoint(), backend_with_snapshots(*server, snapshots->get()),
+          HttpCoordinator{server->endpoint(), backend_with_snapshots(*server, snapshots.get()),
                           options.core.access, options.on_access, stamps});
     const StopOnSignal stop(signals, *server, config, access.get(), http.get(), tokens, stamps);
     if (http) {
@@ -367,7 +286,7 @@ int serve(const CommandLine& line, const Config& config) {
     messages.add((line.json || config.log.json ? json.dump() : text) + '\n',
                  MessageThread::To::kOutput);
     notify_supervisor(fmt::format("READY=1\nSTATUS=listening on {}", server->endpoint()));
-    const std::jthread saving = *snapshots ? (*snapshots)->start(origin) : std::jthread();
+    const std::jthread saving = snapshots ? snapshots->start(origin) : std::jthread();
     ended = server->run();
   }
   if (!ended) return fail(ended.error(), line.json);

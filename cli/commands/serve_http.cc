@@ -78,14 +78,12 @@ Result<gateway::http::TokenTable> read_valid_tokens(const Config& config) {
 Result<HttpCredentials> read_http_credentials(const Config& config) {
   const gateway::http::Settings& settings = config.http;
   HttpCredentials credentials;
-  if (settings.tls_cert.empty() != settings.tls_key.empty())
-    return failed(Code::kRejected, "--http-tls-cert and --http-tls-key must be given together");
   if (!settings.tokens.empty()) {
     auto tokens = read_valid_tokens(config);
     if (!tokens) return std::unexpected(tokens.error());
     credentials.tokens = *std::move(tokens);
   }
-  if (!settings.tls_cert.empty()) {
+  if (!settings.tls_cert.empty() && !settings.tls_key.empty()) {
     auto tls = gateway::http::load_tls(settings.tls_cert, settings.tls_key);
     if (!tls) return std::unexpected(tls.error());
     credentials.tls = *std::move(tls);
@@ -97,22 +95,32 @@ std::string HttpEndpoint::url() const {
   return fmt::format("{}://{}", credentials.tls ? "https" : "http", socket.address.text());
 }
 
-Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line, const Config& config) {
+Result<std::optional<HttpSettings>> read_http_settings(const CommandLine& line,
+                                                       const Config& config,
+                                                       const OnMissing& missing) {
   if (config.http.listen.empty()) {
     for (const auto& [name, value] : line.arguments.json().members())
       if (name.starts_with("http"))
         return failed(Code::kRejected, "the --http-* options need --http ADDRESS");
-    return nullptr;
+    return std::nullopt;
   }
   const auto address = gateway::http::parse_listen_address(config.http.listen);
   if (!address) return std::unexpected(address.error());
-  const Status safe = check_http_exposure(*address, config, line.arguments.flag("http_insecure"));
+  Status safe = check_http_exposure(*address, config, line.arguments.flag("http_insecure"));
+  if (!safe) safe = missing(safe.error());
+  if (safe && config.http.tls_cert.empty() != config.http.tls_key.empty())
+    safe = missing({Code::kRejected, "--http-tls-cert and --http-tls-key must be given together"});
   if (!safe) return std::unexpected(safe.error());
   auto credentials = read_http_credentials(config);
   if (!credentials) return std::unexpected(credentials.error());
-  auto socket = gateway::http::listen_on(*address);
+  return HttpSettings{*address, *std::move(credentials)};
+}
+
+Result<std::unique_ptr<HttpEndpoint>> open_http(const std::optional<HttpSettings>& settings) {
+  if (!settings) return nullptr;
+  auto socket = gateway::http::listen_on(settings->address);
   if (!socket) return std::unexpected(socket.error());
-  return std::make_unique<HttpEndpoint>(*std::move(socket), *std::move(credentials));
+  return std::make_unique<HttpEndpoint>(*std::move(socket), settings->credentials);
 }
 
 HttpService::HttpService(const HttpEndpoint& endpoint, const Config& config,

@@ -2,6 +2,7 @@
 
 // The HTTP side of `waggle serve`.
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,15 +20,27 @@ struct HttpCredentials {
 };
 [[nodiscard]] Result<HttpCredentials> read_http_credentials(const Config& config);
 
+// Gets an error that a further option of `serve` would cure, and decides whether it is fatal.
+using OnMissing = std::function<Status(const Error&)>;
+
+struct HttpSettings {
+  gateway::http::Authority address;
+  HttpCredentials credentials;
+};
+// Refuses unsafe settings and reads the files. Returns nothing if HTTP is off.
+[[nodiscard]] Result<std::optional<HttpSettings>> read_http_settings(const CommandLine& line,
+                                                                     const Config& config,
+                                                                     const OnMissing& missing);
+
 struct HttpEndpoint {
   [[nodiscard]] std::string url() const;
 
   gateway::http::ListeningSocket socket;
   HttpCredentials credentials;
 };
-// Refuses unsafe settings, reads the files and binds the port. Returns null if HTTP is off.
-[[nodiscard]] Result<std::unique_ptr<HttpEndpoint>> open_http(const CommandLine& line,
-                                                              const Config& config);
+// Binds the port. Returns null if HTTP is off.
+[[nodiscard]] Result<std::unique_ptr<HttpEndpoint>> open_http(
+    const std::optional<HttpSettings>& settings);
 
 struct HttpCoordinator {
   std::string endpoint;

@@ -31,18 +31,11 @@ bool share_file_system(const std::string& one, const std::string& other) {
 
 }  // namespace
 
-Status check_snapshot_directory(const std::string& directory, const std::string& data) {
-  if (directory.empty() || data.empty() || !is_within_directory(directory, data)) return {};
-  return failed(Code::kRejected, fmt::format("the snapshots in '{}' would be lost with the data "
-                                             "directory; choose a directory outside '{}'",
-                                             directory, data));
-}
-
 Result<SnapshotTaker> SnapshotTaker::open(const Config& config, const std::string& data) {
-  if (data.empty())
-    return failed(Code::kRejected, "scheduled snapshots need a data directory; omit --memory");
-  if (const Status apart = check_snapshot_directory(config.snapshots.directory, data); !apart)
-    return std::unexpected(apart.error());
+  if (!data.empty() && is_within_directory(config.snapshots.directory, data))
+    return failed(Code::kRejected, fmt::format("the snapshots in '{}' would be lost with the data "
+                                               "directory; choose a directory outside '{}'",
+                                               config.snapshots.directory, data));
   const Result<StoreKeyPtr> key = read_store_key(config.store_key);
   if (!key) return std::unexpected(key.error());
   return SnapshotTaker(config, data, *key);

@@ -12,13 +12,9 @@
 
 namespace waggle::cli {
 
-// Fails if the directory is within the data directory. Either may be empty.
-[[nodiscard]] Status check_snapshot_directory(const std::string& directory,
-                                              const std::string& data);
-
 class SnapshotTaker {
  public:
-  // Borrows the configuration. `data` is the server's data directory, or empty if it has none.
+  // Borrows the configuration. `data` is the server's data directory, or empty if unknown.
   [[nodiscard]] static Result<SnapshotTaker> open(const Config& config, const std::string& data);
 
   // The file gets its name once it is verified and synced. `origin` is the id of a node's cluster.

@@ -15,6 +15,49 @@ class ConfigInput(program.Case):
         self.assertIn(done.returncode, (1, 2), done.stderr)
         self.assertIn(cause, done.stderr)
 
+    def test_check_refuses_what_serve_refuses(self):
+        self.file("nonsense\n").rename(self.directory / "bad")
+        self.out("keys", "new", "good")
+        local = 'coordinator.listen = "ipc://hive"\n'
+        http = local + 'http.listen = "127.0.0.1:0"\n'
+        for text in (local + 'coordinator.access_rules = "bad"',
+                     local + 'coordinator.key = "absent"',
+                     local + 'coordinator.key = "good"\ncoordinator.authorized_keys = "bad"',
+                     local + 'coordinator.store_key = "bad"',
+                     local + f'cluster.database = "host={self.directory}"',
+                     http + 'http.tokens = "bad"',
+                     http + 'http.tls_cert = "bad"\nhttp.tls_key = "bad"',
+                     'coordinator.listen = "inproc://hive"'):
+            with self.subTest(text):
+                served = self.waggle("serve", "--data", "store", "--config", self.file(text))
+                checked = self.expect(served.returncode, "config", "check", self.file(text))
+                self.assertIn(checked.stderr.removeprefix("waggle: "), served.stderr)
+
+    def test_check_foresees_what_serve_cannot_open(self):
+        for exit_code, text, cause in (
+                (1, f'coordinator.data = "{__file__}"', "is a file"),
+                (1, 'coordinator.listen = "tcp://127.0.0.1:4601"\nhttp.listen = "127.0.0.1:4601"',
+                 "both use port 4601"),
+                (0, 'coordinator.access_log = "absent/log"', "for its access log")):
+            self.assertIn(cause, self.expect(exit_code, "config", "check", self.file(text)).stderr)
+
+    def test_serve_refuses_a_certificate_without_its_key(self):
+        self.assert_refused("together", "serve", "--memory", "--listen", "ipc://hive",
+                            "--http", "127.0.0.1:0", "--http-tls-cert", "cert")
+
+    def test_check_warns_of_missing_options_and_creates_nothing(self):
+        path = self.file(f"""
+            coordinator = {{listen = "tcp://0.0.0.0:0", data = "store", access_log = "log"}}
+            http = {{listen = "0.0.0.0:0", tls_cert = "cert"}}
+            cluster.database = "host={self.directory}"
+            snapshots.directory = "backups"
+            client.key = "absent"
+            """)
+        before = set(self.directory.rglob("*"))
+        self.assertRegex(self.expect(0, "config", "check", path).stderr,
+                         "(?s)--insecure-listen.*--cluster-advertise.*--http-tokens.*together")
+        self.assertEqual(set(self.directory.rglob("*")), before)
+
     def test_a_trailing_star_in_a_policy_prefix_matches(self):
         self.serve("--memory", config='[[policy]]\nprefix = "n/*"\ntype = "counter"\n')
         self.assert_refused("counter", "state", "put", "n/a", "text")

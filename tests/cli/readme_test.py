@@ -184,10 +184,11 @@ class Pages(Case):
     def test_configuration_examples_are_valid(self):
         file = self.directory / "example.toml"
         file.touch(mode=0o600)
+        self.out("keys", "new", "coordinator.key")
         for page in HANDWRITTEN:
             for block in blocks(page, "toml"):
                 with self.subTest(page=page.name, block=block):
-                    file.write_text(block)
+                    file.write_text(block.replace("/etc/waggle", str(self.directory)))
                     if "[[rule]]" in block:
                         self.serve("--memory", "--access-rules", file).end()
                     else:

@@ -153,6 +153,16 @@ Result<Endpoint> parse_listen(std::string_view text, bool allow_remote) {
   return endpoint;
 }
 
+Result<Endpoint> parse_server_listen(std::string_view text, bool allow_remote) {
+  Result<Endpoint> listen = parse_listen(text, allow_remote);
+  if (listen && listen->kind == Endpoint::Kind::kInproc)
+    return failed(Code::kRejected,
+                  fmt::format("'{}': inproc endpoints are not supported; listen on tcp:// or "
+                              "ipc:// (callers in this process need no endpoint)",
+                              text));
+  return listen;
+}
+
 Result<Endpoint> parse_dial(std::string_view text) {
   return parse(text, false);
 }

@@ -38,6 +38,8 @@ struct Endpoint {
 // To listen on. Refused with a text: what is no endpoint (kRejected), and a tcp address that other
 // machines reach unless `allow_remote` (kDenied).
 [[nodiscard]] Result<Endpoint> parse_listen(std::string_view text, bool allow_remote = false);
+// The same, but it refuses inproc://, which no other process could reach.
+[[nodiscard]] Result<Endpoint> parse_server_listen(std::string_view text, bool allow_remote);
 
 // To dial. A port is needed.
 [[nodiscard]] Result<Endpoint> parse_dial(std::string_view text);
