@@ -29,14 +29,6 @@ bool shows_outage(const HealthCheck& check) {
   return check.status >= (check.name == "joins" ? CheckStatus::kWarning : CheckStatus::kCritical);
 }
 
-std::uint64_t state_bytes_in(const MetricSet& metrics) {
-  double bytes = 0;
-  if (const auto found = metrics.families.find("waggle_state_bytes");
-      found != metrics.families.end())
-    for (const MetricSeries& swarm : found->second.series) bytes += swarm.value;
-  return static_cast<std::uint64_t>(bytes);
-}
-
 class ClusterNode final : public Node {
  public:
   explicit ClusterNode(NodeContext context)
@@ -160,15 +152,14 @@ NodeRow ClusterNode::describe() const {
 
 void ClusterNode::add_observations(ReplicaStates& states) const {
   const MutexLock lock(mutex_);
-  for (auto& [shard, state] : states) {
+  for (auto& [shard, state] : states)
     replicas_.at(shard).with_owner([&report = state](ShardOwner& owner) {
       const Observation seen = owner.runtime().backend().observe();
-      if (!seen.metrics.families.empty()) report.bytes = state_bytes_in(seen.metrics);
+      if (seen.ready) report.bytes = seen.state_bytes;
       for (const HealthCheck& check : seen.checks)
         if (shows_outage(check)) report.failing = check.evidence + ". " + check.remedy;
     });
-    if (state.bytes) node_.readiness->set_size(shard, *state.bytes);
-  }
+  node_.readiness->apportion_memory(states);
 }
 
 // Without the database nothing is known about the shards, and another check fails.

@@ -14,6 +14,8 @@ namespace waggle::cluster {
 namespace {
 
 constexpr Millis kMemoryInterval{500};
+// Memory that is charged to no shard. It is no more than a process may exceed its budget by.
+constexpr std::uint64_t kUnchargedBytes = std::uint64_t{128} << 20;
 
 // Whether the shard has older nodes to stay with, and no standby that could follow `self`.
 bool needs_older_owner(const ClusterView& view, const ShardRow& shard, std::string_view self) {
@@ -32,6 +34,26 @@ bool needs_older_owner(const ClusterView& view, const ShardRow& shard, std::stri
 void Readiness::set_size(std::int64_t shard, std::uint64_t bytes) {
   const MutexLock lock(mutex_);
   shards_[shard].bytes = bytes;
+}
+
+// The lower bound adds what a state's size omits, such as indexes. The upper bound lets an idle
+// node take over from a full one with the same budget.
+void Readiness::apportion_memory(ReplicaStates& replicas) {
+  const MutexLock lock(mutex_);
+  refresh_memory();
+  std::uint64_t total = 0;
+  for (const auto& [id, replica] : replicas)
+    total +=
+        replica.bytes.value_or(shards_[id].role == ShardRole::kStandby ? 0 : shards_[id].bytes);
+  const std::uint64_t gross =
+      std::clamp(total + kUnchargedBytes, memory_.used, std::max(memory_.used, memory_.budget));
+  const double factor = static_cast<double>(gross - std::min(gross, kUnchargedBytes)) /
+                        std::max(static_cast<double>(total), 1.0);
+  for (auto& [id, replica] : replicas) {
+    if (replica.bytes)
+      shards_[id].bytes = static_cast<std::uint64_t>(factor * static_cast<double>(*replica.bytes));
+    if (replica.role == ShardRole::kOwner) replica.bytes = shards_[id].bytes;
+  }
 }
 
 bool Readiness::has_role(ShardRole role) const {

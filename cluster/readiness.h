@@ -28,6 +28,8 @@ class Readiness {
       : self_(std::move(self)), measure_(std::move(measure)) {}
 
   void set_size(std::int64_t shard, std::uint64_t bytes);
+  // Replaces the state sizes that this node's owners report with their shares of its memory.
+  void apportion_memory(ReplicaStates& replicas);
   // `log_format` is the store format of the shard's last entry.
   [[nodiscard]] std::pair<Obstacle, std::string> find_obstacle(const ClusterView& view,
                                                                const ShardRow& shard,

@@ -138,7 +138,7 @@ Result<ShardRow> ShardReplica::follow() {
 }
 
 // The owner reports the size. A scan of the copy is needed only if the owner is of an earlier
-// version, or if there is none and the size is unknown or stands in the way.
+// version, or if there is none and the size is unknown.
 void ShardReplica::update_size() {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const ShardRow* const row = view->find_shard(shard_);
@@ -149,8 +149,7 @@ void ShardReplica::update_size() {
     next_scan_ = start + node_.lease();
     return;
   }
-  const bool needed = owner != nullptr || state().obstacle == Obstacle::kMemory;
-  if (next_scan_ && (!needed || start < *next_scan_ || scanned_ == applied_)) return;
+  if (next_scan_ && (owner == nullptr || start < *next_scan_ || scanned_ == applied_)) return;
   scanned_ = applied_;
   // Loading the shard reports any damage, and has the copy rebuilt.
   node_.readiness->set_size(shard_, copy_->measure_state().value_or(0));

@@ -66,7 +66,7 @@ struct ReplicaState {
   std::string problem{};  // makes the shard prefer other nodes
   std::string failing{};  // an owner's failed health check; another node may do no better
   Obstacle obstacle = Obstacle::kNone;   // if that is what `problem` describes
-  std::optional<std::uint64_t> bytes{};  // of an owner's state; earlier versions do not report it
+  std::optional<std::uint64_t> bytes{};  // an owner's memory for it; not from earlier versions
 };
 using ReplicaStates = std::map<std::int64_t, ReplicaState>;
 

@@ -145,6 +145,8 @@ Observation Monitor::observe() const {
   observation.live = age < kStuckAfter;
   observation.wall_millis = latest->time.wall_millis;
   observation.metrics = metrics_of(*latest);
+  for (const SwarmGauges& swarm : latest->gauges.swarms)
+    observation.state_bytes += swarm.state_bytes;
   observation.checks = check_health(latest->measured);
   observation.checks.push_back(
       {"event_loop", "availability", observation.live ? CheckStatus::kOk : CheckStatus::kCritical,

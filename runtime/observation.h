@@ -45,6 +45,7 @@ struct Observation {
   bool ready = true;             // a critical check also makes the server unready
   std::int64_t wall_millis = 0;  // when it was sampled
   std::map<MetricLabels, MetricHistory> histories{};  // of each part
+  std::uint64_t state_bytes = 0;                      // of one coordinator; not merged
 };
 
 }  // namespace waggle

@@ -51,6 +51,29 @@ BOOST_AUTO_TEST_CASE(a_shard_that_is_being_handed_over_has_the_room_already) {
   BOOST_TEST(obstacles() == "mm-");
 }
 
+BOOST_AUTO_TEST_CASE(an_owner_divides_its_memory_among_its_shards) {
+  // In MiB, for a shard that has a quarter of the node's state.
+  const auto share = [this](std::uint64_t state, std::uint64_t used) {
+    memory = {.used = used << 20, .budget = std::uint64_t{1'328} << 20};
+    readiness.settle(0, ShardRole::kOwner);
+    ReplicaStates replicas{{0, {.role = ShardRole::kOwner, .bytes = state << 20}},
+                           {1, {.role = ShardRole::kOwner, .bytes = (3 * state) << 20}}};
+    readiness.apportion_memory(replicas);
+    return replicas[0].bytes.value_or(0) >> 20;
+  };
+  BOOST_TEST(share(0, 200) == 0U);
+  BOOST_TEST(share(10, 80) == 10U);
+  BOOST_TEST(share(10, 528) == 100U);
+  BOOST_TEST(share(320, 1'328) == 300U);  // fits an idle node with the same budget
+  BOOST_TEST(share(320, 2'688) == 640U);
+}
+
+BOOST_AUTO_TEST_CASE(an_owner_reports_the_known_size_until_its_first_sample) {
+  ReplicaStates replicas{{0, {.role = ShardRole::kOwner}}};
+  readiness.apportion_memory(replicas);
+  BOOST_TEST(replicas[0].bytes.value_or(0) == 50U);
+}
+
 BOOST_AUTO_TEST_CASE(simultaneous_takeovers_do_not_use_the_same_room) {
   BOOST_TEST(readiness.reserve(0, kBudget));
   BOOST_TEST(!readiness.reserve(2, kBudget));
