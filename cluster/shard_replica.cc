@@ -86,9 +86,13 @@ void ShardReplica::run(const std::stop_token& stop) {
       problem = TaskFailures::describe(task, cause);
     update_size();
     set_role(ShardRole::kStandby, std::move(problem));
-    if (may_take_over(*row) && node_.readiness->reserve(shard_, allowance(*row))) {
-      take_over(*row, stop);
-      node_.readiness->settle(shard_, ShardRole::kStandby);
+    if (may_take_over(*row)) {
+      if (node_.readiness->reserve(shard_, allowance(*row))) {
+        take_over(*row, stop);
+        node_.readiness->settle(shard_, ShardRole::kStandby);
+      } else if (std::exchange(declined_term_, row->term) != row->term) {
+        node_.alarm(fmt::format("shard {}: no room to take over; {}", shard_, kRoomRemedy));
+      }
     }
     database_.await_notification(kFollowInterval);
   }
@@ -172,10 +176,11 @@ bool ShardReplica::may_take_over(const ShardRow& row) const {
   const std::shared_ptr<const ClusterView> view = node_.directory->view();
   const NodeRow* self = view->find_node(node_.cluster.node);
   const ReplicaState own = state();
-  if (own.obstacle == Obstacle::kMemory && allowance(row) == Readiness::Allowance::kBudget)
-    return false;
+  // The room may be set aside for a shard that does not come to use it.
+  const bool yields =
+      own.obstacle == Obstacle::kMemory && allowance(row) == Readiness::Allowance::kBudget;
   const bool troubled = own.obstacle != Obstacle::kNone
-                            ? view->has_candidate(shard_, node_.cluster.node)
+                            ? yields || view->has_candidate(shard_, node_.cluster.node)
                             : !own.problem.empty() && own.problem != takeover_error_;
   const bool defers =
       self != nullptr && self->draining &&

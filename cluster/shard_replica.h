@@ -70,6 +70,7 @@ class ShardReplica {
   bool followed_owner_ = false;  // another node was seen to own the shard since this one started
   std::int64_t last_token_ = 0;  // of this node's last attempt to take over
   std::int64_t last_term_ = 0;   // that this node owned
+  std::int64_t declined_term_ = -1;  // for which a lack of room was logged
   // The term and beat that successful reads have shown without interruption, and since when.
   std::optional<std::pair<std::int64_t, std::int64_t>> last_beat_;
   Instant unchanged_since_;
