@@ -65,7 +65,7 @@ bool is_task_report(const Pending& write) {
 }
 
 // A report, a retry or a cancellation. Unlike a new task, each affects which others are ready.
-bool changes_task(const Pending& write) {
+bool updates_task(const Pending& write) {
   const Entry& entry = write.mutation.entries.front();
   if (!is_task_key(entry.key.value())) return false;
   const auto* put = std::get_if<PutOp>(&entry.op);
@@ -132,7 +132,7 @@ std::optional<std::uint64_t> ClaimClient::last_write_before(const Call& call) co
   const bool takes_task = call.takes() && is_task_key(pattern);
   const Pending* const last = outbox_.last_unanswered([&](const Pending& write) {
     if (token && write.mutation.fence == token) return true;
-    if (takes_task && changes_task(write)) return true;
+    if (takes_task && updates_task(write)) return true;
     return covers_any(pattern, write.mutation.entries);
   });
   return last != nullptr ? std::optional(last->call) : std::nullopt;
@@ -146,6 +146,13 @@ bool ClaimClient::awaits_write(Call& call) const {
   if (first != nullptr && (is_earlier(*first) || outbox_.last_unanswered(is_earlier))) return true;
   call.after_write.reset();
   return false;
+}
+
+// Only running a task may make room for the tasks that this agent has added.
+bool ClaimClient::may_overtake(const Call& call) const {
+  const Pending* const first = outbox_.first_unanswered();
+  return first != nullptr && first->awaits_room && call.takes_any_task() && !call.overtook &&
+         outbox_.last_unanswered(updates_task) == nullptr;
 }
 
 const Pending* ClaimClient::report_before(const Call& call) const {
@@ -198,9 +205,10 @@ void ClaimClient::advance() {
       releasing = releasing || own_.gives_back_task();
     }
     const bool awaits_release = releasing && call->takes() && is_task_key(command.pattern);
-    const bool its_turn =
-        !call->started && !awaits_release && !unanswered.overlaps(command.pattern) &&
-        (!awaits_write(*call) || report_before(*call)) && !own_.gives_back(command.pattern);
+    const bool its_turn = !call->started && !awaits_release &&
+                          !unanswered.overlaps(command.pattern) &&
+                          (!awaits_write(*call) || report_before(*call) || may_overtake(*call)) &&
+                          !own_.gives_back(command.pattern);
     if (its_turn) {
       const std::string* const holder = holder_of(command.pattern);
       const auto asker = wanted.find(command.pattern);
@@ -256,6 +264,7 @@ bool ClaimClient::start_call(Call& call) {
     command.after = {report->mutation.incarnation, report->mutation.seq};
     call.chained = number;
   }
+  call.overtook = !call.chained && awaits_write(call);
   if (Status asked = own_.ask(command, number, step_.now()); !asked) {
     step_.fail(command.request, std::move(asked.error()));
     return false;
@@ -412,6 +421,7 @@ void ClaimClient::report(std::vector<Delivery> deliveries) {
         const bool granted = call->takes() && done->result.code == Code::kCommitted;
         if (granted) hide_stale_writes(done->result.pattern, done->result.token);
         if (granted && !accept_grant(*call, *done)) continue;
+        if (call->overtook && done->result.code == Code::kNotFound) continue;  // ask again in order
         if (done->result.code == Code::kTimeout) note_timeout(call->command);
         calls_.erase(call);
       }

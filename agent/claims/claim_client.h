@@ -66,9 +66,10 @@ class ClaimClient final : public Component {
     // The number of the last write that must be answered first. 0: all of earlier processes.
     std::optional<std::uint64_t> after_write;
     Instant wait_until;
-    RequestId chained;     // its number in OwnClaims, while the report before it has no answer
-    bool started = false;  // passed to OwnClaims
-    bool waits = false;    // for another holder, so later calls need not wait for this one
+    RequestId chained;      // its number in OwnClaims, while the report before it has no answer
+    bool overtook = false;  // it was last sent ahead of deferred writes
+    bool started = false;   // passed to OwnClaims
+    bool waits = false;     // for another holder, so later calls need not wait for this one
 
     [[nodiscard]] bool takes() const { return command.verb == ClaimVerb::kTake; }
     // True if it asks for any task that matches a glob.
@@ -83,6 +84,7 @@ class ClaimClient final : public Component {
   [[nodiscard]] bool has_room_for(const std::optional<Register>& checkpoint) const;
   [[nodiscard]] std::optional<std::uint64_t> last_write_before(const Call& call) const;
   [[nodiscard]] bool awaits_write(Call& call) const;
+  [[nodiscard]] bool may_overtake(const Call& call) const;
   // The last write that the call awaits, if it can be chained to that. Otherwise null.
   [[nodiscard]] const Pending* report_before(const Call& call) const;
   // Returns true if it has answered the call.

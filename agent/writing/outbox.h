@@ -45,6 +45,7 @@ struct Pending {
   std::size_t bytes = 0;      // counted for it in Outbox::bytes(), however it is changed later
   std::uint64_t call = 0;     // see Step::next_call(); 0: written by an earlier process
   bool awaits_claim = false;  // not sent until an earlier claim request is answered
+  bool awaits_room = false;   // a full swarm has deferred it
   bool stale_token = false;   // bound to be refused: this agent has a later token for its keys
   SessionId made_in;          // the session that was attached when it was made, if any
   std::vector<bool> blind;    // by entry, while that session lasts; empty for a full replica

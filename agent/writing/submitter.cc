@@ -277,6 +277,8 @@ void Submitter::handle(const SubmitResult& result) {
     if (outcome.code == Code::kStale || outcome.code == Code::kUnknown) {
       abandon_incarnation(one.incarnation, outcome);
     } else {
+      pending->awaits_room =
+          outcome.reason == Reason::kStateFull || outcome.reason == Reason::kDiskFull;
       on_postponed(*pending, outcome);
     }
     break;

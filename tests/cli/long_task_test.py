@@ -143,6 +143,23 @@ class LongTasks(program.Case):
         self.out("state", "put", "k", "x")
         self.add("third")
 
+    def test_a_command_uploads_beyond_the_limit(self) -> None:
+        self.serve("--data", self.directory / "small",
+                   config='[limits]\ndetached_bytes_max = "4MiB"\n')
+        self.add("first", "--retries", "0")
+        self.out("state", "put", "k", input=bytes(3900 << 10))
+        script = 'head -c 1500000 /dev/zero | "$0" state put out'
+        self.out("task", "run", "--count", "1", "--", "sh", "-c", script, program.PROGRAM)
+
+    def test_an_agent_claims_a_task_while_one_that_it_adds_is_deferred(self) -> None:
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.add("first")
+        self.out("state", "put", "k", "x" * (80 << 10))
+        ada = self.attached_agent("ada")
+        ada.send({"op": "task_add", "title": "second", "task_id": "second"})
+        for number, task in enumerate(("first", "second"), 1):
+            self.assertEqual(ada.ask(id=number, op="task_claim", wait="1m")["task_id"], task)
+
     def test_a_wait_behind_a_deferred_write_times_out(self) -> None:
         self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "k", "x" * (80 << 10))
