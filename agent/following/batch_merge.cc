@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "crdt/stub.h"
+
 namespace waggle {
 
 bool BatchMerge::decides(const Key& key, bool ephemeral) const {
@@ -38,8 +40,11 @@ Result<std::vector<Change>> BatchMerge::durable_changes(const Replica& replica) 
     if (record.version > batch_.at)
       return failed(Code::kCorrupt, "a record is newer than its batch");
     const RecordPtr held = replica.find(change.key);
+    // A stub has the hash of its value, which is inline after the coordinator went back to 0.3.0.
+    const bool inlined =
+        batch_.snapshot && stub_of(register_in(held.get())) && !stub_of(register_in(&record));
     if (held && held->version == record.version && held->content == record.content &&
-        held->writer == record.writer)
+        held->writer == record.writer && !inlined)
       continue;
     Result<Change> whole = completed(change, held.get());
     if (!whole) return std::unexpected(whole.error());

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/patience.h"
 #include "features/claims/claim_record.h"
+#include "protocol/detached.h"
 #include "resolver/returned_value.h"
 
 namespace waggle::agent_core {
@@ -32,6 +33,12 @@ std::size_t update_bytes(const StateUpdate& update) {
 
 bool ends_at(Revision to, const std::vector<Change>& changes) {
   return std::ranges::all_of(changes, [&](const Change& one) { return one.record->version <= to; });
+}
+
+bool holds_any_stub(const Replica& replica) {
+  return std::ranges::any_of(replica.records(), [](const auto& held) {
+    return !stubs_in(held.first.value(), register_in(held.second.record.get())).empty();
+  });
 }
 
 // As completed(), but also for a value that the agent has put itself.
@@ -253,7 +260,9 @@ void FullFollower::begin_session(bool current) {
   if (current && catch_up_requests() == 0) return reach(awaited_, 0);
   if (pull_) return;
   if (rolled_back()) step_.count("coordinator_rolled_back");
-  begin_pull(rolled_back());
+  // A coordinator that went back to 0.3.0 has those values inline, at the same versions.
+  begin_pull(rolled_back() ||
+             (!link_.supports(kFeatureDetachedValues) && holds_any_stub(replica_)));
 }
 
 void FullFollower::on_session_lost() {

@@ -397,6 +397,23 @@ class Compat(program.Case):
         self.assertTrue("w" * 1_100 in grant and "r" * 5_000 in grant, grant)
         self.assertTrue(worker.ask(op="task_done", task_id="waits")["ok"])
 
+    def test_agents_replace_their_stubs_when_the_coordinator_goes_back(self):
+        self.require_option("--subscribe", "agent", "run")
+        self.require_no_detached_values()
+        serve = self.serve(config=DETACH)
+        self.out("state", "put", "d/plan", "north")
+        readers = [self.join(THIS, "full"), self.join(THIS, "partial", "--subscribe", "d/*")]
+        for reader in readers:
+            reader.wait_for("caught_up")
+        self.kill(serve)
+        self.out("snapshot", "save", "saved", "--store", "coordinator", "--for-version", "0.3.0")
+        with run_by(OTHER):
+            self.out("snapshot", "restore", "saved", "--store", "back")
+            self.serve("--data", "back", listen=self.endpoint)
+        head = self.json("status")["swarms"][0]["revision"]
+        for reader in readers:
+            self.assertEqual(reader.ask(op="get", key="d/plan", at_least=head)["value"], "north")
+
     def test_a_list_of_paths_survives_or_ends_at_the_other_coordinator(self):
         serve = self.serve()
         self.out("claim", "take", "--path", "a", "--path", "b", "--ttl", "1h")
