@@ -77,8 +77,9 @@ bool Markers::has_key(const Key& marker) const {
 
 bool Markers::is_due(const Edit& edit) const {
   if (const auto* row = overflow_.find(edit.marker.value()))
-    return !edit.present || (row->wall_millis <= step_.wall_millis() - kRenewMillis &&
-                             step_.writable() && !ledger_.full());
+    return !edit.present || (!has_key(edit.marker) && has_room_for_key()) ||
+           (row->wall_millis <= step_.wall_millis() - kRenewMillis && step_.writable() &&
+            !ledger_.full());
   return is_key_due(edit);
 }
 
@@ -90,7 +91,11 @@ bool Markers::is_key_due(const Edit& edit) const {
                            step_.writable() && !ledger_.full());
 }
 
-std::size_t Markers::count() {
+bool Markers::has_room_for_key(std::size_t planned) const {
+  return step_.writable() && !ledger_.full() && count() + planned < kMaxMarkers / 2;
+}
+
+std::size_t Markers::count() const {
   if (!count_)
     count_ = std::ranges::count_if(ledger_.state().keys_after(presence::kMarkerKeys, {}, SIZE_MAX),
                                    [this](const Key& marker) { return has_key(marker); });
@@ -101,8 +106,7 @@ void Markers::plan_overflow(std::vector<Edit>& edits) {
   std::size_t added = 0;
   for (Edit& edit : edits)
     edit.overflows =
-        !has_key(edit.marker) && (!edit.present || has(edit.marker) || !step_.writable() ||
-                                  ledger_.full() || count() + ++added > kMaxMarkers / 2);
+        !has_key(edit.marker) && (!edit.present || has(edit.marker) || !has_room_for_key(added++));
 }
 
 Status Markers::check_room(const std::vector<Edit>& edits) {
@@ -166,7 +170,8 @@ void Markers::commit(const std::vector<Edit>& edits) {
   for (const Edit& edit : edits) {
     const auto& [marker, present, overflows] = edit;
     const bool has_row = overflow_.find(marker.value()) != nullptr;
-    if (!overflows && (!has_row || has_key(marker))) wanted[marker] = present;
+    if (has_row && !has_key(marker) ? has_room_for_key(wanted.size()) : !overflows)
+      wanted[marker] = present;
     if (has_row ? !is_due(edit) : !(overflows && present)) continue;
     if (present)
       overflow_.put(marker.value(), {step_.wall_millis(), stamp(marker)});

@@ -4,8 +4,9 @@
 // geographic, and that an entity is private. Each is a key without content. Keys are
 // replicated to agents, so the name is a hash and the privacy settings themselves are not stored.
 // A marker in use is renewed every day or two. It is kept for at least 30 days after its last use.
-// A marker for which the state has no room overflows into an auxiliary row. A privacy marker
-// also has such a row for its stamp, which must not be replicated.
+// A marker for which the state has no room overflows into an auxiliary row, until it is used
+// while there is room. A privacy marker also has such a row for its stamp, which must not be
+// replicated.
 
 #include <cstddef>
 #include <cstdint>
@@ -62,15 +63,16 @@ class Markers {
  private:
   [[nodiscard]] bool has_key(const Key& marker) const;
   [[nodiscard]] bool is_key_due(const Edit& edit) const;
-  [[nodiscard]] std::size_t count();
+  [[nodiscard]] bool has_room_for_key(std::size_t planned = 0) const;
+  [[nodiscard]] std::size_t count() const;
 
   StepContext& step_;
   Ledger& ledger_;
   DeferredRows& rows_;
   StoredNames overflow_{rows_, AuxTable::kPresenceMarkers};
   StoredNames blocks_{rows_, AuxTable::kBlockedEntities};
-  std::int64_t swept_day_ = 0;        // when the rows were last swept
-  std::optional<std::size_t> count_;  // of live markers; counted when it is first needed
+  std::int64_t swept_day_ = 0;                // when the rows were last swept
+  mutable std::optional<std::size_t> count_;  // of live markers; counted when it is first needed
   Key swept_through_;
 };
 

@@ -41,6 +41,27 @@ BOOST_AUTO_TEST_CASE(a_presence_marker_is_renewed_by_updates_and_expires_without
   BOOST_TEST(!marked("idle"));
 }
 
+BOOST_AUTO_TEST_CASE(an_overflowed_marker_gets_its_key_when_there_is_room) {
+  const auto set_private = [](CoreBench& bench) {
+    presence::SetCall call{.space = "yard"};
+    call.updates.push_back({{"van", presence::Position::lat_lon(54, 11)}});
+    call.settings = std::make_shared<const presence::Settings>(
+        presence::Settings{.privacy = presence::Privacy{.precision = 100}});
+    const SessionId session = bench.join("a").session;
+    bench.receive("a", PresenceRequest{session, RequestId(1), 1, encode(presence::Call{call})});
+    bench.close();
+  };
+  CoreBench first;
+  set_private(first);
+  CoordinatorState state = first.stored();
+  for (const AuxRow* row : first.rows<AuxRow>()) state.aux.push_back(*row);
+  state.records.clear();
+  CoreBench next(CoreBench::defaults(), state);
+  set_private(next);
+  BOOST_CHECK(
+      next.core.swarm(SwarmId("s"))->find(coord::privacy_marker("yard", "van", AgentId("a"))));
+}
+
 BOOST_AUTO_TEST_CASE(an_older_release_outdates_the_row_of_a_marker_that_has_a_key) {
   CoreBench first;
   const SessionId session = first.join("a").session;
