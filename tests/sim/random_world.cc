@@ -44,7 +44,7 @@ class Chaos {
     add(plan.twins, "other processes with an agent's id", &Chaos::twin);
     add(plan.compact, "compactions", &Chaos::compact);
     add(plan.offline, "agents offline", &Chaos::offline);
-    add(plan.disk_full, "full disks", &Chaos::fill_disk);
+    add(plan.disk_full, "full disks or memory", &Chaos::run_out_of_room);
     add(plan.leave, "agents that leave", &Chaos::leave);
   }
 
@@ -296,8 +296,13 @@ class Chaos {
     });
     return true;
   }
-  bool fill_disk() {
+  bool run_out_of_room() {
     const std::int64_t millis = random_.between(100, 4'000);
+    if (millis % 3 == 0) {  // within the margin for the holders of tasks
+      world_.coordinator_machine().post(Measured{{}, -1});
+      world_.timeline().after(millis, [this] { world_.coordinator_machine().post(Measured{}); });
+      return true;
+    }
     world_.coordinator_machine().post(SpaceChanged{false, "the disk is full", millis % 2 == 0});
     world_.timeline().after(millis,
                             [this] { world_.coordinator_machine().post(SpaceChanged{true, {}}); });
