@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
+#include "coordinator/state/capacity.h"
 #include "features/claims/claims.h"
 #include "features/claims/path_pattern.h"
 #include "protocol/actor.h"
@@ -37,18 +38,32 @@ namespace waggle::coord {
   return acts_as_owner(session, claim.holder.agent);
 }
 
-// True if the session holds a task, acts for an agent that does, or has a task's token. Mail and
-// uploads cannot carry a token, so for them all anonymous clients count as one agent.
+// True if the claim is on a task, and the session holds it, acts for its holder or has its token.
+// Mail and uploads cannot carry that token, nor can a write under a later, nested claim, so for
+// them all anonymous clients count as one agent.
+[[nodiscard]] inline bool works_on(const Session& session, const Claim& claim,
+                                   std::optional<FenceToken> token) {
+  const auto name_of = [&](const AgentId& id) {
+    return token && *token < claim.token ? AgentId(shown_name(id)) : actor_name(id);
+  };
+  return is_task_key(claim.pattern) &&
+         (claim.token == token || name_of(claim.holder.agent) == name_of(session.holder_id()));
+}
+
 [[nodiscard]] inline bool works_on_task(const Session& session, const Claims& claims,
                                         std::optional<FenceToken> token) {
-  const auto name_of = [&](const AgentId& id) {
-    return token ? AgentId(shown_name(id)) : actor_name(id);
-  };
-  const AgentId name = name_of(session.holder_id());
-  return std::ranges::any_of(claims.all(), [&](const Claim* claim) {
-    return is_task_key(claim->pattern) &&
-           (claim->token == token || name_of(claim->holder.agent) == name);
-  });
+  return std::ranges::any_of(claims.all(),
+                             [&](const Claim* claim) { return works_on(session, *claim, token); });
+}
+
+// Marks the attempts that may fail because the session's request found no room. A client may run a
+// command for its task, which can write under any name.
+inline void note_lack_of_room(Capacity& capacity, const Session& session, const Claims& claims,
+                              FenceToken token = {}) {
+  for (const Claim* claim : claims.all())
+    if (works_on(session, *claim, token) ||
+        (is_task_key(claim->pattern) && is_client_agent(claim->holder.agent)))
+      capacity.attempts_without_room().insert(claim->pattern);
 }
 
 }  // namespace waggle::coord

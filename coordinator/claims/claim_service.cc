@@ -88,8 +88,10 @@ ClaimResult ClaimService::decide(const Session& session, const ClaimRequest& req
   const bool only_extends =
       request.verb == ClaimVerb::kRenew && !request.checkpoint && is_task_key(request.pattern);
   if (!only_extends && ledger_.capacity().is_short())
-    if (auto later = check_room(session, request))
+    if (auto later = check_room(session, request)) {
+      note_lack_of_room(ledger_.capacity(), session, table_, request.token);
       return claim_refusal(later->code, later->reason, std::move(later->text));
+    }
   if (step_.may_delete()) end_expired();
   const Claim* claim = table_.find(request.pattern);
   if (std::optional<std::string> text = check_access(session, request, claim))

@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "coordinator/admission/claim_rights.h"
 #include "coordinator/admission/dependencies.h"
+#include "features/claims/claim_record.h"
 #include "protocol/actor.h"
 #include "protocol/decision_keys.h"
 #include "protocol/detached.h"
@@ -74,6 +75,13 @@ std::int64_t least_growth(const Mutation& mutation) {
   const std::string& key = mutation.entries.front().key.value();
   if (!is_counted_key(key) || dry_run_tally(mutation)) return 0;
   return is_own_key(key) ? 1 : -1;
+}
+
+bool lacks_room(const Mutation& mutation, const Outcome& outcome) {
+  if (outcome.reason == Reason::kTooMany)
+    return is_task_key(outcome.key.value()) && grows(mutation.entries.front().op);
+  return outcome.reason == Reason::kStateFull || outcome.reason == Reason::kDiskFull ||
+         outcome.reason == Reason::kMailboxFull;
 }
 
 bool rebuilds_writes(const Session& session) {
@@ -288,17 +296,18 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
     step_.count("contexts_beyond_head");
   const Purpose purpose =
       ledger_.capacity().is_short() ? purpose_of(session, mutation) : Purpose::kNewWork;
-  if (auto refusal = check_capacity(session, mutation, purpose)) return *std::move(refusal);
+  std::optional<Outcome> later = check_capacity(session, mutation, purpose);
 
   ledger_.set_cause(&session, &mutation, purpose);
   jobs_.set_write(&write_.jobs);
-  Outcome outcome = apply(session, mutation, seen, confirmed, checked);
-  if (jobs_.must_wait()) {
+  Outcome outcome = later ? *std::move(later) : apply(session, mutation, seen, confirmed, checked);
+  if (!later && jobs_.must_wait()) {
     WAGGLE_CHECK(ledger_.head() == head, "a write committed before it asked for a job");
     outcome = hold(mutation);
   }
   jobs_.set_write(nullptr);
   ledger_.set_cause(nullptr, nullptr);
+  if (lacks_room(mutation, outcome)) on_lack_of_room(session, mutation, heard, outcome);
   if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable ||
       outcome.code == Code::kOverloaded)
     return outcome;
@@ -441,6 +450,27 @@ std::optional<Outcome> WritePipeline::check_capacity(const Session& session,
     }
   }
   return std::nullopt;
+}
+
+// Deferring a task's write would block a worker that could make room, so it is refused for good. A
+// write that was made before the claim is a producer's, and stays deferred.
+void WritePipeline::on_lack_of_room(const Session& session, const Mutation& mutation,
+                                    Revision heard, Outcome& outcome) {
+  const Claims& claims = keys_.gate().claims();
+  const FenceToken token = mutation.fence;
+  note_lack_of_room(ledger_.capacity(), session, claims, token);
+  if (outcome.final() || !step_.may_delete() || !works_on_task(session, claims, token)) return;
+  const auto precedes_write = [&](const Claim* claim) {
+    const RecordPtr grant = ledger_.find(claim_key(claim->pattern));
+    return works_on(session, *claim, token) && grant && grant->version <= heard;
+  };
+  if (std::ranges::none_of(claims.all(), precedes_write)) {
+    outcome.text += "; this agent's task reports wait behind this write, so start another worker";
+  } else if (check_mutation(mutation)) {
+    outcome.code = Code::kRejected;
+    outcome.key = mutation.entries.front().key;
+    outcome.returned.emplace();  // nobody may be waiting for the outcome
+  }
 }
 
 std::uint64_t WritePipeline::bytes_to_detach(const Mutation& mutation) const {

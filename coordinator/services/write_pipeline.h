@@ -3,7 +3,7 @@
 // Takes each submitted mutation through these stages, exactly once and in its writer's order:
 //
 //   1. Sequence  epoch, sequence number, disk space, clock drift, state size. A refusal here is
-//                temporary and does not consume the sequence number.
+//                temporary and does not consume the sequence number, but see on_lack_of_room().
 //   2. Guard     shape, WriteRules, then earlier refusals that the mutation may have counted on.
 //   3. Apply     a clear, the handler of a reserved prefix, or KeyWriter. KeyWriter may ask for a
 //                resend or find no room, which does not consume the sequence number either.
@@ -92,6 +92,8 @@ class WritePipeline {
   [[nodiscard]] Purpose purpose_of(const Session& session, const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_capacity(const Session& session,
                                                       const Mutation& mutation, Purpose purpose);
+  void on_lack_of_room(const Session& session, const Mutation& mutation, Revision heard,
+                       Outcome& outcome);
   [[nodiscard]] std::uint64_t bytes_to_detach(const Mutation& mutation) const;
   [[nodiscard]] std::optional<Outcome> check_purges(const Session& session,
                                                     const Mutation& mutation);

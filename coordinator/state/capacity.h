@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "coordinator/state/step_context.h"
@@ -42,12 +43,15 @@ class Capacity {
   // A task writes data that outlasts it.
   void note_task_data() { tasks_add_data_ = is_short(); }
   void forget_past_shortage() { tasks_add_data_ = tasks_add_data_ && is_short(); }
+  // The keys of running tasks; see note_lack_of_room().
+  [[nodiscard]] std::set<std::string>& attempts_without_room() { return attempts_without_room_; }
 
  private:
   [[nodiscard]] Outcome deferral(Reason reason) const;
 
   StepContext& step_;
   const SwarmState& state_;
+  std::set<std::string> attempts_without_room_;
   bool tasks_add_data_ = false;  // seen during this shortage
 };
 

@@ -248,6 +248,7 @@ void TaskService::on_claim_ending(const Claim& claim, const std::string& given_f
 
 void TaskService::on_claim_dropped(const Claim& claim) {
   if (claim.asked) assignments_.erase({claim.holder, claim.asked});
+  ledger_.capacity().attempts_without_room().erase(claim.pattern);
   if (!claim.stopping) return;
   const std::string id(task_id_of(claim.pattern));
   if (stopping_.erase(id) == 0) return;

@@ -26,7 +26,11 @@ constexpr Millis kEvictionAlarmInterval{3'600'000};
 // Ended tasks may take this fraction of limits.state_bytes_max, so that new work has room.
 constexpr std::uint64_t kEndedTaskQuotaDivisor = 4;
 constexpr std::size_t kEvictionsAtOnce = 4'096;
-constexpr std::int64_t kAwaitRoomMillis = 3'600'000;
+constexpr std::int64_t kAwaitRoomMillisMin = 1'000;
+constexpr std::int64_t kAwaitRoomMillisMax = 3'600'000;
+constexpr Millis kRetryWithRoomDelay{60'000};
+// After this time a failure counts, so that a task that can never succeed ends.
+constexpr std::int64_t kUncountedFailuresMillis = 86'400'000;
 // A smaller difference between the clocks is noise.
 constexpr std::int64_t kClockStepMillis = 500;
 
@@ -66,6 +70,7 @@ void TaskService::finish(TaskMap::iterator found, TaskState state, const AgentId
   changes.push_back(task_change(task));
   unconfirmed_.erase(task.id);
   lost_prefetched_.erase(task.id);
+  without_room_since_.erase(task.id);
   set_deadline(task.id, Instant::never());
   ended_.add({task.id, task.ended_wall_millis, retained_bytes(changes.back())});
   if (state == TaskState::kDone) done_.insert(task.id);
@@ -164,15 +169,22 @@ void TaskService::evict_ended() {
   });
 }
 
+// The delay doubles, so that workers get past these tasks to those that free room.
+std::int64_t TaskService::await_room(const std::string& id) {
+  if (!ledger_.capacity().attempts_without_room().contains(task_key(id).value())) return 0;
+  const Millis waited = step_.now() - without_room_since_.emplace(id, step_.now()).first->second;
+  if (waited.count >= kUncountedFailuresMillis) return 0;
+  retry_with_room_at_ = step_.now() + kRetryWithRoomDelay;
+  return std::clamp(waited.count, kAwaitRoomMillisMin, kAwaitRoomMillisMax);
+}
+
 void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
                                std::vector<Change>& changes, std::int64_t min_delay_millis) {
-  // The attempt may have failed because its writes were deferred, and so would the next.
-  const bool awaits_room =
-      report.retry && task.retries > 0 && !ledger_.capacity().has_room_for(Purpose::kFollowUp);
-  if (awaits_room)
-    retries_await_room_ = true;
-  else
+  const std::int64_t room_millis = report.retry && task.retries > 0 ? await_room(task.id) : 0;
+  if (room_millis == 0) {
     ++task.attempts;
+    without_room_since_.erase(task.id);
+  }
   if (!task.failures.empty()) task.failures.back().output.clear();
   task.failures.push_back(
       {by, step_.wall_millis(), std::move(report.why), std::move(report.output)});
@@ -193,9 +205,7 @@ void TaskService::fail_attempt(Task& task, const AgentId& by, TaskReport report,
     const std::int64_t backoff =
         std::max(report.retry_after_millis.value_or(backoff_of(task)), min_delay_millis);
     task.retry_wall_millis = backoff > 0 ? step_.wall_millis() + backoff : 0;
-    queue_.give_back(
-        task.id,
-        ready_at(step_.now(), awaits_room ? std::max(backoff, kAwaitRoomMillis) : backoff));
+    queue_.give_back(task.id, ready_at(step_.now(), std::max(backoff, room_millis)));
     step_.count("tasks_failed");
   }
   changes.push_back(task_change(task));
@@ -300,9 +310,10 @@ void TaskService::sweep() {
   follow_wall_clock();
   evict_ended();
   ledger_.capacity().forget_past_shortage();
-  if (ledger_.capacity().has_room_for(Purpose::kFollowUp) &&
-      std::exchange(retries_await_room_, false))
+  if (retry_with_room_at_ <= step_.now() && !ledger_.capacity().is_short()) {
+    retry_with_room_at_ = Instant::never();
     reschedule();
+  }
   if (queue_.line().size() > 0) serve_waiters();  // assignment may have been paused
 }
 
@@ -347,6 +358,8 @@ void TaskService::on_clear() {
   assignments_.clear();
   unconfirmed_.clear();
   lost_prefetched_.clear();
+  without_room_since_.clear();
+  ledger_.capacity().attempts_without_room().clear();
   deadlines_.clear();
   by_deadline_.clear();
   reserved_slots_.clear();

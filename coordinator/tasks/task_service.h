@@ -123,6 +123,8 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   // Leaves the task in queue_. Invalidates `found`.
   void finish(TaskMap::iterator found, TaskState state, const AgentId& by,
               std::vector<Change>& changes);
+  // The delay of the retry if the attempt may have failed for lack of room, or else 0.
+  [[nodiscard]] std::int64_t await_room(const std::string& id);
   // Schedules a retry, or marks the task as dead. The task must be held in the queue.
   void fail_attempt(Task& task, const AgentId& by, TaskReport report, std::vector<Change>& changes,
                     std::int64_t min_delay_millis = 0);
@@ -155,7 +157,9 @@ class TaskService final : public SwarmService, public KeyspaceHandler, public Cl
   std::map<Revision, std::string> by_age_;
   // The task that each request was given, so that a retry gets the same one.
   std::map<std::pair<Claimant, RequestId>, std::string> assignments_;
-  bool retries_await_room_ = false;
+  std::map<std::string, Instant> without_room_since_;  // the first of a task's uncounted failures
+  Instant retry_with_room_at_ = Instant::never();      // ends their delays unless the swarm is full
+
   std::set<std::string> unconfirmed_;         // losing these costs no attempt until a renewal
   std::set<std::string> lost_prefetched_;     // not prefetched again after their worker was lost
   std::map<std::string, Instant> deadlines_;  // of running attempts

@@ -46,6 +46,8 @@ void ValueService::on_upload(const Session& session, const UploadRequest& reques
     abandon(found);
   const Result<Stub> received =
       allowed ? append(purpose_of(session), name, request) : std::unexpected(allowed.error());
+  if (allowed && !received && received.error().code != Code::kRejected)
+    note_lack_of_room(ledger_.capacity(), session, gate_.claims());
   if (!received)
     return step_.send_error(session, request.request, received.error().code, received.error().text);
   step_.send(session.peer, make_message(UploadResult{session.id, request.request, *received}));

@@ -56,12 +56,12 @@ struct Backlog : TaskBench {
       if (tasks == 5 && limit == Limit::kDisk) feed(SpaceChanged{false, "low", true});
     }
   }
-  // False if the write is deferred.
+  // False if the write is deferred or refused.
   bool admits(const std::string& agent, Entry entry) {
-    const Outcome outcome = write(agent, std::move(entry));
-    BOOST_TEST(outcome.final() == outcome.changed, outcome.text);
-    if (!outcome.final()) --seqs[agent];
-    return outcome.final();
+    answer = write(agent, std::move(entry));
+    if (agent == "a") BOOST_TEST(answer.final() == answer.changed, answer.text);
+    if (!answer.final()) --seqs[agent];
+    return answer.changed;
   }
   bool stores(const std::string& agent, const std::string& name, std::size_t bytes,
               Metadata metadata = {}) {
@@ -73,6 +73,7 @@ struct Backlog : TaskBench {
     return admits(agent, {task_key(id), {}, PutOp{ContentType::kJson, json}, {}});
   }
 
+  Outcome answer;
   int tasks = 0;
   char letter = 'a';
 };
@@ -208,17 +209,50 @@ BOOST_AUTO_TEST_CASE(workers_exceed_a_limit_only_by_its_margin) {
   BOOST_TEST(full.starts("2"));
 }
 
-BOOST_AUTO_TEST_CASE(a_task_that_fails_beyond_the_margin_keeps_its_retries_and_waits_for_room) {
-  Backlog full(Limit::kState);
-  const ClaimResult taken = full.take("b", "~task/0");
-  for (const char* name : {"1", "2"}) BOOST_TEST(full.stores("b", name, 900'000));
-  BOOST_TEST(full.report("b", taken, R"({"state":"failed"})").changed);
-  BOOST_TEST(full.task("0").attempts == 0U);
-  full.pass(10'000);
-  BOOST_TEST(!full.starts("0"));
-  BOOST_TEST(full.stores("a", "1", 1));
-  full.pass(2'000);
+BOOST_AUTO_TEST_CASE(a_write_beyond_the_margin_is_refused_and_costs_its_task_no_retry) {
+  const Metadata detach{{kDetachMetadata, kDetachWanted}};
+  for (const Limit limit : {Limit::kState, Limit::kDetached, Limit::kMemory, Limit::kDisk}) {
+    Backlog full(limit);
+    const ClaimResult taken = full.take("b", "~task/0");
+    const ClaimResult other = full.take("c", "~task/1");
+    if (limit == Limit::kMemory) full.feed(Measured{{}, -(std::int64_t{1} << 30)});
+    if (limit == Limit::kDisk) full.feed(Measured{.counters = {}, .progress_room = 0});
+    for (const char* name : {"1", "2", "3", "4", "5"})
+      full.stores("b", name, 900'000, limit == Limit::kDetached ? detach : Metadata());
+    BOOST_TEST((full.answer.code == Code::kRejected && full.answer.returned));
+    BOOST_TEST(full.report("b", taken, R"({"state":"failed"})").changed);
+    BOOST_TEST(full.report("c", other, R"({"state":"failed"})").changed);
+    BOOST_TEST(full.task("0").attempts == 0U);
+    BOOST_TEST(full.task("1").attempts == 1U);
+  }
+}
+
+BOOST_AUTO_TEST_CASE(a_write_that_was_made_before_the_claim_stays_deferred) {
+  Backlog full(Limit::kDisk);
+  const Mutation early = CoreBench::put(1, "k", "v", full.sessions.at("c"), full.head());
   BOOST_TEST(full.starts("0"));
+  full.feed(Measured{.counters = {}, .progress_room = 0});
+  const Outcome outcome = full.submit("c", full.sessions.at("c"), {early}).at(0).outcome;
+  BOOST_TEST(!outcome.final());
+  BOOST_TEST(outcome.text.contains("start another worker"));
+}
+
+BOOST_AUTO_TEST_CASE(retries_without_room_back_off_and_other_failures_still_count) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.tasks_max = 1;
+  TaskBench full(options);
+  full.add("0");
+  for (const int seconds : {1, 1, 2, 4, 8}) {
+    const ClaimResult taken = full.take("b", "~task/0");
+    BOOST_TEST(!full.put_json("b", "~task/1", R"({"title":"t"})").changed);
+    BOOST_TEST(full.report("b", taken, R"({"state":"failed"})").changed);
+    for (int second = 0; second < seconds; ++second) {
+      BOOST_TEST(!full.starts("0"));
+      full.pass(1'000);
+    }
+  }
+  BOOST_TEST(full.report("b", full.take("b", "~task/0"), R"({"state":"failed"})").changed);
+  BOOST_TEST(full.task("0").attempts == 1U);
 }
 
 BOOST_AUTO_TEST_CASE(tasks_that_wrote_data_in_an_earlier_shortage_do_not_pause_the_queue) {
