@@ -454,7 +454,7 @@ void CoordinatorRuntime::Parts::watch_disk() {
   const std::string refusal = fmt::format(
       "the disk of the coordinator is nearly full: {}; writes resume when space is freed{}",
       measured,
-      deletes ? ", which deleting keys and then `waggle compact --history` does"
+      deletes ? fmt::format(": {}, and then run `waggle compact --history`", kHowToMakeRoom)
               : ", and deletions at " + mebibytes(for_deletions));
   // A full queue: told at the next look.
   if (!loop.post(*service.host, SpaceChanged{enough, enough ? std::string() : refusal, deletes}))

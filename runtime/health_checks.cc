@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "coordinator/options.h"
 #include "runtime/alarms.h"
 
 namespace waggle {
@@ -14,7 +15,7 @@ struct HealthRule {
   const char* reference;  // a second counter to compare with, or null
   bool (*fails)(std::uint64_t value, std::uint64_t reference);
   const char* evidence;  // formats the counter and the reference
-  const char* remedy;
+  const char* remedy;    // formats kHowToMakeRoom
   CheckStatus severity = CheckStatus::kWarning;
 };
 
@@ -36,7 +37,7 @@ constexpr const char* kWidenPortRange =
     "Widen coordinator.broadcast_ports, or delete unused swarms. The log names the swarms.";
 
 constexpr const char* kFreeDiskSpace =
-    "Free disk space, or delete keys and run `waggle compact --history`.";
+    "Free disk space, or {}, and then run `waggle compact --history`.";
 
 constexpr HealthRule kHealthRules[] = {
     {"commit_progress", "availability", "commit_stalled_seconds", nullptr, exceeds<10>,
@@ -88,19 +89,16 @@ constexpr HealthRule kHealthRules[] = {
     {"disk", "resources", "disk_free_bytes", "disk_reserve_bytes", below_twice,
      "{} free; writes stop below {}", kFreeDiskSpace},
     {"state_size", "resources", "state_bytes_largest", "state_bytes_limit", exceeds_percent<90>,
-     "the largest swarm uses {} of {}",
-     "Delete keys, run or cancel tasks, acknowledge mail, or raise limits.state_bytes_max."},
+     "the largest swarm uses {} of {}", "Raise limits.state_bytes_max, or {}."},
     {"detached_size", "resources", "detached_bytes_largest", "detached_bytes_limit",
      exceeds_percent<90>, "detached values and uploads use {} of a swarm's {}",
-     "Delete keys, run or cancel tasks, or raise limits.detached_bytes_max (with --memory also "
-     "limits.state_bytes_max)."},
+     "Raise limits.detached_bytes_max (with --memory also limits.state_bytes_max), or {}."},
     {"mail", "resources", "mail_bytes_largest", "mail_bytes_limit", exceeds_percent<50>,
      "unacknowledged messages use {} of a swarm's {}",
      "Find the mailboxes with `waggle agent ls`; remove departed agents with `waggle agent rm`."},
     {"memory", "resources", "memory_used_bytes", "memory_budget_bytes", exceeds_percent<90>,
      "the process uses {} of {}",
-     "Delete keys or swarms, run or cancel tasks or acknowledge mail, and then run `waggle "
-     "compact`. Or give the process more memory."},
+     "Give the process more memory. Or delete swarms, {}, and then run `waggle compact`."},
     {"connections", "resources", "descriptors_used", "descriptors_usable", exceeds_percent<90>,
      "open files: {}; connections are refused at {}", "Raise the open file limit (LimitNOFILE)."},
 };
@@ -111,7 +109,8 @@ std::string evidence_number(std::string_view counter, std::uint64_t value) {
 
 HealthCheck check_writable(bool writable) {
   return {"writable", "availability", writable ? CheckStatus::kOk : CheckStatus::kCritical,
-          writable ? "writes are accepted" : "writes are refused", kFreeDiskSpace};
+          writable ? "writes are accepted" : "writes are refused",
+          fmt::format(kFreeDiskSpace, kHowToMakeRoom)};
 }
 
 HealthCheck check_snapshots(const StatusCounters& counters, std::uint64_t interval) {
@@ -145,7 +144,7 @@ std::vector<HealthCheck> check_health(const StatusCounters& counters) {
          rule.fails(value->second, reference->second) ? rule.severity : CheckStatus::kOk,
          fmt::format(fmt::runtime(rule.evidence), evidence_number(rule.counter, value->second),
                      evidence_number(rule.counter, reference->second)),
-         rule.remedy});
+         fmt::format(fmt::runtime(rule.remedy), kHowToMakeRoom)});
   }
   if (const auto interval = counters.find("snapshot_interval_seconds"); interval != counters.end())
     checks.push_back(check_snapshots(counters, interval->second));

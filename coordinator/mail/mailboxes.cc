@@ -44,7 +44,7 @@ std::optional<Outcome> Mailboxes::check_mailbox(const Entry& entry, const AgentI
   const Mailbox& mailbox = mailboxes_.at(reader);
   return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
                          fmt::format("the mailbox of '{}' is full: it has {} unacknowledged "
-                                     "messages with {} bytes",
+                                     "messages with {} bytes; use `waggle message ack`",
                                      reader.value(), mailbox.ids.size(), mailbox.bytes));
 }
 
@@ -55,11 +55,12 @@ std::optional<Outcome> Mailboxes::check_room(const Entry& entry, std::size_t cop
   const std::uint64_t quota = limits::mail_quota(step_.options().state_bytes_max);
   const std::uint64_t needed = copies * (body_of(entry).size() + kMessageOverheadBytes);
   if (quota_used_ + needed <= quota) return std::nullopt;
-  return ledger_.refusal(entry.key, Code::kRejected, Reason::kMailboxFull,
-                         fmt::format("the swarm's unacknowledged messages use {} bytes, and this "
-                                     "one needs {}; the limit is {} (a quarter of "
-                                     "limits.state_bytes_max)",
-                                     quota_used_, needed, quota));
+  return ledger_.refusal(
+      entry.key, Code::kRejected, Reason::kMailboxFull,
+      fmt::format("the swarm's unacknowledged messages use {} bytes, and this "
+                  "one needs {}; the limit is {} (a quarter of "
+                  "limits.state_bytes_max); use `waggle message ack` or `agent rm`",
+                  quota_used_, needed, quota));
 }
 
 Change Mailboxes::deliver(const AgentId& to, std::string body, const StoredMessage& message) {

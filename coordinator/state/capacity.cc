@@ -46,7 +46,8 @@ std::string Capacity::full_text() const {
         "limits.state_bytes_max",
         state_.bytes(), limit, kHowToMakeRoom);
   if (!step_.memory_is_short())
-    return "detached values exceed their limit; delete keys, or raise limits.detached_bytes_max";
+    return fmt::format("detached values are full; {}, or raise limits.detached_bytes_max",
+                       kHowToMakeRoom);
   return fmt::format(
       "the coordinator has used up its memory budget; {}, or give it more memory "
       "(coordinator.memory_budget)",

@@ -157,8 +157,8 @@ Violation ValueService::make_room(std::uint64_t more, std::uint64_t margin) {
   }
   return fmt::format(
       "the swarm's detached values and unfinished uploads would have {} bytes, and at most {} are "
-      "allowed; delete keys, run or cancel tasks, or raise limits.{}",
-      needed, quota(),
+      "allowed; {}, or raise limits.{}",
+      needed, quota(), kHowToMakeRoom,
       quota() < step_.options().detached_bytes_max ? "state_bytes_max" : "detached_bytes_max");
 }
 

@@ -190,7 +190,7 @@ class FullDisk(program.Case):
         self.until(lambda: self.check("disk").get("status") == "warning", "the disk is low")
         self.until(lambda: self.check("writable")["status"] == "critical", "writes are refused")
         for name in ("disk", "writable"):
-            self.assertIn("delete keys and run `waggle compact --history`",
+            self.assertIn("and then run `waggle compact --history`",
                           self.check(name)["remedy"])
         self.out("state", "rm", "old/0")
         self.out("state", "rm", "--prefix", "old/")

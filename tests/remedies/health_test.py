@@ -175,7 +175,7 @@ class Resources(RemedyCase):
         agent = self.attached_agent("ada")
         agent.send({"op": "put", "key": "plan", "value": "north", "id": 1})
         self.assertIn("limits.state_bytes_max", agent.wait_for("link", code="overloaded")["text"])
-        self.await_warning("state_size", "mail, or raise limits.state_bytes_max")
+        self.await_warning("state_size", "Raise limits.state_bytes_max")
         self.assertEqual(agent.ask(op="status")["outbox"], 1)
         return agent
 
@@ -196,7 +196,7 @@ class Resources(RemedyCase):
     def fill_detached(self):
         self.server = self.serve(config='[limits]\ndetached_bytes_max = "4MiB"\n')
         self.out("state", "put", "first", input=bytes(3900 << 10))
-        self.await_warning("detached_size", "tasks, or raise limits.detached_bytes_max")
+        self.await_warning("detached_size", "Raise limits.detached_bytes_max")
         refused = self.expect(5, "state", "put", "second", "--timeout", "2s", input=bytes(2 << 20))
         self.assertIn("limits.detached_bytes_max", refused.stderr)
 

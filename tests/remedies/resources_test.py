@@ -48,7 +48,7 @@ class Resources(RemedyCase):
                 break
         self.assertIn("used up its memory budget", done.stdout)
         self.assertGreater(number, 20)
-        self.await_warning("memory", "Delete keys")
+        self.await_warning("memory", "delete keys")
         server.wait_for_message("of its memory budget")
         self.out("state", "rm", "--prefix", "big/")
         self.out("compact")

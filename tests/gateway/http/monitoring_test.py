@@ -75,7 +75,7 @@ class Health(MonitoringCase):
         self.assertNotIn("state_size", self.failing())
         self.put("k", "v" * 9500)
         self.until(lambda: "state_size" in self.failing(), "the warning")
-        self.assertIn("raise limits.state_bytes_max", self.expect(5, "health", "--strict").stdout)
+        self.assertIn("Raise limits.state_bytes_max", self.expect(5, "health", "--strict").stdout)
         self.assertEqual(self.call("/readyz")["status"], "warning")
 
     def test_a_replaced_store_warns_but_a_mistyped_cursor_does_not(self):
