@@ -14,6 +14,7 @@ namespace {
 
 // A waiter that lost its place queues again if at least this much of its time remains.
 constexpr std::int64_t kWorthWaitingMillis = 1'000;
+constexpr std::int64_t kAskAgainMillis = 500;
 constexpr std::int64_t kRenewWhileFetchingMillis = 1'000;
 
 ClaimRequest renewal_of(const ClaimResult& grant) {
@@ -48,6 +49,13 @@ Result<ClaimResult> RequestClient::claim(ClaimRequest request, std::int64_t time
   asking.take = [&](const Message& message) {
     if (const auto* result = get_if<ClaimResult>(&message);
         result && result->request == request.request) {
+      // A coordinator with a full disk queues nobody, so the client does the waiting.
+      if (result->code == Code::kUnavailable && left() > 0) {
+        if (asking.refused.text.empty() && waits) waits(*result);
+        asking.refused = {result->code, result->text};
+        asking.later_millis = std::min(left(), kAskAgainMillis);
+        return Conversation::Heard::kSendLater;
+      }
       if (result->place == 0) {
         answer = *result;
       } else if (std::exchange(place, result->place) != result->place && waits) {

@@ -59,6 +59,7 @@ std::optional<int> reap_children(pid_t wanted = -1) {
 // The place in line, on standard error, where the data is not.
 std::function<void(const ClaimResult&)> say_place(bool json) {
   return [json](const ClaimResult& waits) {
+    if (!json && waits.place == 0) return say("waiting: " + waits.text);
     if (!json) return say(fmt::format("position {} in the queue: {}", waits.place, waits.text));
     Json line;
     line.set("event", "claim_waits").set("pattern", waits.pattern);

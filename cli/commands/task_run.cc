@@ -118,7 +118,8 @@ class TaskWorker {
     std::optional<ClaimResult> refusal;  // the answer to the wait that the user asked for
     for (std::int64_t wait = first;; wait = kIdleWaitMillis) {
       Result<ClaimResult> taken = run_.take(wait, std::exchange(quiet, true));
-      const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout);
+      const bool none = taken && (taken->code == Code::kNotFound || taken->code == Code::kTimeout ||
+                                  taken->code == Code::kUnavailable);
       tally_.busy.at(index_) = !none;
       if (!none || run_.signal() != 0) return taken;
       if (!refusal) refusal = *taken;

@@ -437,6 +437,31 @@ BOOST_AUTO_TEST_CASE(a_claim_that_was_not_held_is_not_released_however_often_tha
   BOOST_TEST((released->code == Code::kDenied));
 }
 
+BOOST_AUTO_TEST_CASE(a_claim_outwaits_a_full_disk_only_if_it_has_a_wait) {
+  const Serving serving;
+  const Tapped tapped(serving);
+  bool full = true;
+  tapped.port->takes = [&](const Message& message) {
+    const auto* claim = get_if<ClaimRequest>(&message);
+    if (claim == nullptr || !full) return false;
+    ClaimResult refusal;
+    refusal.request = claim->request;
+    refusal.code = Code::kUnavailable;
+    tapped.port->answers.push_back(make_message(std::move(refusal)));
+    return true;
+  };
+  ClaimRequest request;
+  request.pattern = "k";
+  request.ttl_millis = 60'000;
+  const auto free_space = [&](const ClaimResult&) { full = false; };
+  for (const Code expected : {Code::kUnavailable, Code::kCommitted}) {
+    const auto claim = tapped.client->claim(request, kPatienceMillis, free_space);
+    BOOST_REQUIRE(claim.has_value());
+    BOOST_TEST((claim->code == expected));
+    request.wait_millis = 60'000;
+  }
+}
+
 BOOST_AUTO_TEST_CASE(a_claim_minds_no_answer_to_another_question) {
   const Serving serving;
   const Tapped tapped(serving);
