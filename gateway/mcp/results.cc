@@ -42,6 +42,10 @@ Json without_stubs(const Json& result, bool& found) {
 
 void Notices::add(const Json& event) {
   const std::string& name = *event.find("event")->text();
+  if (name == "link") {
+    const std::string text = Arguments(event).text("text");
+    write_delay_ = text.starts_with("writes are delayed") ? text : "";
+  }
   // Many offers must not push out the other notices.
   if (name == "offer_settled" && waiting_.size() < kNoticesMax) return waiting_.push_back(event);
   if (name != "claim_lost" && name != "claim_gained" && name != "entity_lost" &&
@@ -60,6 +64,8 @@ Json::Array Notices::take(const AgentId& agent) {
         Json::object({{"event", "joined"}, {"agent", agent.value()}, {"text", text}}));
     introduced_ = agent;
   }
+  if (!write_delay_.empty())
+    waiting_.push_back(Json::object({{"event", "writes_delayed"}, {"text", write_delay_}}));
   return std::exchange(waiting_, {});
 }
 

@@ -21,6 +21,7 @@ class Notices {
 
  private:
   Json::Array waiting_;
+  std::string write_delay_;  // its cause and remedy, which every result repeats while it lasts
   AgentId introduced_;
 };
 

@@ -36,6 +36,26 @@ class McpCase(Case):
         return result["structuredContent"]
 
 
+class FullSwarmTest(McpCase):
+    def test_results_say_why_writes_are_delayed_until_there_is_room(self):
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.out("state", "put", "pad", "x" * 100_000)
+        self.mcp = self.start("mcp", "--coordinator", self.endpoint, "--timeout", REQUEST_TIMEOUT)
+        put = self.send("tools/call", name="state_write",
+                        arguments={"action": "put", "key": "k", "value": 1})
+        self.mcp.wait_for_message("writes are delayed")
+        self.mcp.send({"jsonrpc": "2.0", "method": "notifications/cancelled",
+                       "params": {"requestId": put}})
+
+        def notices():
+            return str(self.call("state_read", action="get", key="other").get("notices"))
+
+        for _ in range(2):
+            self.assertRegex(notices(), "writes_delayed.*raise limits.state_bytes_max")
+        self.out("state", "rm", "pad")
+        self.until(lambda: "writes_delayed" not in notices(), "the delay ends")
+
+
 class WindowsTest(McpCase):
     """Several processes with one configuration."""
 
