@@ -91,7 +91,7 @@ class Everyday(program.Case):
         self.assertIn("omit the *", self.expect(3, "state", "rm", "--prefix", "job/*").stderr)
         self.expect(2, "state", "rm", "--prefix", "")
         self.expect(2, "state", "rm", "--prefix", "job/", "--if-version", "1")
-        self.expect(3, "state", "rm", "--prefix", "~")
+        self.assertIn("skips tasks", self.expect(3, "state", "rm", "--prefix", "~").stderr)
         self.assertEqual(self.out("state", "rm", "--prefix", "j?b/"), "1\n")
         self.assertEqual(self.json("state", "rm", "--prefix", "job/")["deleted"], 300)
         self.assertEqual(self.out("state", "ls").split(), ["jobs", "~task/t"])
