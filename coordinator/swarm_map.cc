@@ -30,8 +30,11 @@ void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   };
   for (const RecordRow& row : recovered.records) records[row.swarm].put(row.key, row.record);
   for (auto& [id, table] : records) swarm_of(id).ledger.restore(std::move(table));
-  for (RecordRow& row : recovered.earlier)
-    swarm_of(row.swarm).ledger.restore_earlier(row.key, std::move(row.record));
+  for (RecordRow& row : recovered.earlier) {
+    Ledger& ledger = swarm_of(row.swarm).ledger;
+    if (const RecordPtr current = ledger.find(row.key); current && current->live())
+      ledger.restore_earlier(row.key, std::move(row.record));
+  }
   for (const WriterRow& row : recovered.writers) swarm_of(row.swarm).ledger.writers().restore(row);
   for (const OutcomeRow& row : recovered.outcomes)
     swarm_of(row.swarm).ledger.writers().restore(row);

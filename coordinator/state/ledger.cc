@@ -83,7 +83,10 @@ RecordPtr Ledger::system_record(std::optional<Register> value, Metadata metadata
                                 const Record* previous) {
   auto record =
       new_record(step_.clock().tick(step_.wall_millis()), step_.system_writer(), previous);
-  if (value) record->value = *std::move(value);
+  if (value) {
+    value->bytes.shrink_to_fit();  // appending has left up to twice the memory that is counted
+    record->value = *std::move(value);
+  }
   record->metadata = std::move(metadata);
   if (record->value) record->content = content_hash(*record->value);
   return record;

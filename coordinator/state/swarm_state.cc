@@ -116,7 +116,10 @@ RecordTable::Replaced SwarmState::apply(const Change& change, Revision published
   WAGGLE_CHECK(change.record->version == row_.head.next(), "a record of another revision");
   RecordTable::Replaced replaced = replace(change.key, change.record);
   if (!replaced.record) return replaced;
-  if (replaced.record->version > published && EarlierVersions::is_useful_base(*replaced.record))
+  if (!change.record->live())
+    earlier_.forget(change.key);
+  else if (replaced.record->version > published &&
+           EarlierVersions::is_useful_base(*replaced.record))
     earlier_.skip(change.key, *replaced.record);
   else
     earlier_.add(change.key, replaced.record);

@@ -48,6 +48,20 @@ BOOST_AUTO_TEST_CASE(ended_tasks_fill_neither_the_state_nor_a_key_quota) {
   BOOST_TEST(bench.put("a", "k") == "committed");
 }
 
+BOOST_AUTO_TEST_CASE(a_task_holds_no_spare_memory_and_leaves_no_version_behind) {
+  TaskBench bench(keeping(5'000));
+  bench.add("t", fmt::format(R"(,"body":"{}")", std::string(1'000, 'x')));
+  bench.complete("t");
+  const SwarmState& state = *bench.core.swarm(SwarmId("s"));
+  const Key key("~task/t");
+  const RecordPtr done = state.find(key);
+  const std::string& json = register_in(done.get())->bytes;
+  BOOST_TEST(json.capacity() < json.size() + 32);
+  bench.pass(20'000);
+  BOOST_REQUIRE(!bench.exists(key.value()));
+  BOOST_TEST(!state.held_at(key, done->version, *state.find(key)));
+}
+
 BOOST_AUTO_TEST_CASE(results_that_are_deleted_early_raise_one_alarm) {
   CoordinatorOptions options = CoreBench::defaults();
   options.ended_task_bytes = 3'500;
