@@ -95,6 +95,12 @@ std::uint64_t deletion_reserve(std::uint64_t reserve) {
   return std::min(reserve / 4, std::uint64_t{40} << 20);
 }
 
+// Bounds the write buffer and a swarm's ended tasks. Both take a multiple of their counted size and
+// outlast a backlog, so they could otherwise keep an idle process over its budget.
+std::uint64_t memory_share(std::uint64_t budget) {
+  return std::max(measure_memory(budget).budget / 16, std::uint64_t{4} << 20);
+}
+
 std::uint64_t disk_room(const std::vector<NamedCount>& counters, std::uint64_t reserve) {
   const auto space = std::ranges::find(counters, "disk_free_bytes", &NamedCount::name);
   return space == counters.end() ? UINT64_MAX : space->count - std::min(space->count, reserve);
@@ -225,6 +231,8 @@ Status CoordinatorRuntime::Parts::start() {
   core.seed = random_seed();
   core.version = WAGGLE_VERSION;
   core.own_epochs = true;
+  const std::uint64_t share = memory_share(options.memory_budget_bytes);
+  core.ended_task_bytes = std::min(core.ended_task_bytes, share);
   // An absent file may be about to come.
   if (std::error_code no; keys->secret() && std::filesystem::exists(options.authorized_keys, no))
     core.keys = keys->admission().fingerprints();
@@ -251,6 +259,7 @@ Status CoordinatorRuntime::Parts::start() {
     disk.checks_origin = true;
     disk.key = store_key;
     disk.history = options.history;
+    disk.write_buffer_bytes = std::min(disk.write_buffer_bytes, share);
     Result<std::unique_ptr<RocksdbStore>> opened = open_rocksdb(disk);
     if (!opened) return std::unexpected(std::move(opened.error()));
     service.on_disk = opened->get();

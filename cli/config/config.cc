@@ -207,7 +207,7 @@ const Setting kSettings[] = {
      }},
     {"limits", "ended_task_bytes", "WAGGLE_ENDED_TASK_BYTES", "\"32MiB\"",
      "Maximum size of a swarm's done and cancelled tasks; at most a quarter of state_bytes_max\n"
-     "is used. Beyond it, the oldest are deleted early.",
+     "and a sixteenth of memory_budget is used. Beyond it, the oldest are deleted early.",
      [](Config& config, const RawValue& raw) {
        return store(as_size(raw, 1, UINT64_MAX, "a size above 0"), config.ended_task_bytes);
      }},

@@ -147,7 +147,8 @@ void TaskService::warn_of_early_eviction() {
       Alarm{fmt::format("swarm '{}' deletes ended tasks and their results before "
                         "limits.ended_task_time, because they "
                         "exceed {} bytes; raise limits.ended_task_bytes, which may be a quarter of "
-                        "limits.state_bytes_max, or for large tasks limits.detached_bytes_max",
+                        "limits.state_bytes_max and a sixteenth of coordinator.memory_budget, "
+                        "or for large tasks limits.detached_bytes_max",
                         ledger_.id().value(), ended_bytes_max())});
 }
 

@@ -56,6 +56,16 @@ class Resources(RemedyCase):
         server.wait_for_message("there is room again")
         self.put("after", "x")
 
+    def test_ended_tasks_keep_only_a_share_of_the_memory_budget(self):
+        if program.SANITIZERS:
+            self.skipTest("a sanitizer alone exceeds the budget")
+        server = self.serve("--memory", config='[coordinator]\nmemory_budget = "160MiB"\n')
+        agent = self.agent("ada")
+        for number in range(60):
+            agent.ask(op="task_add", title="t", task_id=f"t{number}", body="x" * 200_000)
+            self.assertTrue(agent.ask(op="task_cancel", task_id=f"t{number}")["ok"])
+        server.wait_for_message(f"exceed {10 * MEBIBYTE} bytes")
+
     def fill_descriptors(self, server):
         resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (160, 4096))
         for number in range(30):
