@@ -29,7 +29,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -146,7 +146,7 @@ class Writers {
       Seq first;
       Seq last;
     };
-    std::deque<StoredRow> stored;
+    std::list<StoredRow> stored;  // a deque would take 600 bytes for each client
     RefusedWrites refused;
 
     [[nodiscard]] std::optional<Outcome> outcome_of(Seq seq) const;
