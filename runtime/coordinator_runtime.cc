@@ -283,9 +283,9 @@ Status CoordinatorRuntime::Parts::start() {
     } else if (const Result<std::uint64_t> space = free_bytes(options.data);
                space && *space < options.disk_reserve_bytes) {
       full = fmt::format(
-          "{} are free at '{}', less than the reserve of {}: writes are refused until space is "
-          "freed",
-          mebibytes(*space), options.data, mebibytes(options.disk_reserve_bytes));
+          "the free space at '{}' is less than the reserve of {}: writes are refused until space "
+          "is freed",
+          options.data, mebibytes(options.disk_reserve_bytes));
       core.may_delete = *space >= deletion_reserve(options.disk_reserve_bytes);
     }
   }
@@ -457,12 +457,12 @@ void CoordinatorRuntime::Parts::watch_disk() {
       static_cast<void>(loop.call([this] { start_again(); }));
     return;
   }
-  const std::string measured =
-      fmt::format("{} are free at '{}', the reserve is {}", mebibytes(*space), options.data,
-                  mebibytes(options.disk_reserve_bytes));
+  const std::string measured = fmt::format("{} are free at '{}'", mebibytes(*space), options.data);
+  // Clients get this text for as long as the shortage lasts, so it holds no measurement.
   const std::string refusal = fmt::format(
-      "the disk of the coordinator is nearly full: {}; writes resume when space is freed{}",
-      measured,
+      "the disk of the coordinator is nearly full: '{}' has less than the reserve of {} free; "
+      "writes resume when space is freed{}",
+      options.data, mebibytes(options.disk_reserve_bytes),
       deletes ? fmt::format(": {}, and then run `waggle compact --history`", kHowToMakeRoom)
               : ", and deletions at " + mebibytes(for_deletions));
   // A full queue: told at the next look.
@@ -470,7 +470,8 @@ void CoordinatorRuntime::Parts::watch_disk() {
     return;
   may_delete = deletes;
   if (std::exchange(writable, enough) != enough)
-    enough ? alarms.clear("accepting writes again: " + measured) : alarms.raise(refusal);
+    enough ? alarms.clear("accepting writes again: " + measured)
+           : alarms.raise(refusal + "; " + measured);
 }
 
 void CoordinatorRuntime::Parts::maintain_store() {

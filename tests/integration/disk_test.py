@@ -77,8 +77,8 @@ class FullDisk(program.Case):
         for command in (["state", "put", "k", "w"], ["clear", "--yes"], ["compact"]):
             done = self.expect(5, *command, "--timeout", "2s")
             self.assertEqual(done.stdout, "")
-            self.assertRegex(done.stderr, r"the disk of the coordinator is nearly full: .* MiB are "
-                                          r"free at '.*', the reserve is 8.0 MiB; writes resume")
+            self.assertRegex(done.stderr, r"the disk of the coordinator is nearly full: '.*' has "
+                                          r"less than the reserve of 8.0 MiB free; writes resume")
         refused = self.json("state", "put", "k", "w", "--timeout", "2s", code=5)
         self.assertEqual((refused["ok"], refused["code"], refused["reason"], refused["level"]),
                          (False, "unavailable", "disk_full", "none"))
@@ -100,7 +100,7 @@ class FullDisk(program.Case):
         self.assertFalse([e for e in agent.events if e.get("state") == "lost"])  # never dropped
         serve.wait_for_message("accepting writes again: ")
         self.assertRegex(serve.messages, r"ALARM: the disk of the coordinator is nearly full: .* MiB "
-                                         r"are free at '.*', the reserve is 8.0 MiB; writes resume")
+                                         r"free; writes resume.* MiB are free at ")
         self.assertEqual(serve.messages.count("ALARM"), 1)
 
     def test_an_unfinished_upload_does_not_keep_the_disk_low(self):
@@ -228,7 +228,7 @@ class FullDisk(program.Case):
         self.assertEqual(self.out("state", "get", "k"), "w")
         serve.signal(signal.SIGTERM)
         self.assertEqual(serve.wait(), 0)
-        self.assertRegex(serve.messages, "WARNING: .* are free at .*, less than the reserve")
+        self.assertRegex(serve.messages, "WARNING: .*the free space at .* is less than the reserve")
 
     def test_a_coordinator_started_on_a_full_disk_reads_and_resumes(self):
         serve = self.serve_on_disk()
