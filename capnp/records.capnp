@@ -104,6 +104,8 @@ struct SwarmRow {
   cleared @16 :UInt64;
   clearedHlc @17 :UInt64;
   auxMaintained @18 :Bool;  # an older release drops it
+  historyDepths @19 :UInt64;
+  historyCut @20 :UInt64;
 }
 
 struct HeadSample {

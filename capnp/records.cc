@@ -206,6 +206,8 @@ std::string encode_stored(const SwarmRow& row) {
     to.setCleared(row.cleared.value());
     to.setClearedHlc(row.cleared_hlc.bits);
     to.setAuxMaintained(!row.aux_outdated);
+    to.setHistoryDepths(row.history_depths);
+    to.setHistoryCut(row.history_cut.value());
     codec::write_list(
         row.head_samples, [&](unsigned size) { return to.initHeadSamples(size); },
         write_head_sample);
@@ -235,7 +237,9 @@ Result<SwarmRow> decode_stored<SwarmRow>(std::string_view bytes) {
         .floor_hlc = Hlc{from.getFloorHlc()},
         .cleared = codec::read_revision(from.getCleared()),
         .cleared_hlc = Hlc{from.getClearedHlc()},
-        .aux_outdated = !from.getAuxMaintained()};
+        .aux_outdated = !from.getAuxMaintained(),
+        .history_depths = from.getHistoryDepths(),
+        .history_cut = codec::read_revision(from.getHistoryCut())};
   });
 }
 

@@ -55,7 +55,6 @@ void SwarmMap::load(CoordinatorState recovered, RecordTables records) {
   for (auto next = swarms_.begin(); next != swarms_.end();) {
     Swarm& swarm = *(next++)->second;
     swarm.views.restore();
-    swarm.ledger.history().finish_restore(swarm.ledger.head());
     if (swarm.ledger.state().row().deleted) retire(swarm);
   }
 }

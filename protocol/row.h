@@ -107,6 +107,9 @@ struct SwarmRow {
   Hlc cleared_hlc = {};
   // The row was written by a release that does not maintain all auxiliary tables.
   bool aux_outdated = false;
+  std::uint64_t history_depths = 0;  // a hash of the settings for how many versions keys keep
+  // Versions before this one may be missing from a key's history although it is not full.
+  Revision history_cut = {};
   friend bool operator==(const SwarmRow&, const SwarmRow&) = default;
 };
 // A key's new record, in the place of the one before. The index by revision is made of the records

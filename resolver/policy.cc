@@ -1,5 +1,6 @@
 #include "resolver/policy.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -291,6 +292,16 @@ std::vector<std::string> Policies::mortal() const {
   for (const auto& [prefix, policy] : by_prefix_)
     if (policy.live_millis && !policy.ephemeral) prefixes.push_back(prefix);
   return prefixes;
+}
+
+std::uint64_t Policies::hash_history_depths(std::uint32_t limit) const {
+  std::string depths;
+  bool keeps_any = false;
+  for (const auto& [prefix, policy] : by_prefix_) {
+    depths += fmt::format("{} {}\n", std::min(policy.history_kept(), limit), prefix);
+    keeps_any = keeps_any || policy.history_kept() > 0;
+  }
+  return keeps_any ? hash128(depths).low : 0;
 }
 
 Status Policies::add_role(const std::string& name, VotingRole role) {

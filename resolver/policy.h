@@ -152,6 +152,8 @@ class Policies {
   [[nodiscard]] std::vector<std::string> mortal() const;
   // The longest round timeout that a policy sets; 0 if none does.
   [[nodiscard]] std::int64_t longest_timeout_millis() const;
+  // Changes if the number of versions that any key keeps does. 0 if none are kept.
+  [[nodiscard]] std::uint64_t hash_history_depths(std::uint32_t limit) const;
   // See Welcome::tree_merges.
   [[nodiscard]] std::map<std::string, std::string> tree_merges() const;
 

@@ -269,8 +269,8 @@ bool RoundCommitter::may_miss_patch(const Settlement::Weighed& weighed, const Ro
                                     const Record* previous) const {
   if (weighed.before.empty()) return false;
   // Without a base, the oldest version may be the one that created the key.
-  if (!input.offer.based_on &&
-      !ledger_.history().is_truncated(weighed.before, ledger_.history_depth(weighed.key)))
+  if (!input.offer.based_on && weighed.before.size() <= ledger_.history_depth(weighed.key) &&
+      weighed.before.back()->version > ledger_.update_history_cut())
     return false;
   const RecordPtr& earlier = input.earlier_offer;
   const OfferBasis& basis = input.offer.basis;

@@ -34,7 +34,7 @@ void History::add(const Key& key, const RecordPtr& record, std::uint32_t kept,
     for (std::size_t i = all.size() - 1; i >= kept; --i) offers_.fold(key, all, i, rows);
   }
   rows.emplace_back(HistoryRow{swarm_, key, record->version, record});
-  if (bytes() + kept_bytes(*record) > kBytesMax) uncertain_through_ = Revision(UINT64_MAX);
+  if (bytes() + kept_bytes(*record) > kBytesMax) overflowed_ = true;
   chains_.add(key, record, kept_bytes(*record), kept, dropped_);
   tell(rows);
 }

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -29,7 +30,6 @@ class History {
   // Recovery, in the order of the versions; at most `kept` of a key. What passes a bound now goes
   // with the next rows.
   void restore(const HistoryRow& row, std::uint32_t kept);
-  void finish_restore(Revision head) { uncertain_through_ = head; }
 
   // The record is about to be replaced; at most `kept` versions stay. Only registers are kept: the
   // other types merge without an ancestor.
@@ -51,10 +51,8 @@ class History {
   // holds the versions that were kept before the round's commit.
   void add_offer(const Key& key, const Offer& offer, const std::shared_ptr<Record>& offered,
                  const Versions& before, std::vector<Row>& rows);
-  // Whether a bound may have dropped a version that preceded these. REQUIRES: there is one.
-  [[nodiscard]] bool is_truncated(const Versions& all, std::uint32_t kept) const {
-    return all.size() > kept || all.back()->version <= uncertain_through_;
-  }
+  // Whether the byte bound has dropped a version since the last call.
+  [[nodiscard]] bool take_overflow() { return std::exchange(overflowed_, false); }
   // Empty unless the agent's last offer may be newer than `known` and was evicted. The ancestor is
   // then the version that the offer became, or null if another agent has changed the key.
   [[nodiscard]] std::optional<RecordPtr> ancestor_after_eviction(const Key& key,
@@ -84,8 +82,7 @@ class History {
   VersionChains chains_{kBytesMax};
   StoredOffers offers_{swarm_, kBytesMax};
   std::vector<VersionChains::Dropped> dropped_;
-  // The byte bound, or any bound of an earlier start, may have dropped versions up to here.
-  Revision uncertain_through_;
+  bool overflowed_ = false;
 };
 
 }  // namespace waggle

@@ -36,6 +36,10 @@ Ledger::Ledger(StepContext& step, SwarmRow row, const std::vector<SwarmService*>
       published_(head()),
       row_dirty_(step.epoch_is_new() || (state_.row().aux_outdated && step.writable())) {
   step_.advance_clock(state_.row().floor_hlc);
+  const std::uint64_t depths =
+      step.options().policies.hash_history_depths(step.options().limits.history);
+  if (std::exchange(state_.row().history_depths, depths) != depths)
+    state_.row().history_cut = head();
   if (step_.options().limits.keys > 0) state_.count_owners();
   if (!step_.options().policies.mortal().empty()) state_.note_ends(step_.options().policies);
 }
@@ -64,6 +68,11 @@ std::uint32_t Ledger::history_depth(const Key& key) const {
   if (is_own_key(key.value())) return 0;
   if (tree::is_tree_key(key) && !tree::is_mergeable(key)) return 0;
   return std::min(step_.policy(key.value()).history_kept(), step_.options().limits.history);
+}
+
+Revision Ledger::update_history_cut() {
+  if (history_.take_overflow()) state_.row().history_cut = head();
+  return state_.row().history_cut;
 }
 
 std::shared_ptr<Record> Ledger::new_record(Hlc hlc, Writer writer, const Record* previous) const {
@@ -172,7 +181,9 @@ void Ledger::note_dropped(const Key& key, const Register* value) {
 void Ledger::keep_ancestor(const Change& change) {
   const std::uint32_t kept = history_depth(change.key);
   const RecordPtr before = kept > 0 ? state_.find(change.key) : nullptr;
-  if (kept == 0 || !change.record->live() || stub_of(register_in(before.get()))) {
+  const bool was_stub = stub_of(register_in(before.get())).has_value();
+  if (was_stub) state_.row().history_cut = change.record->version;
+  if (kept == 0 || !change.record->live() || was_stub) {
     history_.forget(change.key, step_.rows());
   } else if (before) {
     history_.add(change.key, before, kept, step_.rows());
@@ -397,6 +408,7 @@ Ledger::Group Ledger::finish_group() {
   Group group{std::exchange(unpublished_, {}),
               writers_.take_advanced(rows, step_.options().has_log)};
   unpublished_.reserve(group.commits.size());
+  update_history_cut();
   if (std::exchange(row_dirty_, false) || rows.size() != before || committed)
     rows.emplace_back(state_.stored_row());
   return group;

@@ -74,6 +74,8 @@ class Ledger {
   [[nodiscard]] bool was_undone(const Cursor& cursor) const;
   // How many earlier versions of the key are kept as merge ancestors.
   [[nodiscard]] std::uint32_t history_depth(const Key& key) const;
+  // See SwarmRow::history_cut.
+  Revision update_history_cut();
   [[nodiscard]] History& history() { return history_; }
   [[nodiscard]] Writers& writers() { return writers_; }
 

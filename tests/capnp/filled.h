@@ -202,7 +202,7 @@ inline constexpr int kFields<StoreRow> = 4;
 template <>
 inline constexpr int kFields<HeadSample> = 2;
 template <>
-inline constexpr int kFields<SwarmRow> = 17;
+inline constexpr int kFields<SwarmRow> = 19;
 template <>
 inline constexpr int kFields<WriterRow> = 10;
 template <>

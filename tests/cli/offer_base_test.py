@@ -34,10 +34,10 @@ class OfferCase(program.Case):
     def sync(self, key):
         return json.loads(self.waggle("sync", key, "--json").stdout)["outcome"]
 
-    def restart(self, agent):
+    def restart(self, agent, config=POLICIES):
         self.coordinator.signal(signal.SIGKILL)
         self.coordinator.wait()
-        self.coordinator = self.serve(listen=self.endpoint, config=POLICIES)
+        self.coordinator = self.serve(listen=self.endpoint, config=config)
         agent.wait_for("link", state="attached")
 
     def assert_receipts_hold(self, key):
@@ -349,6 +349,16 @@ class Offers(OfferCase):
         self.coordinator.signal(signal.SIGCONT)
         self.assertEqual(self.bob.wait_for("settled", id="put")["code"], "conflict")
         self.assertEqual(self.offer("merge", TODO), "rejected")
+
+    def test_a_dropped_patch_is_noticed_after_the_history_was_raised(self):
+        self.call(self.bob, "offer", key="short", value={**TODO, "api": "done"})
+        self.put("short", TODO)
+        self.call(self.bob, "patch", key="short", patch={"ui": "done"})
+        for api in ("begun", "done"):
+            self.put("short", {**TODO, "api": api})
+        self.restart(self.bob, POLICIES.replace("history = 1", "history = 8"))
+        self.assertEqual(self.sync("short"), "unchanged")
+        self.assertEqual(self.offer("short", {"api": "tested", "ui": "done"}), "rejected")
 
     def test_a_refused_offer_is_settled_soon_after_a_restart(self):
         version = self.read("merge")

@@ -46,15 +46,14 @@ Author seeing(std::uint64_t seen) {
   return author;
 }
 
-BOOST_AUTO_TEST_CASE(versions_may_be_missing_after_a_restart_or_once_the_byte_bound_was_reached) {
+BOOST_AUTO_TEST_CASE(reaching_the_byte_bound_is_reported_once) {
   History history(SwarmId("s"));
-  history.finish_restore(Revision(3));
-  BOOST_TEST(history.is_truncated({record(3, text())}, 8));
-  BOOST_TEST(!history.is_truncated({record(5, text())}, 8));
   std::vector<Row> rows;
+  history.add(Key("k"), record(3, text()), 8, rows);
+  BOOST_TEST(!history.take_overflow());
   history.add(Key("k"), record(4, text(std::string(History::kBytesMax, 'x'))), 8, rows);
-  BOOST_TEST(history.bytes() == 0U);
-  BOOST_TEST(history.is_truncated({record(5, text())}, 8));
+  BOOST_TEST(history.take_overflow());
+  BOOST_TEST(!history.take_overflow());
 }
 
 BOOST_AUTO_TEST_CASE(what_is_kept_and_what_is_dropped_go_to_the_store) {
