@@ -77,9 +77,7 @@ std::int64_t least_growth(const Mutation& mutation) {
   return is_own_key(key) ? 1 : -1;
 }
 
-bool lacks_room(const Mutation& mutation, const Outcome& outcome) {
-  if (outcome.reason == Reason::kTooMany)
-    return is_task_key(outcome.key.value()) && grows(mutation.entries.front().op);
+bool lacks_room(const Outcome& outcome) {
   return outcome.reason == Reason::kStateFull || outcome.reason == Reason::kDiskFull ||
          outcome.reason == Reason::kMailboxFull;
 }
@@ -296,18 +294,18 @@ Outcome WritePipeline::process(const Session& session, const Mutation& mutation,
     step_.count("contexts_beyond_head");
   const Purpose purpose =
       ledger_.capacity().is_short() ? purpose_of(session, mutation) : Purpose::kNewWork;
-  std::optional<Outcome> later = check_capacity(session, mutation, purpose);
+  const std::optional<Outcome> later = check_capacity(session, mutation, purpose);
 
   ledger_.set_cause(&session, &mutation, purpose);
   jobs_.set_write(&write_.jobs);
-  Outcome outcome = later ? *std::move(later) : apply(session, mutation, seen, confirmed, checked);
+  Outcome outcome = later ? *later : apply(session, mutation, seen, confirmed, checked);
   if (!later && jobs_.must_wait()) {
     WAGGLE_CHECK(ledger_.head() == head, "a write committed before it asked for a job");
     outcome = hold(mutation);
   }
   jobs_.set_write(nullptr);
   ledger_.set_cause(nullptr, nullptr);
-  if (lacks_room(mutation, outcome)) on_lack_of_room(session, mutation, heard, outcome);
+  if (lacks_room(outcome)) on_lack_of_room(session, mutation, heard, outcome);
   if (outcome.code == Code::kGap || outcome.code == Code::kUnavailable ||
       outcome.code == Code::kOverloaded)
     return outcome;

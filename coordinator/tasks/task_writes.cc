@@ -71,11 +71,13 @@ Outcome TaskService::add(const Session& session, const Entry& entry, Result<Task
   }
   if (const std::size_t limit = step_.options().tasks_max;
       active_.size() >= limit &&
-      (active_.size() >= limit + limit / 4 || !works_on_task(session, claims_.table(), fence)))
+      (active_.size() >= limit + limit / 4 || !works_on_task(session, claims_.table(), fence))) {
+    note_lack_of_room(ledger_.capacity(), session, claims_.table(), fence);
     return refused(Code::kRejected, Reason::kTooMany,
                    fmt::format("{} tasks are open or dead in this swarm, which is the limit; wait "
                                "until some are done, or cancel some",
                                active_.size()));
+  }
   if (!queue_.has_room_for_group(read->group))
     return refused(Code::kRejected, Reason::kTooMany,
                    fmt::format("{} groups have open tasks in this swarm, which is the limit",

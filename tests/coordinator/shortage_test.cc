@@ -255,6 +255,18 @@ BOOST_AUTO_TEST_CASE(retries_without_room_back_off_and_other_failures_still_coun
   BOOST_TEST(full.task("0").attempts == 1U);
 }
 
+BOOST_AUTO_TEST_CASE(a_failure_at_the_workers_own_key_quota_uses_a_retry) {
+  CoordinatorOptions options = CoreBench::defaults();
+  options.limits.keys = 1;
+  TaskBench limited(options);
+  limited.add("0");
+  const ClaimResult taken = limited.take("b", "~task/0");
+  BOOST_TEST(limited.put_json("b", "k", "1").changed);
+  BOOST_TEST(!limited.put_json("b", "~task/1", R"({"title":"t"})").changed);
+  BOOST_TEST(limited.report("b", taken, R"({"state":"failed"})").changed);
+  BOOST_TEST(limited.task("0").attempts == 1U);
+}
+
 BOOST_AUTO_TEST_CASE(tasks_that_wrote_data_in_an_earlier_shortage_do_not_pause_the_queue) {
   Backlog full(Limit::kMemory);
   BOOST_TEST((full.starts("0") && full.stores("c", "out", 1)));
