@@ -437,6 +437,7 @@ void History::check_ruled(const RecordRow& row, const std::string& what) {
   if (!key.starts_with(kVoteKeys) && made != made_.end())
     deed = take_commit(made->second, row.record->version, what);
   if (!is_task_key(key)) return;
+  if (chronicle_->ran_out_of_room) tasks_.note_shortage();
   const auto held = claims_.held().find(key);
   tasks_.take(row.key, *row.record, deed != nullptr && deed->mutation ? &*deed->mutation : nullptr,
               held != claims_.held().end() ? &held->second : nullptr, found_);

@@ -67,6 +67,7 @@ struct Chronicle {
   std::map<std::pair<Epoch, Key>, std::map<Revision, RecordPtr>> records;
   std::map<std::string, Cursor> ever_committed;  // by the id of the write, its newest commit
   std::map<std::string, std::set<ConflictId>> ever_parked;  // by the id of the write
+  bool ran_out_of_room = false;                             // on the disk or in memory
 
   // Empty: there never was such a state.
   [[nodiscard]] std::optional<Hash128> digest_at(Cursor cursor) const {

@@ -298,6 +298,7 @@ class Chaos {
   }
   bool run_out_of_room() {
     const std::int64_t millis = random_.between(100, 4'000);
+    world_.truth().chronicle.ran_out_of_room = true;
     if (millis % 3 == 0) {  // within the margin for the holders of tasks
       world_.coordinator_machine().post(Measured{{}, -1});
       world_.timeline().after(millis, [this] { world_.coordinator_machine().post(Measured{}); });

@@ -106,8 +106,11 @@ void TaskTruth::take_failed(const Task& before, const Task& task, const Mutation
                             const Found& found) {
   const std::optional<TaskReport> report = report_of(by);
   const bool for_good = report && !report->retry;
+  const bool uncounted =
+      had_shortage_ && !for_good && task.retries > 0 && task.attempts == before.attempts;
   const bool dead = for_good || task.attempts > task.retries;
-  if (task.attempts != before.attempts + 1 || (task.state == TaskState::kDead) != dead ||
+  if ((task.attempts != before.attempts + 1 && !uncounted) ||
+      (task.state == TaskState::kDead) != dead ||
       (by != nullptr && (!report || report->kind != TaskReport::Kind::kFailed)))
     found("tasks", fmt::format("{} is {} after {} attempts of {}", task.id, to_text(task.state),
                                task.attempts, task.retries + 1));

@@ -38,6 +38,8 @@ class TaskTruth {
   void take_attempt(const Key& key, const Record& record, const Found& found);
   // Of any other key.
   void take_write(const Key& key, const Record& record, const Found& found);
+  // A failure uses no attempt if a write of the task's holder found no room.
+  void note_shortage() { had_shortage_ = true; }
   void clear();
 
  private:
@@ -52,6 +54,7 @@ class TaskTruth {
   std::map<std::string, Task> tasks_;
   std::map<std::string, Effect> effects_;
   std::map<std::string, bool> running_;  // tasks of a group, and whether each is stopping
+  bool had_shortage_ = false;
 };
 
 }  // namespace waggle::sim
