@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include <fmt/format.h>
 #include <netdb.h>
 #include <sys/un.h>
 #include <unistd.h>
