@@ -280,7 +280,10 @@ Status PurgeCompactor::rewrite_files() {
     const Result<std::set<std::string>> present = closed_data_files(db);
     if (!present) return std::unexpected(present.error());
     std::erase_if(*remaining, [&](const std::string& name) { return !present->contains(name); });
-    if (remaining->empty()) return chunks_erased;
+    if (remaining->empty()) {
+      database_.delete_obsolete_files();  // the empty logs, which were not waited for
+      return chunks_erased;
+    }
     const auto is_log = [](const std::string& name) { return name.ends_with(".log"); };
     if (std::ranges::any_of(*remaining, is_log))
       if (Status released = release_closed_logs(); !released) return released;
