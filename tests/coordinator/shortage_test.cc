@@ -259,11 +259,19 @@ BOOST_AUTO_TEST_CASE(a_failure_at_the_workers_own_key_quota_uses_a_retry) {
   CoordinatorOptions options = CoreBench::defaults();
   options.limits.keys = 1;
   TaskBench limited(options);
+  // The quota applies only to an agent that joins by a connection.
+  limited.feed(
+      Received{PeerId("d"), make_message(CoreBench::hello("d", 1, Role::kMember)), {}, 100});
+  limited.close();
+  limited.sessions["d"] = *limited.to<Welcome>("d");
+  limited.feed(Subscribed{SwarmId("s"), limited.sessions["d"].nonce});
+  limited.close();
   limited.add("0");
-  const ClaimResult taken = limited.take("b", "~task/0");
-  BOOST_TEST(limited.put_json("b", "k", "1").changed);
-  BOOST_TEST(!limited.put_json("b", "~task/1", R"({"title":"t"})").changed);
-  BOOST_TEST(limited.report("b", taken, R"({"state":"failed"})").changed);
+  const ClaimResult taken = limited.take("d", "~task/0");
+  BOOST_TEST(limited.put_json("d", "k", "1").changed);
+  const std::string done = R"({"state":"done","writes":[{"key":"second","value":1}]})";
+  BOOST_TEST((limited.report("d", taken, done).reason == Reason::kTooMany));
+  BOOST_TEST(limited.report("d", taken, R"({"state":"failed"})").changed);
   BOOST_TEST(limited.task("0").attempts == 1U);
 }
 
