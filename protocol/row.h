@@ -53,6 +53,8 @@ struct AuxRow {
   std::string value;  // empty: delete the row
   friend bool operator==(const AuxRow&, const AuxRow&) = default;
 };
+// The key of a row that stands for a name without storing it.
+[[nodiscard]] std::string hashed_row_key(std::string_view name);
 
 // ---- coordinator -------------------------------------------------------------------------------
 

@@ -347,7 +347,7 @@ Status CoordinatorRuntime::Parts::start() {
 std::string CoordinatorRuntime::Parts::offer_snapshots() {
   if (service.on_disk == nullptr) return {};
   const auto make = [this, store = service.on_disk](const ByteSink& sink,
-                                                    bool downgrade) -> Status {
+                                                    Downgrade downgrade) -> Status {
     const auto made = store->snapshot({WAGGLE_VERSION, clock.now().wall_millis, downgrade}, sink);
     log_local_action(options.on_access, "snapshot", options.data,
                      made ? "snapshot completed" : made.error().text);

@@ -12,6 +12,7 @@
 #include "cli/config/config.h"
 #include "memory/snapshot/snapshot_format.h"
 #include "ops/client_executor.h"
+#include "protocol/downgrade.h"
 #include "runtime/agent_runtime.h"
 #include "runtime/request_client.h"
 
@@ -59,8 +60,10 @@ int synchronise(const CommandLine& line, const Config& config, const SyncCommand
 inline constexpr std::string_view kNoStoreDirectory =
     "no default data directory, because HOME and XDG_DATA_HOME are unset; use --store DIR";
 
-// The option of the commands that save a snapshot.
+// The options of the commands that save a snapshot.
 [[nodiscard]] Parameter for_version_parameter();
+[[nodiscard]] Parameter drop_markers_parameter();
+[[nodiscard]] Downgrade downgrade_of(const CommandLine& line);
 
 // The number of rows in each column family of a store or snapshot.
 [[nodiscard]] Json families_json(const std::vector<FamilyRows>& families);

@@ -117,7 +117,7 @@ bool is_shard_copy(const std::filesystem::path& directory) {
 // starting holds it before it answers, so both are tried until the time is over.
 Status save_to(const std::string& directory, const StoreKeyPtr& key, const SnapshotSink& sink,
                const CommandLine& line, const Config& config, bool& live) {
-  const bool downgrade = line.arguments.has("for_version");
+  const Downgrade downgrade = downgrade_of(line);
   const std::chrono::milliseconds time(config.timeout_millis);
   const auto until = std::chrono::steady_clock::now() + time;
   // Between two parts: a large store on a busy disk takes its time.
@@ -188,6 +188,16 @@ Parameter for_version_parameter() {
   return Parameter{"for_version", ParameterType::kString, "--for-version",
                    "Save in the format of this older version, or name the keys that do not fit"}
       .one_of({"0.3.0"});
+}
+
+Parameter drop_markers_parameter() {
+  return {"drop_markers", ParameterType::kFlag, "--drop-markers",
+          "With --for-version, omit the privacy and WGS84 markers that do not fit"};
+}
+
+Downgrade downgrade_of(const CommandLine& line) {
+  if (!line.arguments.has("for_version")) return Downgrade::kNone;
+  return line.arguments.flag("drop_markers") ? Downgrade::kDropMarkers : Downgrade::kWhole;
 }
 
 // Checked before it gets its name: what is there under it can be restored.

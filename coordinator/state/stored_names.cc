@@ -1,21 +1,9 @@
 #include "coordinator/state/stored_names.h"
 
 #include "base/bytes.h"
-#include "base/hash.h"
+#include "protocol/row.h"
 
 namespace waggle::coord {
-namespace {
-
-// DO NOT CHANGE: the result is stored. A string of 15 bytes needs no allocation.
-std::string hashed_row_key(std::string_view name) {
-  const Hash128 hash = hash128(name);
-  ByteWriter out;
-  out.fixed64(hash.high);
-  out.fixed64(hash.low);
-  return std::string(out.view().substr(0, 15));
-}
-
-}  // namespace
 
 void StoredNames::restore() {
   for (const AuxRow& row : rows_.restore(table_)) {

@@ -9,6 +9,7 @@
 #include "memory/rows/store_keys.h"
 #include "memory/rows/stored_rows.h"
 #include "protocol/detached.h"
+#include "protocol/presence_keys.h"
 #include "protocol/work_keys.h"
 
 namespace waggle {
@@ -29,7 +30,7 @@ bool is_unfinished_always_task(std::string_view document) {
 
 }  // namespace
 
-Status SnapshotDowngrade::prepare(SnapshotHead& head) {
+Status SnapshotDowngrade::prepare(SnapshotHead& head, Downgrade mode) {
   for (const SnapshotSwarm& swarm : head.swarms) digests_[swarm.swarm] = swarm.digest;
   const auto survey_all = [this](std::string_view family, auto decode) {
     const auto visit = [&](std::string_view key, std::string_view value) {
@@ -46,7 +47,24 @@ Status SnapshotDowngrade::prepare(SnapshotHead& head) {
                                                refused_, refused_keys_));
   head.store_format = std::min(head.store_format, kStoreFormat);
   for (SnapshotSwarm& swarm : head.swarms) swarm.digest = digests_.at(swarm.swarm);
-  return {};
+  return mode == Downgrade::kDropMarkers ? Status() : check_markers();
+}
+
+// 0.3.0 reads only the markers that are keys. The rows of the others do not hold their names.
+Status SnapshotDowngrade::check_markers() const {
+  const auto check = [this](std::string_view key, std::string_view /*value*/) -> Status {
+    if (!key.starts_with(store_keys::kAuxPrefix)) return {};
+    const std::optional<AuxRow> row = store_keys::read_aux(key);
+    const bool is_marker = row && (row->table == AuxTable::kPresenceMarkers ||
+                                   row->table == AuxTable::kBlockedEntities);
+    if (!is_marker || marker_keys_.contains({row->swarm, row->key})) return {};
+    return failed(Code::kRejected,
+                  fmt::format("version 0.3.0 would forget that some entities of swarm '{}' are "
+                              "private, or that some spaces use WGS84; set them again while the "
+                              "swarm has room, or accept that with --drop-markers",
+                              row->swarm.value()));
+  };
+  return oplog::scan_checkpointed(database_, "meta", check, at_);
 }
 
 Status SnapshotDowngrade::survey(const RecordRow& row) {
@@ -54,6 +72,8 @@ Status SnapshotDowngrade::survey(const RecordRow& row) {
   const Register* const value = register_in(row.record.get());
   if (value == nullptr) return {};
   if (holds_large_value(value)) refuse(row.swarm, row.key, "has more than 1 MiB (delete it)");
+  if (row.key.value().starts_with(presence::kMarkerKeys))
+    marker_keys_.emplace(row.swarm, hashed_row_key(row.key.value()));
   if (!is_task_key(row.key.value())) return {};
   if (is_unfinished_always_task(value->bytes))
     refuse(row.swarm, row.key, "is a task with `always` (finish or cancel it)");

@@ -31,6 +31,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "base/status.h"
+#include "protocol/downgrade.h"
 
 namespace waggle {
 
@@ -64,7 +65,7 @@ struct FamilyRows {
 struct SnapshotStamp {
   std::string program;  // version
   std::int64_t wall_millis = 0;
-  bool downgrade = false;  // for release 0.3.0; see rocksdb_downgrade.h
+  Downgrade downgrade = Downgrade::kNone;
 };
 // What a writer wrote, and what a reader knows once it came to the end.
 struct SnapshotSummary {

@@ -21,8 +21,8 @@ namespace waggle {
 namespace {
 
 constexpr std::string_view kRequest = "snapshot 1\n";
-constexpr std::string_view kDowngradeRequest = "snap 0.3.0\n";
-static_assert(kDowngradeRequest.size() == kRequest.size());
+// By Downgrade.
+constexpr std::array<std::string_view, 3> kRequests{kRequest, "snap 0.3.0\n", "drop 0.3.0\n"};
 constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 constexpr std::size_t kTextBytesMax = std::size_t{64} << 10;
 constexpr int kSnapshotBacklog = 8;
@@ -179,7 +179,8 @@ void SnapshotSocket::serve(int caller) {
     return {};
   };
   const std::string_view asked(request.data(), request.size());
-  if (asked == kRequest || asked == kDowngradeRequest) made = make_(sink, asked != kRequest);
+  for (std::size_t kind = 0; kind < kRequests.size(); ++kind)
+    if (asked == kRequests.at(kind)) made = make_(sink, static_cast<Downgrade>(kind));
   std::string end = length_bytes(0);
   end.push_back(static_cast<char>(made ? Code::kCommitted : made.error().code));
   const std::string text = made ? std::string() : made.error().text.substr(0, kTextBytesMax);
@@ -259,10 +260,11 @@ class Connection {
 }  // namespace
 
 Status fetch_snapshot(const std::string& directory, std::string_view name, const ByteSink& sink,
-                      std::chrono::milliseconds patience, bool downgrade) {
+                      std::chrono::milliseconds patience, Downgrade downgrade) {
   Connection connection(fmt::format("{}/{}", directory, name), patience);
   const Address address(directory, name);
-  if (Status dialled = connection.dial(address, downgrade ? kDowngradeRequest : kRequest); !dialled)
+  if (Status dialled = connection.dial(address, kRequests.at(std::to_underlying(downgrade)));
+      !dialled)
     return dialled;
   Result<bool> more = true;
   while (more && *more) more = connection.take(sink);

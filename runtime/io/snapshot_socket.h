@@ -10,7 +10,7 @@
 //                         <--      length(4) bytes, again and again
 //                         <--      0(4) code(1) length(4) text: the end, and whether all of it came
 //
-// With `downgrade`, the request is "snap 0.3.0\n", for a snapshot that 0.3.0 can restore.
+// Each kind of Downgrade has its own request line, and all have the same length.
 //
 // The bytes are those of a snapshot; nothing here knows what is in them. The loop and the commits
 // of the coordinator don't wait for a caller; one that takes nothing for kSnapshotPatience is cut
@@ -26,6 +26,7 @@
 #include <thread>
 
 #include "base/status.h"
+#include "protocol/downgrade.h"
 #include "runtime/io/polling/wake_fd.h"
 
 namespace waggle {
@@ -37,7 +38,7 @@ using ByteSink = std::function<Status(std::string_view bytes)>;
 class SnapshotSocket {
  public:
   // Writes one snapshot. Called on a thread of the socket's own.
-  using Make = std::function<Status(const ByteSink& sink, bool downgrade)>;
+  using Make = std::function<Status(const ByteSink& sink, Downgrade downgrade)>;
 
   // A socket that an earlier process left is replaced. REQUIRES: the caller holds the lock of the
   // directory. Errors: kUnavailable.
@@ -71,6 +72,6 @@ class SnapshotSocket {
 [[nodiscard]] Status fetch_snapshot(const std::string& directory, std::string_view name,
                                     const ByteSink& sink,
                                     std::chrono::milliseconds patience = kSnapshotPatience,
-                                    bool downgrade = false);
+                                    Downgrade downgrade = Downgrade::kNone);
 
 }  // namespace waggle

@@ -91,6 +91,19 @@ class OlderVersion(Snapshots):
         self.out("task", "cancel", "tidy")
         self.assertEqual(self.save("--for-version", "0.3.0")["store_format"], 2)
 
+    def test_a_privacy_marker_that_found_no_room_is_dropped_only_on_request(self):
+        self.serve(config='[limits]\nstate_bytes_max = "64KiB"\n')
+        self.out("state", "put", "filler", "x" * (80 << 10))
+        ada, older = self.attached_agent("ada"), ("--force", "--for-version", "0.3.0")
+        hide = dict(op="presence_set", space="town", position=[1, 2], privacy={"allow": []})
+        self.assertTrue(ada.ask(**hide)["ok"])
+        refused = self.expect(1, "snapshot", "save", self.file, "--store", self.store, *older)
+        self.assertIn("swarm 'default' are private", refused.stderr)
+        self.assertEqual(self.save(*older, "--drop-markers")["store_format"], 2)
+        self.out("state", "rm", "filler")
+        self.assertTrue(ada.ask(**hide)["ok"])
+        self.assertEqual(self.save(*older)["store_format"], 2)
+
 
 class Commands(Snapshots):
     def test_a_running_coordinator_is_saved_checked_and_restored(self):

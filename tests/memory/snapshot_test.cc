@@ -124,7 +124,8 @@ BOOST_AUTO_TEST_CASE(a_downgrade_starts_the_clock_at_the_latest_stamp) {
   const Saved saved(3, 0);
   saved.commit(commit_batch("s", 1));
   std::string out;
-  BOOST_REQUIRE(saved.store_->snapshot({.program = "0.1.0", .downgrade = true}, into(out)));
+  BOOST_REQUIRE(
+      saved.store_->snapshot({.program = "0.1.0", .downgrade = Downgrade::kWhole}, into(out)));
   std::size_t at = 0;
   SnapshotReader reader("FILE", from(out, at));
   Hlc bound;
