@@ -76,6 +76,15 @@ void SessionLink::report(Link state, Code code, std::string text, bool current) 
   step_.deliver(LinkChanged{state, code, std::move(text), replica_.cursor(), head_, current});
 }
 
+void SessionLink::report_delay(const Outcome& outcome) {
+  step_.deliver(LinkChanged{.link = state_,
+                            .code = outcome.code,
+                            .text = "writes are delayed: " + outcome.text,
+                            .cursor = replica_.cursor(),
+                            .head = head_,
+                            .writes_delayed = true});
+}
+
 // ---- joining and leaving -----------------------------------------------------------------------
 
 void SessionLink::start() {

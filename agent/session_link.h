@@ -52,6 +52,7 @@ class SessionLink final : public Component {
   void send(MessagePtr message, SendOrder order = SendOrder::kByKind);
   // Notifies the application of the link's state.
   void report(Link state, Code code, std::string text, bool current = false);
+  void report_delay(const Outcome& outcome);
   void rejoin(Code code, std::string why);
   // Tells the coordinator, if it can be told, that a request no longer waits.
   void withdraw(RequestId request);

@@ -384,7 +384,7 @@ void Submitter::on_postponed(const Pending& pending, const Outcome& outcome) {
       return step_.count("ignored_old_clocks");
     shift_clock(clock_is_ahead(there) ? there - step_.clocks().wall_millis : 0);
   } else if (std::exchange(reported_delay_, outcome.reason) != outcome.reason) {
-    link_.report(link_.state(), outcome.code, "writes are delayed: " + outcome.text);
+    link_.report_delay(outcome);
   }
   window_closed_ = outcome.reason != Reason::kClockAhead;
   sent_ = outbox_.before(pending.mutation.incarnation, pending.mutation.seq);

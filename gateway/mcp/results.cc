@@ -43,8 +43,8 @@ Json without_stubs(const Json& result, bool& found) {
 void Notices::add(const Json& event) {
   const std::string& name = *event.find("event")->text();
   if (name == "link") {
-    const std::string text = Arguments(event).text("text");
-    write_delay_ = text.starts_with("writes are delayed") ? text : "";
+    const Arguments link(event);
+    write_delay_ = link.flag("writes_delayed") ? link.text("text") : "";
   }
   // Many offers must not push out the other notices.
   if (name == "offer_settled" && waiting_.size() < kNoticesMax) return waiting_.push_back(event);

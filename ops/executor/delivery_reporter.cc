@@ -338,6 +338,7 @@ void DeliveryReporter::on(const LinkChanged& link) {
   out.set("state", to_text(link.link));
   if (link.code != Code::kCommitted) out.set("code", to_text(link.code));
   if (!link.text.empty()) out.set("text", link.text);
+  if (link.writes_delayed) out.set("writes_delayed", true);
   requests_.emit(out.set("cursor", cursor_json(link.cursor)).set("head", link.head.value()));
 }
 

@@ -61,6 +61,7 @@ struct LinkChanged {
   Revision head;
   // Of kAttached: it holds all that was committed until then; else a CaughtUp will say so.
   bool current = false;
+  bool writes_delayed = false;  // until the next LinkChanged; the text says why
 };
 // The state differed from the coordinator's at the same revision; it is pulled anew.
 struct DigestMismatch {

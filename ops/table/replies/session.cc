@@ -90,6 +90,7 @@ LinkEvent: The connection changed
   @event agent link
   state LinkState: Its new state
   code? Code: Why it ended, or why writes are refused for now
+  writes_delayed? boolean: Queued writes wait for the reason in `text`, until the next such event
   text? string: Explanation for people
   cursor string|null: Cursor of the replica; null before it holds any state
   head integer: The coordinator's latest known revision
