@@ -320,21 +320,26 @@ Status build_group(Request& request) {
   return {};
 }
 
+std::string why_none_deleted(const std::string& prefix, const std::string& skipped) {
+  if (skipped.empty())
+    return fmt::format("no key starts with '{}'{}", printable(prefix, 128),
+                       prefix.ends_with('*') ? "; a prefix is not a pattern, so omit the *" : "");
+  const Keyspace* const space = keyspace_of(skipped);
+  return fmt::format("nothing was deleted: a deletion by prefix skips {}, such as '{}'{}",
+                     space != nullptr ? space->contents : "ephemeral keys", skipped,
+                     space != nullptr ? fmt::format("; see `{}`", space->command) : "");
+}
+
 Result<Reply> call_delete_prefix(ClientExecutor& executor, const Request& request) {
   const std::string prefix = request.arguments.text("prefix");
   std::vector<std::vector<Entry>> batches;
-  std::string why_none =
-      fmt::format("no key starts with '{}'{}", printable(prefix, 128),
-                  prefix.ends_with('*') ? "; a prefix is not a pattern, so omit the *" : "");
+  std::string skipped;  // the first such key
   const auto collect = [&](const Change& change) {
     const std::string& key = change.key.value();
     // The listing treats * and ? in the prefix as wildcards, so it may return too much.
     if (!key.starts_with(prefix)) return;
     if (is_own_key(key) || change.record->ephemeral) {
-      const Keyspace* const space = keyspace_of(key);
-      why_none = fmt::format("nothing was deleted: a deletion by prefix skips {}, such as '{}'",
-                             space != nullptr ? space->contents : "ephemeral keys", key);
-      if (space != nullptr) why_none += fmt::format("; see `{}`", space->command);
+      if (skipped.empty()) skipped = key;
       return;
     }
     if (batches.empty() || batches.back().size() == limits::kGroupEntries) batches.emplace_back();
@@ -344,7 +349,8 @@ Result<Reply> call_delete_prefix(ClientExecutor& executor, const Request& reques
   if (const auto valid = each_record(executor.client(), glob, executor.options(), collect); !valid)
     return std::unexpected(valid.error());
 
-  Result<Reply> reply = failed(Code::kNotFound, std::move(why_none));
+  if (batches.empty()) return failed(Code::kNotFound, why_none_deleted(prefix, skipped));
+  Result<Reply> reply;
   std::uint64_t deleted = 0;
   for (const std::vector<Entry>& batch : batches) {
     reply = executor.commit(batch, Json::object({{"prefix", prefix}}));
