@@ -108,8 +108,12 @@ Status check_listen_address(const Config& config, const CoordinatorRuntimeOption
                                                                        : to_status(host);
 }
 
-// The mistakes that `serve` finds only by opening its ports, its store and its access log.
+// The mistakes that `serve` finds only by opening its keys, ports, store and access log.
 Status check_without_opening(const Config& config, const ServeSettings& settings) {
+  const CoordinatorRuntimeOptions& options = settings.options;
+  Status readable = to_status(ServerKeys::open(options.key, options.authorized_keys, {}));
+  if (readable) readable = to_status(read_store_key(options.store_key));
+  if (!readable) return readable;
   std::error_code ignored;
   if (std::filesystem::is_regular_file(config.data, ignored))
     return failed(Code::kRejected, fmt::format("the data directory '{}' is a file", config.data));
@@ -133,10 +137,8 @@ std::expected<ServeSettings, int> read_serve_settings(const CommandLine& line, c
   CoordinatorRuntimeOptions options = runtime_options(line, config);
   if (const Status usage = check_usage(line, config, options, missing); !usage)
     return std::unexpected(fail_usage(usage.error().text, line.json));
-  Status valid = check_listen_address(config, options, missing);
-  if (valid) valid = to_status(ServerKeys::open(options.key, options.authorized_keys, {}));
-  if (valid) valid = to_status(read_store_key(options.store_key));
-  if (!valid) return std::unexpected(fail(valid.error(), line.json));
+  if (const Status valid = check_listen_address(config, options, missing); !valid)
+    return std::unexpected(fail(valid.error(), line.json));
   auto http = read_http_settings(line, config, missing);
   if (!http) return std::unexpected(fail(http.error(), line.json));
   cluster::ClusterOptions cluster = config.cluster;

@@ -20,7 +20,7 @@ struct ServeSettings {
   std::unique_ptr<SnapshotSchedule> snapshots;  // may be null; not started
 };
 
-// Everything that `serve` reads and checks before it starts. `config check` calls it too, so it
+// What `serve` reads and checks before it opens its server. `config check` calls it too, so it
 // must have no side effects. Reports a failure, and returns the exit code.
 [[nodiscard]] std::expected<ServeSettings, int> read_serve_settings(const CommandLine& line,
                                                                     const Config& config,
