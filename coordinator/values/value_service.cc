@@ -45,7 +45,7 @@ void ValueService::on_upload(const Session& session, const UploadRequest& reques
       request.before.size % kValueChunkBytes == 0 && step_.may_delete())
     abandon(found);
   const Result<Stub> received =
-      allowed ? append(purpose_of(session), name, request) : std::unexpected(allowed.error());
+      allowed ? append(session, name, request) : std::unexpected(allowed.error());
   if (allowed && !received && received.error().code != Code::kRejected)
     note_lack_of_room(ledger_.capacity(), session, gate_.claims());
   if (!received)
@@ -87,7 +87,7 @@ Status ValueService::check_room(Purpose purpose, const Key& key, std::uint64_t a
                             key.value(), ((needed - 1) >> 20) + 1, step_.disk_room() >> 20));
 }
 
-Result<Stub> ValueService::append(Purpose purpose, const UploadName& name,
+Result<Stub> ValueService::append(const Session& session, const UploadName& name,
                                   const UploadRequest& request) {
   const auto found = uploads_.find(name);
   const ContentType content = request.before.content;
@@ -96,6 +96,7 @@ Result<Stub> ValueService::append(Purpose purpose, const UploadName& name,
   const bool continues = upload.received.same_value(request.before);
   if (!continues && (found != uploads_.end() || request.total == 0)) return upload.received;
   const std::uint64_t size = std::max(request.total, request.before.size + request.bytes.size());
+  const Purpose purpose = continues && upload.purpose ? *upload.purpose : purpose_of(session);
   if (auto later = admit(purpose, request.key, size)) return failed(later->code, later->text);
   upload.purpose = purpose;
   upload.reserved_until = step_.wall_millis() + kUploadReservedMillis;
@@ -222,7 +223,7 @@ void ValueService::sweep() {
   const auto is_hopeless = [this](const Upload& one) {
     // On a low disk, an upload that cannot finish would block the writes of every swarm.
     return step_.wall_millis() - one.reserved_until >= kUnreservedUploadMillis ||
-           !ledger_.capacity().has_disk_for(one.purpose);
+           !ledger_.capacity().has_disk_for(one.purpose.value_or(Purpose::kNewWork));
   };
   for (auto upload = uploads_.begin(); upload != uploads_.end();)
     upload = is_hopeless(upload->second) ? abandon(upload) : std::next(upload);

@@ -70,7 +70,7 @@ class ValueService final : public SwarmService {
     // In wall time. Each chunk extends it, and a put of the stub ends it, even if it is refused.
     std::int64_t reserved_until = 0;
     ContentCheck check = ContentCheck();
-    Purpose purpose = Purpose::kNewWork;
+    std::optional<Purpose> purpose{};  // found when the upload starts or resumes
   };
   using Uploads = std::map<UploadName, Upload>;
   using UploadRange = std::ranges::subrange<Uploads::iterator>;
@@ -84,7 +84,7 @@ class ValueService final : public SwarmService {
   // Fails unless the rest of a value fits in the quota and on the disk. `total` is 0 if unknown.
   [[nodiscard]] Status check_room(Purpose purpose, const Key& key, std::uint64_t arrived,
                                   std::uint64_t total);
-  [[nodiscard]] Result<Stub> append(Purpose purpose, const UploadName& name,
+  [[nodiscard]] Result<Stub> append(const Session& session, const UploadName& name,
                                     const UploadRequest& request);
   [[nodiscard]] UploadRange uploads_of(const Session& session, const Key& key);
   // The answer to a put whose value is still queued at its agent.
