@@ -349,12 +349,11 @@ scenario("a subgraph restores an expired thread but not a deleted one", async ({
   const sweep = () => saver.sweep();
   const remove = () => saver.deleteThread("t");
   const forget = () => client.call("compact", { history: true });
-  const passTime = () => (saver.cache.use("t").writtenAt -= 3_600_000);
   assert.deepEqual(await pauseAfter(pruneAndExpire), ["node"]);
-  assert.deepEqual(await pauseAfter(pruneAndExpire, forget, passTime), ["node"]);
   for (const steps of [
-    [remove, passTime],
+    [remove],
     [remove, forget],
+    [pruneAndExpire, forget],
     [pruneAndExpire, sweep, remove],
   ]) {
     await assert.rejects(pauseAfter(...steps), NotFound);

@@ -687,14 +687,14 @@ class CleanUpTest(SaverCase):
         self.assertEqual((state.values, state.next), ({"messages": ["early"]}, ("node",)))
 
     def test_a_subgraph_restores_an_expired_thread_but_not_a_deleted_one(self):
-        def pause_after(*steps):
+        def pause_after(*steps, ttl="1h"):
             def slow(state):
                 for step in steps:
                     step()
 
             inner = StateGraph(State).add_sequence([("slow", slow), ("send", lambda state: {})])
             inner = inner.add_edge(START, "slow").compile(interrupt_before=["send"])
-            graph = one_step(self.opened(thread_ttl="1h"), inner)
+            graph = one_step(self.opened(thread_ttl=ttl), inner)
             graph.invoke({"messages": ["early"]}, CONFIG, durability="sync")
             return graph.get_state(CONFIG).next
 
@@ -709,21 +709,14 @@ class CleanUpTest(SaverCase):
         def forget():
             self.out("compact", "--history")
 
-        def pass_time():
-            clock.time.return_value += 3600
-
-        with mock.patch("waggle.langgraph._thread.time") as clock:
-            clock.time.return_value = time.time()
-            self.assertEqual(pause_after(prune_and_expire), ("node",))
-            self.assertEqual(pause_after(lambda: self.expire({}), self.saver.sweep, forget,
-                                         pass_time), ("node",))
-            for steps in ((delete, pass_time), (delete, forget),
-                          (prune_and_expire, self.saver.sweep, delete)):
-                self.assertRaises(waggle.NotFound, pause_after, *steps)
-                self.assertEqual([*self.saver.list(None)], [])
-            self.serve("--memory")  # it has no history
-            self.assertRaises(waggle.NotFound, pause_after, lambda: self.out("compact"), delete,
-                              pass_time)
+        self.assertEqual(pause_after(prune_and_expire), ("node",))
+        for steps in ((delete,), (delete, forget), (prune_and_expire, self.saver.sweep, delete)):
+            self.assertRaises(waggle.NotFound, pause_after, *steps)
+            self.assertEqual([*self.saver.list(None)], [])
+        for ttl in "1h", None:  # without the history, it might have been deleted
+            self.assertRaises(waggle.NotFound, pause_after, prune_and_expire, forget, ttl=ttl)
+        self.serve("--memory")  # it has no history
+        self.assertRaises(waggle.NotFound, pause_after, lambda: self.out("compact"), delete)
 
     def test_an_interrupt_does_not_bring_a_deleted_thread_back(self):
         def ask(state):

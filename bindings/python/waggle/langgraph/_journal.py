@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from ..errors import NotFound
 from ._chunks import Typed
@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from ._thread import Thread
 
 Values = dict[tuple[str, object], Typed | None]  # by channel and version
+Loss = Literal["expired", "deleted", "unknown"]  # how a thread ended
 
 
 @dataclass(eq=False)
@@ -30,7 +31,7 @@ class Journal:
     def __init__(self) -> None:
         self._entries: dict[Entry, None] = {}  # oldest first
         self._lost: dict[Entry, None] = {}
-        self._has_expired = False  # otherwise it was deleted
+        self._loss: Loss | None = None
         self._was_lost = False
         self.has_loaded = False  # the run continues from a stored checkpoint
 
@@ -47,8 +48,8 @@ class Journal:
     def values(self, id: str | None) -> Values:
         return next((one.values for one in self._entries.copy() if one.id == id and one.values), {})
 
-    def mark_lost(self, has_expired: Callable[[], bool]) -> None:
-        self._has_expired, self._lost = bool(self._entries) and has_expired(), self._entries.copy()
+    def mark_lost(self, cause: Callable[[], Loss]) -> None:
+        self._loss, self._lost = cause() if self._entries else None, self._entries.copy()
         self._was_lost = self.has_loaded
 
     def check_never_lost(self, thread: "Thread") -> None:
@@ -56,17 +57,21 @@ class Journal:
             raise _lost_error(thread)
 
     def check_resumable(self, thread: "Thread", id: str) -> None:
-        if not self._has_expired and any(one.id == id for one in self._lost):
+        if self._loss != "expired" and any(one.id == id for one in self._lost):
             raise _lost_error(thread)
 
     def check_root_resumable(self, thread: "Thread") -> None:
+        if self._loss == "deleted" and not thread.ttl:  # the run may still finish and be saved
+            return
         for entry in self._entries.copy():
             if not entry.namespace:
                 self.check_resumable(thread, entry.id)
 
     def restore(self, thread: "Thread") -> None:
         """Newest first, so that a checkpoint appears with its writes and its subgraphs."""
-        if self._lost and self._has_expired and any(one.may_pause for one in self._entries.copy()):
+        if self._loss != "expired":
+            return
+        if self._lost and any(one.may_pause for one in self._entries.copy()):
             lost, self._lost = self._lost, {}
             for entry in filter(self._entries.__contains__, reversed(lost)):
                 entry.write_again(thread)

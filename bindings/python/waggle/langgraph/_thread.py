@@ -6,7 +6,6 @@ import json
 import os
 import re
 import threading
-import time
 import uuid
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -19,6 +18,7 @@ from ._chunks import DamagedCheckpoint, Reference, chunk_hash, join, split, used
 from ._connection import (ATTEMPTS, GROUP_BYTES, GROUP_KEYS, Connection, despite_conflicts,
                           stored_value)
 from ._holds import Run
+from ._journal import Loss
 
 _FORMAT = 1
 _CHECKSUM_LENGTH = 35  # with the format and the colons
@@ -38,7 +38,6 @@ class Known:
 
     version: int = 0  # 0 if nothing is known
     generation: int = 0
-    written_at: float = 0  # when this saver began its last commit
     chunks: set[bytes] = field(default_factory=set)
     last_checkpoint: tuple[str, Record] | None = None  # with its key
     writing: threading.Lock = field(default_factory=threading.Lock)
@@ -84,7 +83,7 @@ class Thread:
         self._marker_key = self.folder + "not_cleared"  # exists while the folder may have keys
         self._cache = cache
         self._run_of = run_of
-        self._ttl = ttl
+        self.ttl = ttl
         self.has_loose_chunks = False  # a write has committed chunks, but not its record
 
     def checkpoints_folder(self, namespace: str) -> str:
@@ -148,8 +147,8 @@ class Thread:
     def delete(self) -> None:
         """The first commit ends the thread. The rest only frees its keys."""
         # A run would restore an expired thread, so an empty one is deleted in its place.
-        if not self.exists() and self._has_expired():
-            with contextlib.suppress(WaggleError):  # a full swarm takes only the deletion
+        if not self.exists() and self._why_absent() == "expired":
+            with contextlib.suppress(Conflict):  # a writer has created it
                 self._survey(Known())
         despite_conflicts(lambda: self.delete_keys([[self.key, self.generation_key]], {}))
         self.clear()
@@ -202,25 +201,23 @@ class Thread:
                 with contextlib.suppress(Denied):
                     thread.clear()
 
-    def _has_expired(self, written_at: float = 0) -> bool:
-        """Whether the absent thread has expired rather than been deleted, or at least may have."""
+    def _why_absent(self) -> Loss:
         if self.connection.versions(self.generation_key) != [0]:
-            return True
+            return "expired"
         if writer := self.connection.last_writer(self.key):
-            return writer == "~coordinator"
-        return self._ttl is not None and time.time() >= written_at + self._ttl
+            return "expired" if writer == "~coordinator" else "deleted"
+        return "unknown"
 
     def _survey(self, known: Known) -> None:
         """Another writer, a prune, a revert or a restore may have changed any of it."""
         version, generation = self.connection.versions(self.key, self.generation_key)
-        if self._ttl:
+        if self.ttl:
             self._free_expired()
         if not version or not generation:
             entries = [self._touch(version),
                        {"op": "put", "key": self.generation_key, "value": uuid.uuid4().hex}]
             if not version:
-                self._run_of(self.key).journal.mark_lost(
-                    lambda: self._has_expired(known.written_at))
+                self._run_of(self.key).journal.mark_lost(self._why_absent)
                 self.clear()
                 entries.append({"op": "put", "key": self._marker_key, "value": "", "if_version": 0})
             version = generation = self._commit(entries, {})["revision"]
@@ -250,16 +247,14 @@ class Thread:
             known.last_checkpoint = None if is_large else (draft.key, draft.record)
 
     def _advance(self, known: Known, entries: list[dict[str, Any]]) -> None:
-        began = time.time()
         known.version = self.connection.detaching(lambda metadata: self._commit(
             [self._touch(known.version), *({**one, "metadata": metadata} for one in entries)],
             {self.generation_key: known.generation}))["revision"]
-        known.written_at = began
 
     def _touch(self, version: int) -> dict[str, Any]:
         """Each commit changes the thread's key, so a claim on that key fences them all."""
         return {"op": "put", "key": self.key, "value": uuid.uuid4().hex, "if_version": version,
-                "ttl": self._ttl}
+                "ttl": self.ttl}
 
     def _commit(self, entries: list[dict[str, Any]], depends_on: dict[str, int]) -> Reply:
         try:

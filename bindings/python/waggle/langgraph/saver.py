@@ -160,8 +160,7 @@ class WaggleSaver(BaseCheckpointSaver[Any]):
                 serialize=serialize, checkpoint=self.serde.dumps_typed(rest),
                 metadata=self.serde.dumps_typed(merged),
                 is_new=run.namespace is not None or merged.get("source") == "update")
-            needs_root = self._thread_ttl and head["namespace"]
-            write(thread, check=run.journal.check_root_resumable if needs_root else None)
+            write(thread, check=run.journal.check_root_resumable if head["namespace"] else None)
             run.saved = checkpoint["id"]
             run.early.discard(run.saved)
             # At a subgraph's breakpoint, its parents write nothing.

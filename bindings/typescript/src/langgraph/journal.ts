@@ -8,6 +8,8 @@ import type { CheckpointRecord, Version } from "./records.js";
 import type { Thread } from "./thread.js";
 
 type Value = Typed | Promise<Typed>;
+/** How a thread ended. */
+export type Loss = "expired" | "deleted" | "unknown";
 
 /** A checkpoint, or pending writes of it. */
 interface Entry {
@@ -25,7 +27,7 @@ interface Entry {
 export class Journal {
   private entries: Entry[] = []; // oldest first
   private lost: Entry[] = [];
-  private hasExpired = false; // otherwise it was deleted
+  private loss: Loss | undefined;
   private hasLoaded = false;
   private wasLost = false;
 
@@ -58,8 +60,8 @@ export class Journal {
     return [...(old?.serialized ?? [])].filter(([name]) => old!.versions![name] === versions[name]);
   }
 
-  async markLost(hasExpired: () => Promise<boolean>): Promise<void> {
-    this.hasExpired = this.entries.length > 0 && (await hasExpired());
+  async markLost(cause: () => Promise<Loss>): Promise<void> {
+    this.loss = this.entries.length > 0 ? await cause() : undefined;
     this.lost = [...this.entries];
     this.wasLost = this.hasLoaded;
   }
@@ -69,16 +71,17 @@ export class Journal {
   }
 
   checkResumable(thread: Thread, id: string): void {
-    if (!this.hasExpired && this.lost.some((one) => one.id === id)) throw lostError(thread);
+    if (this.loss !== "expired" && this.lost.some((one) => one.id === id)) throw lostError(thread);
   }
 
   checkRootResumable(thread: Thread): void {
+    if (this.loss === "deleted" && !thread.ttl) return; // the run may still finish and be saved
     for (const { namespace, id } of this.entries) if (!namespace) this.checkResumable(thread, id);
   }
 
   /** Newest first, so that a checkpoint appears with its writes and its subgraphs. */
   async restore(thread: Thread): Promise<void> {
-    if (!this.hasExpired) return;
+    if (this.loss !== "expired") return;
     if (this.lost.length === 0 || !this.entries.some((one) => one.mayPause)) return;
     for (const entry of this.lost.splice(0).reverse())
       if (this.entries.includes(entry)) await entry.writeAgain(thread);

@@ -230,7 +230,7 @@ export class WaggleSaver extends BaseCheckpointSaver {
         isNew: run.namespace !== undefined || metadata?.source === "update",
       };
       await putCheckpoint(thread, given, () => {
-        if (this.threadTtl && head.namespace) run.journal.checkRootResumable(thread);
+        if (head.namespace) run.journal.checkRootResumable(thread);
       });
       run.saved = head.id;
       run.early.delete(head.id);

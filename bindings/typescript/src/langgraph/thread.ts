@@ -3,13 +3,12 @@
 import { randomUUID } from "node:crypto";
 
 import { Conflict, Denied, type Duration, type JsonObject, type KeyRecord } from "waggle-swarm";
-import { WaggleError } from "waggle-swarm";
 
-import { millis } from "../values.js";
 import { addUsedChunks, chunkHash, type Chunks, DamagedCheckpoint } from "./chunks.js";
 import { type Fetch, join, split, toBase64 } from "./chunks.js";
 import { type Connection, ignoreNotFound } from "./connection.js";
 import type { Run } from "./holds.js";
+import type { Loss } from "./journal.js";
 import { digest, ordered } from "./keys.js";
 import {
   type CheckpointRecord,
@@ -32,8 +31,6 @@ export interface Known {
   /** 0 if nothing is known. */
   version: number;
   generation: number;
-  /** When this saver began its last commit. */
-  writtenAt?: number;
   chunks: Set<string>;
   lastCheckpoint?: { key: string; record: CheckpointRecord };
   lastWrite: Promise<void>;
@@ -88,7 +85,7 @@ export class Thread {
     private readonly cache: KnownThreads,
     readonly name: string,
     private readonly runOf: (key: string) => Run,
-    private readonly ttl?: Duration,
+    readonly ttl?: Duration,
   ) {
     this.key = `${connection.prefix}thread/${name}`;
     this.folder = `${connection.prefix}data/${name}/`;
@@ -165,10 +162,8 @@ export class Thread {
   /** The first commit ends the thread. The rest only frees its keys. */
   async delete(): Promise<void> {
     // A run would restore an expired thread, so an empty one is deleted in its place.
-    if (!(await this.exists()) && (await this.hasExpired()))
-      await this.survey({}).catch((error) => {
-        if (!(error instanceof WaggleError)) throw error;
-      });
+    if (!(await this.exists()) && (await this.whyAbsent()) === "expired")
+      await this.survey({}).catch(ignoreConflict);
     // Even a deletion without a condition conflicts with a concurrent write.
     for (let attempt = 1; ; attempt++) {
       try {
@@ -238,12 +233,11 @@ export class Thread {
       });
   }
 
-  /** Whether the absent thread has expired rather than been deleted, or at least may have. */
-  private async hasExpired(writtenAt = 0): Promise<boolean> {
-    if ((await this.connection.versions(this.generationKey))[0]) return true;
+  private async whyAbsent(): Promise<Loss> {
+    if ((await this.connection.versions(this.generationKey))[0]) return "expired";
     const writer = await this.connection.lastWriter(this.key);
-    if (writer) return writer === "~coordinator";
-    return !!this.ttl && Date.now() >= writtenAt + millis(this.ttl);
+    if (writer) return writer === "~coordinator" ? "expired" : "deleted";
+    return "unknown";
   }
 
   /** Another writer, a prune, a revert or a restore may have changed any of it. */
@@ -254,7 +248,7 @@ export class Thread {
       const entries = [this.touch(version)];
       entries.push({ op: "put", key: this.generationKey, value: randomUUID() });
       if (!version) {
-        await this.runOf(this.key).journal.markLost(() => this.hasExpired(known.writtenAt));
+        await this.runOf(this.key).journal.markLost(() => this.whyAbsent());
         await this.clear();
         entries.push({ op: "put", key: this.markerKey, value: "", if_version: 0 });
       }
@@ -292,11 +286,9 @@ export class Thread {
 
   private async advance(known: Known, entries: JsonObject[]): Promise<void> {
     const dependsOn = { [this.generationKey]: known.generation };
-    const began = Date.now();
     known.version = await this.connection.detaching(entries, (puts) =>
       this.commit([this.touch(known.version), ...puts], dependsOn),
     );
-    known.writtenAt = began;
   }
 
   /** Each commit changes the thread's key, so a claim on that key fences them all. */
