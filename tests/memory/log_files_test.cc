@@ -160,11 +160,14 @@ BOOST_AUTO_TEST_CASE(a_purge_removes_a_write_ahead_log_that_a_rollback_could_not
   opened.reset();
   opened = open_store(options);
   put("busy", "secret", "text");
+  fill(8);  // whole records in later blocks prove that the first one is not merely torn
   opened.reset();
   const std::string damaged = largest(".log");
   flip_bit(damaged, 1);
+  BOOST_REQUIRE(!open_rocksdb(options).has_value());
   options.accept_rollback = true;
   opened = open_store(options);
+  BOOST_REQUIRE(read_file(damaged).contains("secret"));
   put("busy", "secret", "", true);
   BOOST_TEST(comes_true([&] { return !fs::exists(damaged); }));
 }
