@@ -11,6 +11,7 @@ from workloads.workload import Violation
 CASES = [
     ("locked_counter", bugs.ReadsLag(), "does not reflect"),
     ("task_pipeline", bugs.reads_find_nothing, "its input"),
+    ("full_queue", bugs.reports_lose_their_writes, "its input"),
     ("conditional_puts", bugs.writes_use_the_newest_version, "were lost"),
     ("conditional_puts", bugs.conditional_puts_conflict, "after a conflict"),
     ("merged_puts", bugs.writes_use_the_newest_version, "were lost"),

@@ -1,6 +1,7 @@
 """One workload per invariant. workload.py has their common interface."""
 
 from .call_order import CallOrder
+from .full_queue import FullQueue
 from .get_think_put import ConditionalPuts, MergedPuts
 from .locked_counter import LockedCounter
 from .mailbox import Mailbox
@@ -17,6 +18,7 @@ from .write_skew import WriteSkew
 WORKLOADS = {
     "locked_counter": LockedCounter,
     "task_pipeline": TaskPipeline,
+    "full_queue": FullQueue,
     "conditional_puts": ConditionalPuts,
     "merged_puts": MergedPuts,
     "transfers": Transfers,
