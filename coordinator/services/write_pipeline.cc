@@ -82,6 +82,13 @@ bool lacks_room(const Outcome& outcome) {
          outcome.reason == Reason::kMailboxFull;
 }
 
+// Whether a worker learns the outcome before it reports its task as done. A client waits for each
+// write. Agents of 0.4.0 and later, which have this feature, wait for the tasks that they add.
+bool is_awaited(const Session& session, const Mutation& mutation) {
+  return session.role != Role::kMember || ((session.features & kFeatureOfferFates) != 0 &&
+                                           is_task_key(mutation.entries.front().key.value()));
+}
+
 bool rebuilds_writes(const Session& session) {
   return (session.features & kFeatureRebuilding) != 0;
 }
@@ -450,8 +457,8 @@ std::optional<Outcome> WritePipeline::check_capacity(const Session& session,
   return std::nullopt;
 }
 
-// Deferring a task's write would block a worker that could make room, so it is refused for good. A
-// write that was made before the claim is a producer's, and stays deferred.
+// Deferring a task's write blocks a worker that could make room, so it is refused for good if that
+// cannot go unnoticed. A write that was made before the claim is a producer's, and stays deferred.
 void WritePipeline::on_lack_of_room(const Session& session, const Mutation& mutation,
                                     Revision heard, Outcome& outcome) {
   const Claims& claims = keys_.gate().claims();
@@ -462,12 +469,12 @@ void WritePipeline::on_lack_of_room(const Session& session, const Mutation& muta
     const RecordPtr grant = ledger_.find(claim_key(claim->pattern));
     return works_on(session, *claim, token) && grant && grant->version <= heard;
   };
-  if (std::ranges::none_of(claims.all(), precedes_write)) {
+  if (!is_awaited(session, mutation) || std::ranges::none_of(claims.all(), precedes_write)) {
     outcome.text += "; this agent's task reports wait behind this write, so start another worker";
   } else if (check_mutation(mutation)) {
     outcome.code = Code::kRejected;
     outcome.key = mutation.entries.front().key;
-    outcome.returned.emplace();  // nobody may be waiting for the outcome
+    outcome.returned.emplace();  // its caller may have timed out
   }
 }
 

@@ -209,7 +209,8 @@ BOOST_AUTO_TEST_CASE(workers_exceed_a_limit_only_by_its_margin) {
   BOOST_TEST(full.starts("2"));
 }
 
-BOOST_AUTO_TEST_CASE(a_write_beyond_the_margin_is_refused_and_costs_its_task_no_retry) {
+BOOST_AUTO_TEST_CASE(
+    beyond_the_margin_data_waits_and_a_follow_up_is_refused_without_using_a_retry) {
   const Metadata detach{{kDetachMetadata, kDetachWanted}};
   for (const Limit limit : {Limit::kState, Limit::kDetached, Limit::kMemory, Limit::kDisk}) {
     Backlog full(limit);
@@ -219,6 +220,8 @@ BOOST_AUTO_TEST_CASE(a_write_beyond_the_margin_is_refused_and_costs_its_task_no_
     if (limit == Limit::kDisk) full.feed(Measured{.counters = {}, .progress_room = 0});
     for (const char* name : {"1", "2", "3", "4", "5"})
       full.stores("b", name, 900'000, limit == Limit::kDetached ? detach : Metadata());
+    BOOST_TEST(!full.answer.final());  // the worker might not notice a refusal
+    BOOST_TEST(!full.adds("b", "follow-up"));
     BOOST_TEST((full.answer.code == Code::kRejected && full.answer.returned));
     BOOST_TEST(full.report("b", taken, R"({"state":"failed"})").changed);
     BOOST_TEST(full.report("c", other, R"({"state":"failed"})").changed);

@@ -72,6 +72,23 @@ class Work(program.Case):
         self.assertEqual(ran, ids)
         self.assertRaises(waggle.Rejected, self.ada.work, print, batch=0)
 
+    def test_a_task_is_not_done_if_its_follow_up_was_refused_unnoticed(self) -> None:
+        self.serve("--memory", config='[limits]\nstate_bytes_max = "64KiB"\n')
+        bob = self.enterContext(waggle.Agent("bob", self.endpoint, timeout=PATIENCE))
+        for name in "fills", "ignores", "handles":
+            bob.task_add(name, task_id=name, retries=0)
+
+        def work(task: waggle.Task) -> None:
+            added = bob.nowait.task_add("later", task_id=f"after-{task.id}", needs=["nobody"])
+            if task.id == "fills":
+                for key in "ab":
+                    bob.nowait.put(key, "x" * 900_000)
+            elif task.id == "handles":
+                self.assertEqual(added.exception(PATIENCE).reason, "state_full")
+
+        self.assertEqual(bob.work(work, count=3), {"done": 2, "failed": 1})
+        self.assertEqual(self.state("ignores"), ("dead", 1))
+
     def test_a_long_task_keeps_no_short_ones_from_other_workers(self) -> None:
         self.add_short(60)
         bob = self.enterContext(waggle.Agent("bob", self.endpoint, timeout=PATIENCE))

@@ -34,7 +34,7 @@ class Ending:
         if task._reported:
             self._finish(task._reported)
         elif error is None:
-            self._complete()
+            task._follow_ups.settle(self._complete, self._follow_up_refused)
         elif task.stop_reason:
             self._release(_STOP_OUTCOMES[task.stop_reason])
         elif task._interrupted:
@@ -51,6 +51,10 @@ class Ending:
         except Exception as error:  # of an encoder
             self.refusal = error
             self._fail(error, retry=False)
+
+    def _follow_up_refused(self, error: WaggleError) -> None:
+        self.refusal = error
+        self._fail(error, retry=True)
 
     def _result_refused(self, result: Mapping[str, Any]) -> None:
         self.refusal = error_from(result)

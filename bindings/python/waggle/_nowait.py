@@ -6,10 +6,11 @@ from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+from . import _follow_ups
 from ._lifetime import report_later
 from ._session import Results, Session, log
 from ._transfers import FileOperations
-from .errors import error_from
+from .errors import WaggleError, error_from
 from .values import Reply, make_call
 
 T = TypeVar("T")
@@ -21,6 +22,7 @@ class ReplyFuture(Future[T]):
     Reports a failure that nobody has retrieved when it is collected or the program exits.
     """
 
+    _unretrieved: WaggleError | None = None
     _cancel_report: Callable[[], object] | None = None
 
     def __init__(self, before_await: Callable[[], object] | None) -> None:
@@ -42,8 +44,9 @@ class ReplyFuture(Future[T]):
             yield from finished.wait().__await__()
         return self.result()
 
-    def fail(self, error: Exception, report: Callable[[], None]) -> None:
+    def fail(self, error: WaggleError, report: Callable[[], None]) -> None:
         self._cancel_report = report_later(self, report)
+        self._unretrieved = error
         self.set_exception(error)
 
     def result(self, timeout: float | None = None) -> T:
@@ -54,6 +57,7 @@ class ReplyFuture(Future[T]):
         error = super().exception(timeout)
         if self._cancel_report:
             self._cancel_report()
+            self._unretrieved = None
         return error
 
 
@@ -79,7 +83,10 @@ class NoWait(FileOperations[ReplyFuture[Reply]]):
             except BaseException:  # Future catches only Exception
                 log.exception("a future's callback failed")
 
-        self._session.submit([make_call(op, arguments, durations)], resolve)
+        ticket = self._session.submit([make_call(op, arguments, durations)], resolve)
+        if op == "task_add" and (follow_ups := _follow_ups.current.get()):
+            follow_ups.add(future)
+            self._session.expedite(ticket)
         return future
 
     def _reporter(self, op: str, key: str | None, result: dict[str, Any]) -> Callable[[], None]:

@@ -141,7 +141,7 @@ class Agent(AgentBase[Reply]):
         with self._block(grant):
             task = Task(self._session, grant)
             try:
-                with on_interrupt(task._note_interrupt):
+                with on_interrupt(task._note_interrupt), task._follow_ups.collect():
                     self._fetch_results(task)
                     yield task
             except BaseException as error:
@@ -238,8 +238,9 @@ class Agent(AgentBase[Reply]):
     def _work_on(self, function: Callable[[Task], Any], task: Task) -> BaseException | None:
         try:
             self._fetch_results(task)
-            if (result := function(task)) is not None:
-                task.result = result
+            with task._follow_ups.collect():
+                if (result := function(task)) is not None:
+                    task.result = result
         except BaseException as error:
             if self._session.forked:  # the exit of a child process
                 raise

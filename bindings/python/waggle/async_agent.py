@@ -182,7 +182,8 @@ class AsyncAgent(AgentBase[Async[Reply]]):
         with self._block(grant):
             task = Task(self._session, grant)
             try:
-                with on_interrupt(task._note_interrupt), cancelled_on_stop(task):
+                with (on_interrupt(task._note_interrupt), cancelled_on_stop(task),
+                      task._follow_ups.collect()):
                     await self._fetch_results(task)
                     yield task
             except BaseException as error:
@@ -291,7 +292,7 @@ class AsyncAgent(AgentBase[Async[Reply]]):
                        driver: asyncio.Task[Any] | None) -> None:
         error, handled_before = None, sys.exception()
         try:
-            with cancelled_on_stop(task):
+            with cancelled_on_stop(task), task._follow_ups.collect():
                 await self._fetch_results(task)
                 if (result := await _resolved(function(task))) is not None:
                     task.result = result

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from typing import Any, Literal, TypeAlias
 
+from ._follow_ups import FollowUps
 from ._session import Session
 from .errors import TaskStopped, WaggleError
 from .values import Call, Duration, Reply, value_of
@@ -67,6 +68,7 @@ class Task(Claim):
         self._interrupted = False  # an exception then does not count as an attempt
         self._reported: str | None = None  # the outcome, if the work reported it itself
         self._on_stop: Callable[[], None] | None = None
+        self._follow_ups = FollowUps()
         super().__init__(session, grant)
         session.open_tasks[self.pattern] = self._note_report
 

@@ -1,0 +1,46 @@
+"""The tasks that an attempt adds with `nowait`, which a full swarm refuses instead of deferring."""
+
+import contextlib
+import contextvars
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from .errors import WaggleError
+
+if TYPE_CHECKING:
+    from ._nowait import ReplyFuture
+
+_NO_ROOM = ("state_full", "disk_full", "too_many")
+current: "contextvars.ContextVar[FollowUps | None]" = contextvars.ContextVar("task", default=None)
+
+
+class FollowUps:
+    def __init__(self) -> None:
+        self._futures: list[ReplyFuture[Any]] = []
+        self._collecting = False  # an asyncio task can outlive the work whose context it copied
+
+    @contextlib.contextmanager
+    def collect(self) -> Iterator[None]:
+        outer, self._collecting = current.get(), True
+        current.set(self)
+        try:
+            yield
+        finally:
+            self._collecting = False
+            current.set(outer)
+
+    def add(self, future: "ReplyFuture[Any]") -> None:
+        if self._collecting:
+            self._futures.append(future)
+
+    def settle(self, accepted: Callable[[], None], refused: Callable[[WaggleError], None]) -> None:
+        """Calls one of the two when the results are in. The work may have handled a refusal."""
+        while self._futures:
+            if not self._futures[-1].done():
+                self._futures[-1].add_done_callback(lambda _: self.settle(accepted, refused))
+                return
+            error = self._futures.pop()._unretrieved
+            if error and error.reason in _NO_ROOM:
+                refused(error)
+                return
+        accepted()
