@@ -152,11 +152,11 @@ Result<std::vector<Markers::Edit>> EntityTable::plan_privacy_markers(
   const auto updated_today = [this](const presence::Entity& entity) {
     return entity.updated / Markers::kRenewMillis == step_.wall_millis() / Markers::kRenewMillis;
   };
-  const bool member = session.role == Role::kMember;
+  const bool only_moves = session.role == Role::kMember && !presence::gives_privacy(call);
   const bool any_marked = std::ranges::any_of(planned, may_change_marker) && markers_.any_private();
   for (const Planned& one : planned) {
     const bool is_private = has_privacy(one.profile->settings);
-    if (is_private ? member && !may_change_marker(one) && updated_today(*one.entity)
+    if (is_private ? only_moves && !may_change_marker(one) && updated_today(*one.entity)
                    : !any_marked || !may_change_marker(one))
       continue;
     Key marker = marker_of(space, *one.move, *one.profile);

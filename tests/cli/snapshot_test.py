@@ -95,7 +95,8 @@ class OlderVersion(Snapshots):
         self.serve(config='[limits]\nstate_bytes_max = "64KiB"\n')
         self.out("state", "put", "filler", "x" * (80 << 10))
         ada, older = self.attached_agent("ada"), ("--force", "--for-version", "0.3.0")
-        hide = dict(op="presence_set", space="town", position=[1, 2], privacy={"allow": []})
+        hide = dict(op="presence_set", space="town", entity="ada",
+                    position=[1, 2], privacy={"allow": []})
         self.assertTrue(ada.ask(**hide)["ok"])
         refused = self.expect(1, "snapshot", "save", self.file, "--store", self.store, *older)
         self.assertIn("swarm 'default' are private", refused.stderr)
