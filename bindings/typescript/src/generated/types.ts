@@ -4011,6 +4011,8 @@ export type LinkEvent = {
   state: LinkState;
   /** Why it ended, or why writes are refused for now */
   code?: Code;
+  /** Queued writes wait for the reason in `text`, until the next such event */
+  writes_delayed?: boolean;
   /** Explanation for people */
   text?: string;
   /** Cursor of the replica; null before it holds any state */
