@@ -1,7 +1,6 @@
 """Values as raw bodies: /v1/value and /v1/value/upload."""
 
 import base64
-import hashlib
 import http.client
 import json
 import pathlib
@@ -151,10 +150,11 @@ class Writing(ValueCase):
         self.write(DATA)
         before, count = peak(), 100
         self.write(DATA for _ in range(count))
-        response, expected = self.begin(VALUE).getresponse(), hashlib.sha256()
+        response = self.begin(VALUE).getresponse()
+        self.assertEqual((response.status, response.length), (200, count * len(DATA)))
         for _ in range(count):
-            expected.update(DATA)
-        self.assertEqual(hashlib.file_digest(response, "sha256").digest(), expected.digest())
+            part = response.read(len(DATA))
+            self.assertEqual((len(part), part == DATA), (len(DATA), True))
         self.assertLess(peak() - before, program.MEMORY_FACTOR * count * len(DATA) / 2)
 
 
