@@ -217,7 +217,8 @@ BOOST_AUTO_TEST_CASE(
     const ClaimResult taken = full.take("b", "~task/0");
     const ClaimResult other = full.take("c", "~task/1");
     if (limit == Limit::kMemory) full.feed(Measured{{}, -(std::int64_t{1} << 30)});
-    if (limit == Limit::kDisk) full.feed(Measured{.counters = {}, .progress_room = 0});
+    if (limit == Limit::kDisk)
+      full.feed(Measured{.counters = {}, .start_room = 0, .progress_room = 0});
     for (const char* name : {"1", "2", "3", "4", "5"})
       full.stores("b", name, 900'000, limit == Limit::kDetached ? detach : Metadata());
     BOOST_TEST(!full.answer.final());  // the worker might not notice a refusal
