@@ -23,6 +23,7 @@ namespace {
 constexpr std::string_view kRequest = "snapshot 1\n";
 // By Downgrade.
 constexpr std::array<std::string_view, 3> kRequests{kRequest, "snap 0.3.0\n", "drop 0.3.0\n"};
+static_assert(kRequests[1].size() == kRequest.size() && kRequests[2].size() == kRequest.size());
 constexpr std::size_t kPartBytes = std::size_t{256} << 10;
 constexpr std::size_t kTextBytesMax = std::size_t{64} << 10;
 constexpr int kSnapshotBacklog = 8;
