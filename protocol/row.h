@@ -53,7 +53,7 @@ struct AuxRow {
   std::string value;  // empty: delete the row
   friend bool operator==(const AuxRow&, const AuxRow&) = default;
 };
-// The key of a row that stands for a name without storing it.
+// Hashes a name into an AuxRow key, so that the name itself is not stored.
 [[nodiscard]] std::string hashed_row_key(std::string_view name);
 
 // ---- coordinator -------------------------------------------------------------------------------
