@@ -14,7 +14,7 @@ AnswerTime answer_time(const Command& command) {
     return {{}, realtime::kCallTimeout + kDeliveryTime};
   if (const auto* read = get_if<ReadCommand>(&command)) return {Millis{read->timeout_millis}};
   if (const auto* claim = get_if<ClaimCommand>(&command))
-    return {Millis{claim->wait_millis}, kClaimTurnTime + kClaimAnswerTime + kDeliveryTime};
+    return {Millis{claim->wait_millis}, claim->timeout + claim->timeout + kDeliveryTime};
   if (const auto* wait = get_if<AwaitCommand>(&command))
     return {Millis{wait->query.wait_millis}, kAwaitAnswerTime + kDeliveryTime};
   // The coordinator decides how long a round may last, and the core always answers.

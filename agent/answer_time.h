@@ -7,9 +7,7 @@
 
 namespace waggle {
 
-// Each is in addition to the time that the application wants to wait.
-inline constexpr Millis kClaimTurnTime{10'000};  // behind the agent's earlier calls
-inline constexpr Millis kClaimAnswerTime{10'000};
+// In addition to the time that the application wants to wait.
 inline constexpr Millis kAwaitAnswerTime{8'000};
 
 // Both are 0 for a command without a timeout of its own.

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/answer_time.h"
 #include "base/glob.h"
 #include "base/json/document_fields.h"
 #include "features/claims/claim_record.h"
@@ -471,7 +470,8 @@ void ClaimClient::refuse(const Call& call, Code code, Reason reason, std::string
 // While connected, a holder's request waits for its earlier writes however long they take.
 Instant ClaimClient::deadline(const Call& call) const {
   if (call.started || (!call.takes() && link_.attached())) return Instant::never();
-  return call.waits ? call.wait_until : step_.after_transfers(call.wait_until + kClaimTurnTime);
+  if (call.waits) return call.wait_until;
+  return step_.after_transfers(call.wait_until + call.command.timeout);
 }
 
 Instant ClaimClient::next_wake() const {

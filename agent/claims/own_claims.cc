@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/answer_time.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
 #include "features/claims/path_list.h"
@@ -90,7 +89,8 @@ Status OwnClaims::ask(const ClaimCommand& command, RequestId number, Instant now
   asking.renews = command.renews;
   asking.keeps_place = command.keeps_place;
   asking.resend_at = now;
-  asking.deadline = now + kClaimAnswerTime + Millis{asking.request.wait_millis};
+  asking.timeout = command.timeout;
+  asking.deadline = now + asking.timeout + Millis{asking.request.wait_millis};
   const auto own = held_.find(command.pattern);
   const auto lost = lost_.find(command.pattern);
   if (command.verb == ClaimVerb::kRelease && lost != lost_.end()) {
@@ -144,7 +144,7 @@ std::vector<ClaimRequest> OwnClaims::to_send(Instant now) {
     requests.push_back(asking.request);
     // A restarted coordinator must not start the whole wait again.
     if (std::int64_t& wait = requests.back().wait_millis; wait > 0)
-      wait = std::clamp<std::int64_t>(((asking.deadline - now) - kClaimAnswerTime).count, 1, wait);
+      wait = std::clamp<std::int64_t>(((asking.deadline - now) - asking.timeout).count, 1, wait);
   }
   std::ranges::stable_sort(requests, {}, &ClaimRequest::order);
   return requests;
@@ -162,7 +162,7 @@ void OwnClaims::unchain(RequestId request, Instant now) {
   if (asking == asking_.end()) return;
   asking->second.paused = false;
   asking->second.request.after = {};
-  asking->second.deadline = std::max(asking->second.deadline, now + kClaimAnswerTime);
+  asking->second.deadline = std::max(asking->second.deadline, now + asking->second.timeout);
 }
 
 void OwnClaims::ask_again(Instant now) {
@@ -179,7 +179,7 @@ void OwnClaims::stop_repeating(RequestId take) {
   Asking& asking = found->second;
   asking.standing = true;
   // The notice of its timeout may be lost.
-  asking.resend_at = std::max(asking.resend_at, asking.deadline + (kResend - kClaimAnswerTime));
+  asking.resend_at = std::max(asking.resend_at, asking.deadline + (kResend - asking.timeout));
 }
 
 void OwnClaims::resume_repeating(RequestId take, Instant now) {

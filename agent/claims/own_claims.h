@@ -153,6 +153,7 @@ class OwnClaims {
     std::deque<Instant> sent;
     Instant resend_at;
     Instant deadline;
+    Millis timeout{};            // the time before `deadline` that is reserved for the answer
     bool grant_expired = false;  // before it arrived
     bool announces = false;      // the start of a task that was taken ahead
   };

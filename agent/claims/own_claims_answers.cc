@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "agent/answer_time.h"
 #include "agent/claims/own_claims.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
@@ -53,7 +52,7 @@ std::vector<Delivery> OwnClaims::on_result(const ClaimResult& result, Instant ar
     return told;
   }
   // This agent stood still: it lost its place in line, or what was granted ended meanwhile.
-  const Millis left = (asking.deadline - now) - kClaimAnswerTime;
+  const Millis left = (asking.deadline - now) - asking.timeout;
   const bool takes = asking.request.verb == ClaimVerb::kTake;
   const bool place_lost = result.code == Code::kTimeout && left > kWorthWaiting;
   // It may be the answer to an earlier sending, whose time is over: a later one tells.

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "base/time.h"
 #include "protocol/call.h"
 #include "protocol/messages/claims.h"
 
@@ -16,14 +17,16 @@ namespace waggle {
 // the agent prefetches while its tasks are short.
 struct ClaimCommand : ClaimRequest {
   static constexpr CommandKind kKind{3};
-  bool renews = true;    // to take: the agent renews it for as long as it lives
-  std::string caller{};  // to take: callers that share the agent exclude each other
+  bool renews = true;  // to take: the agent renews it for as long as it lives
   // To take a task: after a cancellation, the agent renews its place in the group until the
   // application releases the claim or reports.
   bool keeps_place = false;
   // To take a task: only a prefetched one. The caller announces its start by a renewal.
   // It may be sent along with the take that prefetches it, unless that one waits in line.
   bool ahead = false;
+  std::string caller{};  // to take: callers that share the agent exclude each other
+  // Beyond `wait_millis`: for its turn behind the agent's earlier calls, and again for its answer.
+  Millis timeout{10'000};
 };
 // The answer to a ClaimCommand. Refused: its token is the one that was named, or taken to be meant.
 struct ClaimDone {

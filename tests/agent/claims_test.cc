@@ -185,6 +185,25 @@ BOOST_AUTO_TEST_CASE(its_place_in_line_is_told_once_and_silence_ends_in_its_time
   BOOST_TEST((wanted.up<ClaimRequest>()->verb == ClaimVerb::kTake));
 }
 
+BOOST_AUTO_TEST_CASE(a_request_waits_for_its_turn_and_its_answer_until_its_own_timeout) {
+  Holder bench;
+  for (const std::int64_t timeout : {25'000, 15'000}) {
+    ClaimCommand command;
+    command.request = RequestId(++bench.commands);
+    command.pattern = "k";
+    command.ttl_millis = kTtl;
+    command.timeout = Millis{timeout};
+    bench.feed(Command(std::move(command)));
+  }
+  std::vector<int> timed_out;
+  for (int second = 1; second <= 30; ++second) {
+    bench.wait_unanswered(1);
+    if (const auto* done = bench.told<ClaimDone>(); done && done->result.code == Code::kTimeout)
+      timed_out.push_back(second);
+  }
+  BOOST_TEST(timed_out == (std::vector{15, 25}), boost::test_tools::per_element());
+}
+
 BOOST_AUTO_TEST_CASE(what_its_record_grants_and_no_answer_does_is_given_back) {
   for (const bool task : {false, true}) {
     Holder bench;

@@ -322,6 +322,7 @@ class Offline(program.Case):
         outcomes = set()
         for i in range(8):
             self.out("state", "put", "k", str(i))
+            started = time.monotonic()
             agent = self.agent("a", "--data", "agent")
             agent.send({"op": "get", "key": "k", "id": 1},
                        {"op": "put", "key": "k", "value": "mine", "if_unchanged": True, "id": 2})
@@ -329,9 +330,20 @@ class Offline(program.Case):
             committed = agent.wait_for("settled", id=2)["ok"]
             agent.end()
             # An agent that has no answer within 2 s starts offline, and says so.
-            if "no coordinator answers yet" not in "".join(agent.err.rest()):
+            is_offline = "no coordinator answers yet" in "".join(agent.err.rest())
+            if not is_offline or time.monotonic() - started < 2:
                 outcomes.add((is_current, committed))
         self.assertEqual(outcomes, {(True, True)})
+
+    def test_a_claim_call_outlasts_an_outage_within_its_timeout(self):
+        server = self.serve(heartbeat=program.LONG_HEARTBEAT)
+        agent = self.attached_agent("a")
+        self.assertTrue(agent.ask(op="claim", pattern="k", ttl="10m")["ok"])
+        server.signal(signal.SIGSTOP)
+        agent.send({"op": "claim_renew", "pattern": "k", "id": 1})
+        time.sleep(12)  # past the default of 10 s
+        server.signal(signal.SIGCONT)
+        self.assertTrue(agent.wait_for("claim_renewed", id=1)["ok"])
 
     def test_a_directory_belongs_to_one_agent(self):
         self.serve()
