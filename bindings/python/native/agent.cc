@@ -92,10 +92,10 @@ class NativeAgent : public ProcessBound {
     // A subscription's consistency level can make a read wait, which only the agent can decide.
     if (!options.partial) cache_.emplace();
     prepare_store(options.data);
-    WithoutGil released;
     if (given.flag("any_instance")) {
-      open_free_instance(std::move(options), client_options(given), released);
+      open_free_instance(std::move(options), client_options(given));
     } else {
+      const WithoutGil released;
       open(options, timeout_millis_);
     }
     if (given.flag("timeout_measures_silence")) executor_->measure_silence();
@@ -332,7 +332,8 @@ class NativeAgent : public ProcessBound {
   }
 
   // With a key, this needs an answer from the coordinator.
-  AgentId await_free_id(WithoutGil& released) {
+  Result<AgentId> await_free_id() {
+    WithoutGil released;
     const Instant deadline = monotonic_now() + Millis{timeout_millis_};
     Result<AgentId> id = instances_->find({});
     while (!id && id.error().code == Code::kUnavailable && monotonic_now() < deadline &&
@@ -341,20 +342,18 @@ class NativeAgent : public ProcessBound {
       id = instances_->find({});
     }
     if (!id) instances_.reset();  // waits for the last attempt, so it must not hold the GIL
-    if (!released.interrupted()) return value_or_throw(std::move(id));
-    const py::gil_scoped_acquire acquired;
-    throw py::error_already_set();
+    return id;
   }
 
   // Waits for the coordinator's first answer, because the id may be in use on another machine.
-  void open_free_instance(AgentRuntimeOptions options, const cli::ClientOptions& client,
-                          WithoutGil& released) {
+  void open_free_instance(AgentRuntimeOptions options, const cli::ClientOptions& client) {
     using Clock = std::chrono::steady_clock;
     const std::chrono::milliseconds timeout(client.timeout_millis);
     instances_.emplace(client, options.agent);
     options.assigned_name = true;
     while (true) {
-      options.agent = await_free_id(released);
+      options.agent = transferred(await_free_id());
+      const WithoutGil released;
       open(options, client.timeout_millis);
       const auto deadline = Clock::now() + std::min(timeout, kFirstAnswerMax);
       while (link_.link == Link::kJoining && Clock::now() < deadline) {
