@@ -11,16 +11,13 @@ NAMES = ("ada", "bob", "eve", LONG)
 
 
 def key(name: str) -> tuple[str, ...]:
-    return "--key", name, "--coordinator-key", "hive.pub"
+    return "--key", f"{name}.key", "--coordinator-key", "hive.key.pub"
 
 
 class Acting(IntervalCase):
     def serve_with_keys(self, config: str = "") -> None:
-        self.out("keys", "new", "hive")
-        for name in *NAMES, FITS, LONG[:62]:
-            self.out("keys", "new", name)
-            self.out("keys", "authorize", name + ".pub", "--id", name, "--authorized-keys", "keys")
-        self.serve("--key", "hive", "--authorized-keys", "keys", config=config)
+        self.issue_keys(*NAMES, FITS, LONG[:62])
+        self.serve("--key", "hive.key", config=config)
 
     def test_a_long_name_is_the_writer_and_pays_for_its_keys(self) -> None:
         self.serve_with_keys("[limits]\nkeys = 1\n")
@@ -60,7 +57,7 @@ class Acting(IntervalCase):
         bob = self.idle_agent("bob", *NEVER, *key("bob"))
         bob.ask(op="get", key="plan", id=1)
         self.out("state", "put", "plan", '{"l":2,"r":1}', "--type", "json", *key(LONG))
-        listed = self.out("audit", "verify", "--authorized-keys", "keys", *key("ada"))
+        listed = self.out("audit", "verify", "--authorized-keys", "authorized_keys", *key("ada"))
         self.assertNotIn(LONG, listed)
         bob.send({"op": "put", "key": "plan", "value": {"l": 1, "r": 2}, "id": 2},
                  {"op": "delta", "id": 3})
@@ -120,8 +117,8 @@ class Acting(IntervalCase):
             self.expect(7, "vote", "p", "against", "--id", name, *key("eve"))
             self.out("vote", "p", "for", "--id", name, *key(name))
         self.assertEqual(self.json("proposal", "show", "p", *key("ada"))["state"], "approved")
-        lines = self.out("audit", "verify", "~proposal/*", "--json", "--authorized-keys", "keys",
-                         *key("ada")).splitlines()
+        lines = self.out("audit", "verify", "~proposal/*", "--json",
+                         "--authorized-keys", "authorized_keys", *key("ada")).splitlines()
         self.assertEqual(sorted(one["writer"] for one in map(json.loads, lines)
                                 if one["verdict"] == "signed"), voters)
         for agent in agents:  # none was replaced by a command

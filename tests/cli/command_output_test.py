@@ -64,11 +64,9 @@ class CommandOutput(program.Case):
         self.assertIn("too long", done.stderr)
 
     def serve_with_key(self) -> tuple[str, ...]:
-        for name in ("hive", "ada"):
-            self.out("keys", "new", name)
-        self.out("keys", "authorize", "ada.pub", "--id", "ada", "--authorized-keys", "keys")
-        self.serve("--key", "hive", "--authorized-keys", "keys")
-        return "--key", "ada", "--coordinator-key", "hive.pub"
+        self.issue_keys("ada")
+        self.serve("--key", "hive.key")
+        return "--key", "ada.key", "--coordinator-key", "hive.key.pub"
 
     def test_with_a_key_a_command_may_finish_after_its_own_report(self) -> None:
         key = self.serve_with_key()

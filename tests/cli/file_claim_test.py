@@ -207,10 +207,7 @@ class FileClaims(program.Case):
             return ["--key", f"{self.directory}/{name}.key",
                     "--coordinator-key", f"{self.directory}/hive.key.pub"]
 
-        for name in ("hive", "ada", "bob"):
-            self.out("keys", "new", f"{name}.key")
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
-                     "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada", "bob")
         self.serve("--memory", "--key", "hive.key")
         self.must(self.main, "claim", "take", "--path", "src", *key("ada"))
         for named in ([], ["--as", "ada"]):

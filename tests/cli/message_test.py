@@ -120,10 +120,7 @@ class Messages(ReplyCase):
         def key(name: str) -> list[str]:
             return ["--key", f"{name}.key", "--coordinator-key", "hive.key.pub"]
 
-        for name in ("hive", "ada", "bob", "eve"):
-            self.out("keys", "new", f"{name}.key")
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
-                     "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada", "bob", "eve")
         self.serve("--key", "hive.key")
         self.out("message", "receive", *key("bob"))
         self.out("message", "send", "bob", "secret", "--id", "m", *key("ada"))

@@ -292,6 +292,18 @@ class Case(unittest.TestCase):
     def json(self, *arguments, code=0, **options):
         return json.loads(self.expect(code, *arguments, "--json", **options).stdout)
 
+    def issue_keys(self, *agents, swarm=None):
+        """Creates AGENT.key for each, and lists it in authorized_keys.
+
+        Also creates the coordinator's hive.key, unless that exists.
+        """
+        if not (self.directory / "hive.key").exists():
+            self.out("keys", "new", "hive.key")
+        for agent in agents:
+            self.out("keys", "new", f"{agent}.key")
+            self.out("keys", "authorize", f"{agent}.key.pub", "--id", agent,
+                     "--authorized-keys", "authorized_keys", *(("--swarm", swarm) if swarm else ()))
+
     def until(self, condition, what):
         deadline = time.monotonic() + HANG_LIMIT
         pause = 0.02  # grows, because most conditions start a process

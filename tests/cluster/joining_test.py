@@ -10,10 +10,8 @@ RULES = ("--access-rules", "rules.toml")
 class Joining(DatabaseCase):
     def setUp(self):
         super().setUp()
-        for name in ("hive", "next", "ada"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada")
+        self.out("keys", "new", "next.key")
         (self.directory / "rules.toml").write_text(
             '[[rule]]\nagents = ["*"]\nallow = ["read", "write"]\n')
 
@@ -58,9 +56,7 @@ class Joining(DatabaseCase):
         self.node("b").wait_for_message("need 14 database connections")
 
     def test_status_and_health_cover_every_shard_that_the_caller_may_see(self):
-        self.out("keys", "new", "bob.key")
-        self.out("keys", "authorize", "bob.key.pub", "--id", "bob", "--swarm", "s1",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("bob", swarm="s1")
         self.node("a", "--key", "hive.key", "--cluster-shards", 3)
         ada = ("--key", "ada.key", "--coordinator-key", "hive.key.pub", "--swarm", "s0")
         bob = ("--key", "bob.key", "--coordinator-key", "hive.key.pub", "--swarm", "s1")

@@ -109,10 +109,8 @@ class Move(MoveCase):
         self.assertEqual(self.get("key", "--swarm", "other"), "stays")
 
     def test_a_move_works_with_keys_rules_and_encryption(self):
-        for name in ("hive", "ada", "store"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada")
+        self.out("keys", "new", "store.key")
         (self.directory / "rules.toml").write_text(
             '[[rule]]\nagents = ["*"]\nkeys = ["count", "secret-*"]\nallow = ["read", "write"]\n')
         options = ("--cluster-shards", 2, "--key", "hive.key", "--store-key", "store.key",

@@ -50,11 +50,7 @@ class OneAddress(FailoverCase):
     def setUp(self):
         super().setUp()
         self.ids = itertools.count()
-        self.out("keys", "new", "hive.key")
-        for name in ("ada", "bob", "pia"):
-            self.out("keys", "new", f"{name}.key")
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name,
-                     "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada", "bob", "pia")
         self.tokens = {name: self.out("token", "new", name, "--tokens", "tokens").strip()
                        for name in ("web", "monitor")}
         (self.directory / "rules.toml").write_text(RULES)

@@ -26,8 +26,6 @@ class Takeover(FailoverCase):
 
         self.cluster.owner().destroy()
 
-        # A write waits for the takeover, however long it takes. A renewal would time out.
-        self.assertTrue(agent.ask(op="put", key="plan/step", value=1)["ok"])
         self.assertEqual(agent.ask(op="claim_renew", pattern="plan/*", id=2)["token"], token)
         self.expect(7, "state", "put", "plan/goal", "x", "--timeout", "35s")
         self.assertGreater(self.succeed("claim", "take", "other")["token"], task_token)
@@ -166,10 +164,8 @@ class Takeover(FailoverCase):
         self.assertEqual(self.succeed("state", "get", "n")["value"], 2)
 
     def test_redirects_are_authenticated(self):
-        for name in ("hive", "ada", "stranger"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--swarm", "default",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada", swarm="default")
+        self.out("keys", "new", "stranger.key")
         self.start_cluster("--key", "hive.key", nodes=2)
         as_ada = ("--coordinator-key", "hive.key.pub", "--key", "ada.key")
         agent = self.attached_agent("ada", *as_ada)

@@ -55,10 +55,7 @@ class Upgrade(DatabaseCase):
         self.assertEqual(self.version(), 2)
 
     def make_credentials(self):
-        for name in ("hive", "ada"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada")
         (self.directory / "rules.toml").write_text('[[rule]]\nagents = ["*"]\nallow = ["read"]\n')
         return ("--key", "hive.key"), ("--access-rules", "rules.toml")
 

@@ -82,10 +82,7 @@ class WindowsTest(McpCase):
         return f"{self.endpoint},{self.endpoint}"
 
     def serve_with_keys(self):
-        for name in ("hive", "ada"):
-            self.out("keys", "new", f"{name}.key", coordinator=False)
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--authorized-keys",
-                 "authorized_keys", coordinator=False)
+        self.issue_keys("ada")
         self.serve("--key", "hive.key")
         return ["--key", "ada.key", "--coordinator-key", "hive.key.pub"]
 

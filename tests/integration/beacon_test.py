@@ -46,10 +46,7 @@ class Discovery(program.Case):
         self.out("status", "--coordinator", "auto:4700")
 
     def test_the_key_selects_the_coordinator(self):
-        for name in ("hive", "scout"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "scout.key.pub", "--id", "scout", "--authorized-keys",
-                 "authorized_keys")
+        self.issue_keys("scout")
         self.hive("--beacon")
         trusted = self.hive("--beacon", "--key", "hive.key")
         keys = ("--key", "scout.key", "--coordinator-key", "hive.key.pub")

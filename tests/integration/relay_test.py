@@ -173,10 +173,7 @@ class Relay(program.Case):
             serve.signal(signal.SIGHUP)
 
         table = ("--authorized-keys", "authorized_keys")
-        self.out("keys", "new", "hive.key")
-        for name in "relay", "ada", "bob":
-            self.out("keys", "new", f"{name}.key")
-            self.out("keys", "authorize", f"{name}.key.pub", "--id", name, *table)
+        self.issue_keys("relay", "ada", "bob")
         # A table of over 1 MiB reaches the relay in several parts.
         chance = random.Random(1)
         with open(self.directory / "authorized_keys", "a") as file:

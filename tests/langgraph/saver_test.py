@@ -303,10 +303,7 @@ class HoldTest(SaverCase):
         put(other, "2", "theirs")
 
     def test_savers_with_one_key_exclude_each_other(self):
-        for name in ("hive", "ada"):
-            self.out("keys", "new", f"{name}.key", coordinator=False)
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada", "--authorized-keys",
-                 "authorized_keys", coordinator=False)
+        self.issue_keys("ada")
         self.serve("--memory", "--key", "hive.key")
         keys = {"key": self.directory / "ada.key",
                 "coordinator_key": self.directory / "hive.key.pub"}

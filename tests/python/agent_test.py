@@ -46,10 +46,7 @@ class AgentTest(Case):
             self.join("ada", any_instance=True, data=self.directory / "ada")
 
     def test_any_instance_with_a_key_waits_until_its_timeout_or_a_signal(self):
-        for name in ("hive", "bob"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "bob.key.pub", "--id", "bob",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("bob")
         server = self.serve("--memory", "--key", "hive.key")
         options = {"any_instance": True, "key": self.directory / "bob.key",
                    "coordinator_key": self.directory / "hive.key.pub"}

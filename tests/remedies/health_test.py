@@ -10,10 +10,7 @@ from remedy_case import ConcurrentSuite, RemedyCase
 
 class Availability(RemedyCase):
     def test_the_right_address_and_keys_reach_the_coordinator(self):
-        for name in ("hive", "ada"):
-            self.out("keys", "new", f"{name}.key")
-        self.out("keys", "authorize", "ada.key.pub", "--id", "ada",
-                 "--authorized-keys", "authorized_keys")
+        self.issue_keys("ada")
         self.serve("--memory", "--key", "hive.key")
         keys = ("--key", "ada.key", "--coordinator-key", "hive.key.pub")
         wrong = f"tcp://127.0.0.1:{self.reserve_ports(1)}"

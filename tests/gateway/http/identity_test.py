@@ -43,14 +43,11 @@ class Identity(HttpCase):
         self.serve_http("--http-tokens", "tokens", *arguments, **options)
 
     def start_with_keys(self, *arguments, **options):
-        for name in "hive", "ada", "bob":
-            self.out("keys", "new", name)
-        for name in "ada", "bob":
-            self.out("keys", "authorize", name + ".pub", "--id", name, "--authorized-keys", "keys")
-        self.start_server("--key", "hive", "--authorized-keys", "keys", *arguments, **options)
+        self.issue_keys("ada", "bob")
+        self.start_server("--key", "hive.key", *arguments, **options)
 
     def key(self, name):
-        return "--key", name, "--coordinator-key", "hive.pub"
+        return "--key", f"{name}.key", "--coordinator-key", "hive.key.pub"
 
     def by(self, name, operation, status=200, **arguments):
         return self.call("/v1/" + operation, arguments, status=status,
@@ -108,7 +105,7 @@ class Identity(HttpCase):
         instance.wait_for("settled", id="c", ok=True)
         instance.wait_for("settled", id="put", ok=True)
         self.assertTrue(instance.ask(op="presence_remove", space="s", entity="e", id="e")["ok"])
-        self.out("audit", "verify", "signed", "--strict", "--authorized-keys", "keys",
+        self.out("audit", "verify", "signed", "--strict", "--authorized-keys", "authorized_keys",
                  *self.key("bob"))
 
     def test_an_administrator_overrides_the_owner(self):
@@ -232,10 +229,10 @@ class Identity(HttpCase):
         self.until(lambda: held() == ["root"], "the end of bob's claim")
 
     def test_the_list_marks_tokens_that_were_revoked_with_a_key(self):
-        self.out("keys", "new", "k")
-        self.out("keys", "authorize", "k.pub", "--id", "ada", "--authorized-keys", "keys")
-        self.out("keys", "revoke", "--id", "ada", "--authorized-keys", "keys")
-        tokens = self.json("token", "ls", "--tokens", "tokens", "--authorized-keys", "keys")
+        self.issue_keys("ada")
+        keys = ("--authorized-keys", "authorized_keys")
+        self.out("keys", "revoke", "--id", "ada", *keys)
+        tokens = self.json("token", "ls", "--tokens", "tokens", *keys)
         self.assertEqual([one["agent"] for one in tokens["tokens"] if one["revoked"]], ["ada"])
 
 

@@ -423,14 +423,12 @@ class WithTokens(MemberCase):
         self.guest, self.second, self.boss = (
             self.out("token", "new", name, "--tokens", "tokens").strip()
             for name in ("guest", "guest", "boss"))
-        for name in "server", "guest":
-            self.out("keys", "new", name + ".key")
-        self.out("keys", "authorize", "guest.key.pub", "--id", "guest", "--authorized-keys", "keys")
+        self.issue_keys("guest")
         self.rules = self.directory / "rules.toml"
         self.rules.write_text(RULES)
         self.rules.chmod(0o600)
-        self.serve_http("--memory", "--http-tokens", "tokens", "--key", "server.key",
-                        "--authorized-keys", "keys", "--access-rules", self.rules)
+        self.serve_http("--memory", "--http-tokens", "tokens", "--key", "hive.key",
+                        "--authorized-keys", "authorized_keys", "--access-rules", self.rules)
         self.token = self.boss
         self.put("secret")
         self.token = self.guest
@@ -454,7 +452,7 @@ class WithTokens(MemberCase):
 
     def test_a_member_does_not_replace_an_agent_with_a_key(self):
         agent = self.attached_agent("guest", "--key", "guest.key",
-                                    "--coordinator-key", "server.key.pub")
+                                    "--coordinator-key", "hive.key.pub")
         self.assertEqual(Member(self).agent, "guest~2")
         self.assertEqual(agent.ask(id=1, op="status")["link"], "attached")
 

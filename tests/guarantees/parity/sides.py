@@ -48,17 +48,14 @@ class Testbed:
         self._swarms = itertools.count()
         rules = []
         for name, access in {**ACCESS, "boss": ACCESS["admin"]}.items():
-            case.out("keys", "new", f"{name}.key")
-            case.out("keys", "authorize", f"{name}.key.pub", "--id", name,
-                     "--authorized-keys", "authorized_keys")
+            case.issue_keys(name)
             self.tokens[name] = case.out("token", "new", name, "--tokens", "tokens").strip()
             rules += [f'[[rule]]\nagents = ["{name}"]\nkeys = {keys.split()}\n'
                       f"allow = {allowed.split()}\n" for keys, allowed in access.items()]
         (case.directory / "rules.toml").touch(0o600)
         (case.directory / "rules.toml").write_text("".join(rules))
-        case.out("keys", "new", "server.key")
         self.url = case.serve(
-            "--http", "127.0.0.1:0", "--http-tokens", "tokens", "--key", "server.key",
+            "--http", "127.0.0.1:0", "--http-tokens", "tokens", "--key", "hive.key",
             "--access-rules", "rules.toml", "--timeout", f"{PATIENCE}s", heartbeat="10m",
             config='[coordinator]\ndurability = "written"\n' + POLICIES).ready["http"]
         self._node = case.start(SCRIPT, PACKAGE, program="node")
@@ -69,7 +66,7 @@ class Testbed:
     def python_agent(self, name, swarm, **options):
         folder = self.case.directory
         return waggle.Agent(name, self.case.endpoint, swarm=swarm, key=folder / f"{name}.key",
-                            coordinator_key=folder / "server.key.pub", timeout=PATIENCE, **options)
+                            coordinator_key=folder / "hive.key.pub", timeout=PATIENCE, **options)
 
     def evaluate(self, expression):
         self._node.send({"expression": expression})
