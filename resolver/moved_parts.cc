@@ -64,7 +64,7 @@ std::vector<PartCounts> count_word_runs(const std::array<std::string_view, 4>& v
   std::vector<std::uint32_t> starts{0};
   for (std::size_t version = 0; version < versions.size(); ++version)
     for (PlacedWords rest = words[version]; !rest.empty(); rest = rest.subspan(1)) {
-      for (const PlacedWord& word : rest | std::views::take(length))
+      for (const PlacedWord& word : rest.first(std::min(length, rest.size())))
         text.append(versions[version], word.begin, word.end - word.begin).push_back(' ');
       starts.push_back(static_cast<std::uint32_t>(text.size()));
     }
