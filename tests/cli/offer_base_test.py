@@ -494,13 +494,15 @@ class Reports(OfferCase):
         self.assert_receipts_hold("merge")
 
     def test_a_restart_does_not_change_the_answer_to_a_report_for_a_detached_value(self):
-        self.report("ada", ["lww"], "oak")
+        outcomes = {"lww": "rejected", "keep": "unchanged", "manual": "parked"}
+        self.report("ada", outcomes, "oak")
         ada = self.reporter("ada")
-        self.assertEqual(self.sync("lww"), "resolved")
-        self.out("state", "put", "lww", "oak", "--detach")
-        before = self.sync("lww")
+        for key in outcomes:
+            self.sync(key)
+            self.out("state", "put", key, "oak", "--detach")
+        self.assertEqual({key: self.sync(key) for key in outcomes}, outcomes)
         self.restart(ada)
-        self.assertEqual(self.sync("lww"), before)
+        self.assertEqual({key: self.sync(key) for key in outcomes}, outcomes)
 
     def test_a_repeated_report_neither_undoes_a_deletion_nor_blocks_the_key(self):
         keys = ("merge", "vector")
