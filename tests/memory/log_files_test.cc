@@ -165,9 +165,9 @@ BOOST_AUTO_TEST_CASE(a_purge_removes_a_write_ahead_log_that_a_rollback_could_not
   const std::string damaged = largest(".log");
   flip_bit(damaged, 1);
   BOOST_REQUIRE(!open_rocksdb(options).has_value());
-  options.accept_rollback = true;
-  opened = open_store(options);
   BOOST_REQUIRE(read_file(damaged).contains("secret"));
+  options.accept_rollback = true;
+  opened = open_store(options);  // RocksDB 7 keeps the file, whereas 9 deletes it here
   put("busy", "secret", "", true);
   BOOST_TEST(comes_true([&] { return !fs::exists(damaged); }));
 }
