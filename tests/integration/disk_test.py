@@ -304,7 +304,7 @@ class FullDisk(program.Case):
         and again it is to be started."""
         for _ in range(10):
             serve = self.serve_on_disk(listen=self.endpoint)
-            done = self.waggle("state", "get", key)
+            done = self.waggle("state", "get", key, patient=True)
             if done.returncode == 0:
                 return json.loads(done.stdout)
             self.assertEqual(serve.wait(), 6, serve.messages)
