@@ -497,8 +497,8 @@ class Reports(OfferCase):
         outcomes = {"lww": "rejected", "keep": "unchanged", "manual": "parked"}
         self.report("ada", outcomes, "oak")
         ada = self.reporter("ada")
+        self.assertEqual([self.sync(key) for key in outcomes], ["resolved", "rejected", "parked"])
         for key in outcomes:
-            self.sync(key)
             self.out("state", "put", key, "oak", "--detach")
         self.assertEqual({key: self.sync(key) for key in outcomes}, outcomes)
         self.restart(ada)
