@@ -12,10 +12,16 @@ import program
 from database_case import fetch
 
 
+def worst_by_name(checks):
+    """The worst check of each name. A cluster node repeats a check for each shard."""
+    severity = ("ok", "warning", "critical").index
+    return {check["name"]: check
+            for check in sorted(checks, key=lambda check: severity(check["status"]))}
+
+
 def probe(server):
     """A function that returns the checks of the server's /readyz by name."""
-    return lambda: {check["name"]: check
-                    for check in json.loads(fetch(server, "/readyz")[1]).get("checks", [])}
+    return lambda: worst_by_name(json.loads(fetch(server, "/readyz")[1]).get("checks", []))
 
 
 class ConcurrentSuite(unittest.TestSuite):
@@ -74,7 +80,7 @@ class RemedyCase(program.Case):
         self.fail(f"there are no {count} consecutive free ports")
 
     def checks(self):
-        return {check["name"]: check for check in self.json("health")["checks"]}
+        return worst_by_name(self.json("health")["checks"])
 
     def await_check(self, name, status, checks=None):
         """Returns the check once it has the status. `checks` replaces `waggle health`."""
