@@ -335,16 +335,6 @@ class Offline(program.Case):
                 outcomes.add((is_current, committed))
         self.assertEqual(outcomes, {(True, True)})
 
-    def test_a_claim_call_outlasts_an_outage_within_its_timeout(self):
-        server = self.serve(heartbeat=program.LONG_HEARTBEAT)
-        agent = self.attached_agent("a")
-        self.assertTrue(agent.ask(op="claim", pattern="k", ttl="10m")["ok"])
-        server.signal(signal.SIGSTOP)
-        agent.send({"op": "claim_renew", "pattern": "k", "id": 1})
-        time.sleep(12)  # past the default of 10 s
-        server.signal(signal.SIGCONT)
-        self.assertTrue(agent.wait_for("claim_renewed", id=1)["ok"])
-
     def test_a_directory_belongs_to_one_agent(self):
         self.serve()
         agent = self.attached_agent("a", "--data", "agent")

@@ -1,6 +1,7 @@
 """TERM, and TERM once more, in the middle of things."""
 
 import signal
+import time
 
 from inbox import program
 
@@ -75,6 +76,16 @@ class Signals(program.Case):
         self.until(lambda: rounds() == 0, "the round ends without its caller")
         self.assertIn(self.json("sync", "k")["outcome"], ("resolved", "unchanged"))
         self.assertEqual(self.out("state", "get", "k"), "v")
+
+    def test_a_claim_call_outlasts_a_stopped_coordinator_within_its_timeout(self):
+        server = self.serve(heartbeat=program.LONG_HEARTBEAT)
+        agent = self.attached_agent("a")
+        self.assertTrue(agent.ask(op="claim", pattern="k", ttl="10m")["ok"])
+        server.signal(signal.SIGSTOP)
+        agent.send({"op": "claim_renew", "pattern": "k", "id": 1})
+        time.sleep(12)  # past the default of 10 s
+        server.signal(signal.SIGCONT)
+        self.assertTrue(agent.wait_for("claim_renewed", id=1)["ok"])
 
     def test_a_second_coordinator_waits_for_the_first_to_be_gone(self):
         first = self.serve()
