@@ -106,6 +106,8 @@ class Upgrade(DatabaseCase):
         self.node("a", "--cluster-lower-security")
         # Changing several placements without their lock could deadlock with the node.
         self.sql(f"UPDATE waggle.placement SET assigned = {assigned} WHERE swarm = 'kept'")
+        # A node accepts requests before it owns the shard, and announces no term until then.
+        self.assertEqual(self.get("key", "--swarm", "kept"), "kept")
         self.assertIn(term.to_bytes(8, "little"), self.redirect("kept"))
         self.sql("DELETE FROM waggle.node WHERE name = 'old'")
         wait_until(lambda: (term + assigned).to_bytes(8, "little") in self.redirect("kept"), "it")
