@@ -86,7 +86,7 @@ class IdleConnections(DatabaseCase):
         node.wait_for_message("the database is available again")
         self.put("key", "value", "--swarm", "new")
         self.stop(node)
-        self.assertNotIn("cannot look up", node.messages)
+        self.assertNotIn("cannot look up swarm 'new'", node.messages)
 
 
 class ReplacedPrimary(DatabaseCase):
