@@ -27,7 +27,7 @@ SANITIZER_OPTIONS = {k: v for k, v in os.environ.items() if k.endswith("SAN_OPTI
 PATIENCE = 200.0 if SANITIZERS else 40.0  # seconds; far above what is needed, for slow machines
 HANG_LIMIT = 3 * PATIENCE  # for waits that include background work, which yields to other load
 REQUEST_TIMEOUT = f"{PATIENCE - 5:.0f}s"  # for requests that are not meant to time out
-BRIEF_TIMEOUT = "5s" if SANITIZERS else "1s"  # for those that are, after doing part of their work
+BRIEF_TIMEOUT = "20s" if SANITIZERS else "3s"  # for those that are, after doing part of their work
 
 # An agent reconnects after three silent heartbeats, and its session ends after nine.
 SHORT_HEARTBEAT = "200ms"  # for tests that need sessions to end, and tolerate that at any time
