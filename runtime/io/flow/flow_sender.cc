@@ -18,6 +18,8 @@ constexpr std::size_t kPartsPerWindow = 8;
 constexpr std::size_t kPartBytesMax = std::size_t{64} << 10;
 constexpr Millis kQueueingAllowed{500};
 constexpr Millis kProbeInterval{2'000};
+// Covers the time from a request to its reply, which may wait for the disk.
+constexpr Millis kDeliveryRemembered{500};
 constexpr std::size_t kRepeatsLookedFor = 64;  // among the first messages of a lane
 constexpr std::size_t kMarksMax = 256;
 constexpr std::size_t kHeldBlockBytes = 80;  // of memory
@@ -30,6 +32,8 @@ std::uint64_t subject_of(const Message& message) {
   if (is_one_of<UploadRequest, ValueResult>(message)) return request_of(message).value();
   if (const auto* state = get_if<EphemeralState>(&message))
     return state->request.value() + state->piece;
+  if (const auto* update = get_if<SubscriptionUpdate>(&message))
+    return (update->stream << 32U) + update->sequence;
   return 0;
 }
 
@@ -88,6 +92,12 @@ void FlowSender::push(Outgoing message) {
   lanes_[std::to_underlying(message.lane)].push_back({std::move(message)});
 }
 
+bool FlowSender::just_delivered(const Outgoing& reply, Instant now) const {
+  return reply.lane == Lane::kBulk && std::ranges::any_of(delivered_, [&](const Delivered& one) {
+           return one.subject == reply.subject && now < one.expires_at;
+         });
+}
+
 void FlowSender::drop_queued() {
   lanes_ = {};
   echo_due_.reset();
@@ -121,6 +131,7 @@ bool FlowSender::flush(Instant now, const Write& write) {
         if (!write_part(next, now, write)) return false;
         if (next.offset < size) continue;
         marks_.back().completed = std::move(next.message);
+        marks_.back().began = next.began;
       } else {
         if (!write(next.message.frame)) return false;
         sent_ += size;
@@ -140,6 +151,7 @@ bool FlowSender::write_part(Queued& next, Instant now, const Write& write) {
   const std::string_view bytes = next.message.frame.bytes();
   if (next.number == 0) {
     next.number = sent_ + 1;
+    next.began = now;
     for (Block& block : split_into_blocks(held_blocks_.empty() ? "" : bytes))
       if (const auto held = held_blocks_.find(block.name); held != held_blocks_.end()) {
         held_blocks_.erase(held);
@@ -196,7 +208,12 @@ bool FlowSender::on_echo(const FlowFrame& echo, Instant now) {
   adjust_window(*mark, std::max(took, Millis{1}), echo.time - mark->sent_at);
   confirmed_ = echo.number;
   awaits_blocks_ = false;
-  marks_.erase(marks_.begin(), std::next(mark));
+  std::erase_if(delivered_, [&](const Delivered& one) { return now >= one.expires_at; });
+  for (const auto end = std::next(mark); marks_.begin() != end; marks_.pop_front()) {
+    const Mark& answered = marks_.front();
+    if (answered.completed.subject != 0 && now - answered.began >= kSlowTransfer)
+      delivered_.push_back({answered.completed.subject, now + kDeliveryRemembered});
+  }
   // A long round trip alone makes no transfer slow.
   return took >= (queued_bytes_ > 0 ? Millis{} : round_trip_) + kSlowTransfer;
 }

@@ -15,6 +15,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/time.h"
 #include "protocol/message.h"
@@ -47,6 +48,9 @@ class FlowSender {
 
   // Drops the message if it repeats one that is queued, or a large one that has not arrived yet.
   void push(Outgoing message);
+  // True if the reply repeats one whose slow transfer has just ended. Echoes are handled at once,
+  // so the last one can overtake a request that the peer repeated during the transfer.
+  [[nodiscard]] bool just_delivered(const Outgoing& reply, Instant now) const;
   // REQUIRES: no part of them has left.
   void drop_queued();
   // Writes what the window allows. Returns false if `write` refused a frame.
@@ -82,6 +86,7 @@ class FlowSender {
     Outgoing message;
     std::size_t offset = 0;      // of the next part
     std::uint64_t number = 0;    // set when its first part leaves
+    Instant began = {};          // likewise
     std::list<Block> held = {};  // by the peer, from `offset` on
   };
   struct Mark {
@@ -89,6 +94,11 @@ class FlowSender {
     std::size_t in_flight = 0;  // when it was sent
     Instant sent_at;
     Outgoing completed = {};  // the message whose last part this was
+    Instant began = {};       // when its first part left
+  };
+  struct Delivered {
+    std::uint64_t subject = 0;
+    Instant expires_at;
   };
 
   [[nodiscard]] bool is_repeat(const Outgoing& message) const;
@@ -103,6 +113,7 @@ class FlowSender {
   std::multiset<std::string, std::less<>> held_blocks_;
   bool awaits_blocks_ = false;
   std::optional<FlowFrame> echo_due_;
+  std::vector<Delivered> delivered_;
 
   std::uint64_t sent_ = 0;  // these three count bytes
   std::uint64_t marked_ = 0;

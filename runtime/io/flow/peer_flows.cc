@@ -32,6 +32,7 @@ void PeerFlows::send(const PeerId& peer, Outgoing message, Instant now) {
   Entry& entry = found->second;
   FlowSender& sender = entry.flow.sender;
   entry.used = now;
+  if (sender.just_delivered(message, now)) return;
   if (sender.queued_bytes() + message.frame.size() > limits_.peer_bytes) {
     ++counters_.dropped;
     // With flow control, a burst fills the queue of a healthy peer too. It asks again for the rest.

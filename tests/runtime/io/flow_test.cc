@@ -4,11 +4,13 @@
 #include <cerrno>
 #include <deque>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
+#include "protocol/all_messages.h"
 #include "runtime/io/flow/peer_flows.h"
 
 namespace waggle::flow_test {
@@ -226,13 +228,33 @@ struct Peers {
     completed = flows.receive(PeerId(peer), frame, now).message.has_value();
   }
 
+  int write(const Frame& frame) {
+    if (error != 0 || !is_flow_frame(frame.bytes())) return error;
+    const FlowFrame written = decode_flow_frame(frame.bytes()).value();
+    if (written.has_payload()) last_part = written;
+    return 0;
+  }
+
+  // Sends a large reply, whose echo arrives after `transfer`. Returns false if it is dropped.
+  bool deliver(const Message& reply, Millis transfer) {
+    last_part = {};
+    flows.send(PeerId("a"), classify(reply, Frame(std::string(8'000, 'x'))), now);
+    if (!last_part.has_payload()) return false;
+    now = now + transfer;
+    const FlowFrame echo{
+        .kind = FlowFrame::Kind::kEcho, .session = last_part.session, .number = last_part.number};
+    std::ignore = flows.receive(PeerId("a"), echo, now);
+    return true;
+  }
+
   Instant now;
   bool completed = false;
   int error = 0;
   std::vector<PeerId> overflowed;
+  FlowFrame last_part;  // its body is no longer valid
   PeerFlows::Counters counters;
   PeerFlows flows{{.peer_bytes = 60'000, .all_bytes = 100'000},
-                  {.write = [this](const PeerId&, const Frame&) { return error; },
+                  {.write = [this](const PeerId&, const Frame& frame) { return write(frame); },
                    .on_disconnected = [](const PeerId&) {},
                    .on_overflow = [this](const PeerId& peer) { overflowed.push_back(peer); }},
                   counters};
@@ -254,6 +276,25 @@ BOOST_FIXTURE_TEST_CASE(a_full_queue_ends_only_a_peer_without_flow_control, Peer
   BOOST_TEST((overflowed == std::vector{PeerId("old")}));
   BOOST_TEST(counters.bytes_queued == 50'000U);
   BOOST_TEST(counters.peers_queued == 1U);
+}
+
+BOOST_FIXTURE_TEST_CASE(a_slow_reply_is_not_repeated_just_after_its_last_echo, Peers) {
+  part("a", 0, "x");
+  SubscriptionUpdate update;
+  update.stream = update.sequence = 1;
+  QueryResult result;
+  result.request = RequestId(7);
+  for (const MessagePtr& reply : {make_message(result), make_message(update)}) {
+    BOOST_TEST(deliver(*reply, Millis{1}));
+    BOOST_TEST(deliver(*reply, kSlowTransfer));
+    BOOST_TEST(!deliver(*reply, kSlowTransfer));
+    now = now + Millis{1'000};
+    BOOST_TEST(deliver(*reply, kSlowTransfer));
+  }
+  update.sequence = 2;
+  BOOST_TEST(deliver(*make_message(update), kSlowTransfer));
+  update.stream = 2;
+  BOOST_TEST(deliver(*make_message(update), kSlowTransfer));
 }
 
 BOOST_AUTO_TEST_SUITE_END()
