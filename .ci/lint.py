@@ -7,7 +7,6 @@ import argparse
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
@@ -59,9 +58,6 @@ def uses_checked_mutexes(path: Path) -> bool:
 
 
 def web_commands(files: list[Path]) -> Iterator[Command]:
-    shutil.copytree(".ci/javascript", NODE_TOOLS, dirs_exist_ok=True)
-    subprocess.run(["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"],
-                   cwd=NODE_TOOLS, stdout=subprocess.DEVNULL, check=True)
     tools = NODE_TOOLS / "node_modules/.bin"
     yield [tools / "prettier", "--check", *files]
     yield [tools / "tsc", "--project", "gateway/dashboard"]
