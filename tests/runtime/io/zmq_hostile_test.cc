@@ -236,7 +236,8 @@ BOOST_AUTO_TEST_CASE(other_topics_and_messages_on_a_broadcast_socket_are_ignored
   Raw sub(scene.raw, ZMQ_XSUB);
   sub.connect(channel);
   const std::string topic = nonce_topic(Nonce(0xabc));
-  sub.send(std::string("\x01", 1));  // everything
+  sub.send(std::string("\x01", 1));  // everything, which is reported if no nonce arrives with it
+  BOOST_TEST(scene.coordinator.wait_for<Subscribed>().nonce.value() == 0u);
   sub.send("\x01other");
   sub.send("\x01" + topic.substr(0, topic.size() - 1));        // too short
   sub.send("\x01" + topic.substr(0, topic.size() - 1) + "x");  // no number
