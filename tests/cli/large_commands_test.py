@@ -295,8 +295,8 @@ class Stores(LargeCase):
         self.serve(config='[limits]\nstate_bytes_max = "64KiB"\ndetached_bytes_max = "4MiB"\n')
         self.put("first", FIRST)
         self.assertEqual(self.counter("detached_bytes_largest"), len(FIRST))
-        self.refused(5, "limits.detached_bytes_max", "state", "put", "second", "--timeout", "2s",
-                     "--file", self.file("second", SECOND))
+        self.refused(5, "limits.detached_bytes_max", "state", "put", "second",
+                     "--timeout", program.BRIEF_TIMEOUT, "--file", self.file("second", SECOND))
         self.assertEqual(self.counter("detached_bytes_largest"), len(FIRST))
         self.put("plain", SMALL, "--detach")
         self.out("state", "rm", "first")

@@ -231,7 +231,7 @@ class Interruptions(LargeCase):
     def test_a_download_fails_with_its_coordinator_and_then_fetches_only_the_rest(self):
         coordinator = self.serve()
         self.file("copy", b"earlier")
-        get = self.half_downloaded("--timeout", "3s")
+        get = self.half_downloaded("--timeout", program.BRIEF_TIMEOUT)
         coordinator.end()
         get.send_signal(signal.SIGCONT)
         self.assertNotEqual(get.wait(program.PATIENCE), 0)
@@ -244,7 +244,7 @@ class Interruptions(LargeCase):
     def test_a_download_to_a_pipe_fails_with_its_coordinator(self):
         coordinator = self.serve()
         self.put("k", self.data)
-        get = self.spawn("state", "get", "k", "--timeout", "3s")
+        get = self.spawn("state", "get", "k", "--timeout", program.BRIEF_TIMEOUT)
         start = get.stdout.read(MIB)
         coordinator.end()
         self.assertTrue(self.data.startswith(start + get.stdout.read()))

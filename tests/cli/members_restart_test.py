@@ -46,7 +46,7 @@ class Roster(RestartCase):
         self.restart()
         self.restart()
         ada.ask(op="delta")
-        report = self.json("sync", "nest", "--timeout", "1s", code=8)
+        report = self.json("sync", "nest", "--timeout", program.BRIEF_TIMEOUT, code=8)
         self.assertEqual(report["missing"], ["bob"])
         self.out("propose", "go", "--id", "p")
         self.assertEqual(sorted(self.json("proposal", "show", "p")["electorate"]), ["ada", "bob"])

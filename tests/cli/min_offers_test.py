@@ -49,7 +49,7 @@ class MinOffers(program.Case):
         ada, bob = self.attached_agent("ada"), self.attached_agent("bob")
         self.offer(ada, 42)
         self.offer(bob, 1, "another key")
-        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", "300ms")
+        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", program.BRIEF_TIMEOUT)
         self.assertRegex(done.stderr, "of the required 2 members .* nothing was committed")
         self.assertEqual(self.json("state", "ls")["records"], [])
         self.offer(bob, 45)
@@ -58,7 +58,8 @@ class MinOffers(program.Case):
 
     def test_it_fails_without_any_member(self):
         self.serve("--memory")
-        report = self.json("sync", "jobs", "--min-offers", 1, "--timeout", "100ms", code=4)
+        report = self.json("sync", "jobs", "--min-offers", 1, "--timeout", program.BRIEF_TIMEOUT,
+                           code=4)
         self.assertEqual(report["outcome"], "no_quorum")
         self.assertIn("0 of the required 1", report["text"])
 
@@ -67,7 +68,7 @@ class MinOffers(program.Case):
         ada = self.attached_agent("ada")
         ada.send({"op": "offer", "key": "plan", "value": "x" * 2000, "id": 1})
         ada.wait_for("offered", id=1)
-        done = self.expect(4, "sync", "plan", "--min-offers", 1, "--timeout", "1s")
+        done = self.expect(4, "sync", "plan", "--min-offers", 1, "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("0 of the required 1", done.stderr)
 
     def test_an_offer_that_does_not_fit_the_type_does_not_count(self):
@@ -75,7 +76,7 @@ class MinOffers(program.Case):
         self.out("state", "incr", "jobs")
         self.offer(self.attached_agent("ada"), 42)
         self.offer(self.attached_agent("bob"), "many")
-        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", "1s")
+        done = self.expect(4, "sync", "jobs", "--min-offers", 2, "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("of the required 2", done.stderr)
         self.assertEqual(self.out("state", "get", "jobs"), "1\n")
 

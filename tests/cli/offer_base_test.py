@@ -177,7 +177,7 @@ class Outcomes(OfferCase):
         eve = self.attached_agent("eve", "--on-state-request", "cat report")
         for key, options, outcome, value in (
                 ("lww/1", [], "superseded", 1),
-                ("lww/2", ["--min-offers", "2", "--timeout", "1s"], "taken", 5)):
+                ("lww/2", ["--min-offers", "2", "--timeout", program.BRIEF_TIMEOUT], "taken", 5)):
             self.call(eve, "offer", key=key, value=5)
             (self.directory / "report").write_text(json.dumps({"key": key, "value": 1}))
             self.waggle("sync", key, *options)

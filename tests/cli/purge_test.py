@@ -79,7 +79,7 @@ class Purge(program.Case):
             try:
                 backup.stdout.read(10)  # and no more, so that the backup stalls
                 late = self.expect(6, "state", "rm", "password", "--purge", "--wait",
-                                   "--timeout", "3s")
+                                   "--timeout", program.BRIEF_TIMEOUT)
                 self.assertIn("is purged, but", late.stderr)
                 self.assertEqual(self.pending(), 1)
                 self.crash()

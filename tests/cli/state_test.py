@@ -92,7 +92,8 @@ class State(program.Case):
     def test_at_least_waits_and_then_times_out(self):
         self.out("state", "put", "k", "v")
         self.assertEqual(self.out("state", "get", "k", "--at-least", "1"), "v")
-        done = self.expect(6, "state", "get", "k", "--at-least", "99", "--timeout", "200ms")
+        done = self.expect(6, "state", "get", "k", "--at-least", "99",
+                           "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("99", done.stderr)
 
     def test_bad_keys_and_values(self):

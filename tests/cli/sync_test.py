@@ -33,12 +33,13 @@ class Sync(program.Case):
         self.assertRegex(text, r"site +unchanged")
 
     def test_a_stopped_agent_makes_it_partial_and_is_named(self):
-        self.serve("--memory", config='[[policy]]\nprefix = "q/"\nstrategy = "quorum"\n')
+        self.serve("--memory", config='[[policy]]\nprefix = "q/"\nstrategy = "quorum"\n',
+                   heartbeat=program.LONG_HEARTBEAT)
         agents = [self.attached_agent(name) for name in ("alive", "stopped")]
         agents[0].send({"op": "offer", "key": "q/site", "value": "north", "id": 1})
         agents[0].wait_for("offered", id=1)
         agents[1].signal(signal.SIGSTOP)
-        done = self.expect(8, "sync", "q/site", "--timeout", "3s")
+        done = self.expect(8, "sync", "q/site", "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("stopped", done.stdout)
         self.assertIn("partial: stopped did not answer in time", done.stderr)
         agents[1].signal(signal.SIGCONT)
@@ -52,7 +53,7 @@ class Sync(program.Case):
             agent.send({"op": "offer", "key": key, "value": agent.events[0]["agent"], "id": key})
             agent.wait_for("offered", id=key)
         agents[1].signal(signal.SIGSTOP)
-        self.expect(8, "sync", "site/a", "site/b", "other", "--timeout", "3s")
+        self.expect(8, "sync", "site/a", "site/b", "other", "--timeout", program.BRIEF_TIMEOUT)
         self.assertEqual(self.out("state", "get", "site/a"), "early")
         self.out("state", "put", "site/b", "written meanwhile")
         agents[1].signal(signal.SIGCONT)
@@ -73,10 +74,10 @@ class Sync(program.Case):
         self.assertEqual([r["result"] for r in checked["receipts"]], ["holds", "holds"])
 
     def test_nobody_answers_in_time(self):
-        self.serve("--memory")
+        self.serve("--memory", heartbeat=program.LONG_HEARTBEAT)
         agent = self.attached_agent("stopped")
         agent.signal(signal.SIGSTOP)
-        done = self.expect(6, "sync", "k", "--timeout", "300ms")
+        done = self.expect(6, "sync", "k", "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("missing: stopped", done.stderr)
         agent.signal(signal.SIGCONT)
 

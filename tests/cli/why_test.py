@@ -356,7 +356,7 @@ class Team(WhyCase):
         ada = self.attached_agent("ada")
         ada.signal(signal.SIGSTOP)
         for causes in ([], ["round_timeouts"]):
-            self.expect(6, "sync", "route", "--timeout", "500ms")
+            self.expect(6, "sync", "route", "--timeout", program.BRIEF_TIMEOUT)
             self.assertEqual(self.causes(), causes)
         finding = self.found("round_timeouts")
         self.assertEqual((names(finding["blocked"]), names(finding["on"])), (["route"], ["ada"]))

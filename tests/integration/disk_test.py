@@ -57,8 +57,9 @@ class FullDisk(program.Case):
         self.attached_agent("a").signal(signal.SIGSTOP)
         self.kill(serve)
         self.disk.free()
-        self.serve_on_disk()
-        self.assertEqual(self.json("sync", "k", "--timeout", "200ms", code=6)["missing"], ["a"])
+        self.serve_on_disk(heartbeat=program.LONG_HEARTBEAT)
+        report = self.json("sync", "k", "--timeout", program.BRIEF_TIMEOUT, code=6)
+        self.assertEqual(report["missing"], ["a"])
 
     def test_a_member_that_joins_a_read_only_store_is_still_one_when_writes_resume(self):
         self.kill(self.serve_on_disk())
@@ -66,7 +67,8 @@ class FullDisk(program.Case):
         self.serve_on_disk(heartbeat="30s")
         self.attached_agent("a").signal(signal.SIGSTOP)
         self.allow_writes()
-        self.assertEqual(self.json("sync", "k", "--timeout", "200ms", code=6)["missing"], ["a"])
+        report = self.json("sync", "k", "--timeout", program.BRIEF_TIMEOUT, code=6)
+        self.assertEqual(report["missing"], ["a"])
 
     def test_writes_are_refused_and_reads_go_on_until_space_is_freed(self):
         serve = self.serve_on_disk()
@@ -75,11 +77,11 @@ class FullDisk(program.Case):
         self.refuse_writes()
         # A write is sent again until its time is over.
         for command in (["state", "put", "k", "w"], ["clear", "--yes"], ["compact"]):
-            done = self.expect(5, *command, "--timeout", "2s")
+            done = self.expect(5, *command, "--timeout", program.BRIEF_TIMEOUT)
             self.assertEqual(done.stdout, "")
             self.assertRegex(done.stderr, r"the disk of the coordinator is nearly full: '.*' has "
                                           r"less than the reserve of 8.0 MiB free; writes resume")
-        refused = self.json("state", "put", "k", "w", "--timeout", "2s", code=5)
+        refused = self.json("state", "put", "k", "w", "--timeout", program.BRIEF_TIMEOUT, code=5)
         self.assertEqual((refused["ok"], refused["code"], refused["reason"], refused["level"]),
                          (False, "unavailable", "disk_full", "none"))
         self.check_reads_go_on("v")
@@ -220,7 +222,7 @@ class FullDisk(program.Case):
         self.assertEqual(serve.wait(), 0)
         self.disk.fill(leave=5 << 20)
         serve = self.serve_on_disk(listen=self.endpoint)
-        done = self.expect(5, "state", "put", "k", "w", "--timeout", "2s")
+        done = self.expect(5, "state", "put", "k", "w", "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("less than the reserve of 8.0 MiB", done.stderr)
         self.check_reads_go_on("v")
         self.allow_writes()
@@ -238,7 +240,7 @@ class FullDisk(program.Case):
         self.disk.fill()
         serve = self.serve_on_disk(listen=self.endpoint)
         self.assertEqual(serve.ready["epoch"], epoch)
-        done = self.expect(5, "state", "put", "k", "w", "--timeout", "2s")
+        done = self.expect(5, "state", "put", "k", "w", "--timeout", program.BRIEF_TIMEOUT)
         self.assertIn("the disk was full when the store was opened", done.stderr)
         self.check_reads_go_on("v")
         agent = self.attached_agent("a")

@@ -194,7 +194,8 @@ class Resources(RemedyCase):
         self.server = self.serve(config='[limits]\ndetached_bytes_max = "4MiB"\n')
         self.out("state", "put", "first", input=bytes(3900 << 10))
         self.await_warning("detached_size", "Raise limits.detached_bytes_max")
-        refused = self.expect(5, "state", "put", "second", "--timeout", "2s", input=bytes(2 << 20))
+        refused = self.expect(5, "state", "put", "second", "--timeout", program.BRIEF_TIMEOUT,
+                              input=bytes(2 << 20))
         self.assertIn("limits.detached_bytes_max", refused.stderr)
 
     def assert_detached_room(self):

@@ -78,7 +78,7 @@ class SlowChecks(DatabaseCase, RemedyCase):
 
     def silent_member(self):
         self.ada.signal(signal.SIGSTOP)
-        report = self.json("sync", "plan", "--timeout", "200ms", code=6)
+        report = self.json("sync", "plan", "--timeout", program.BRIEF_TIMEOUT, code=6)
         self.await_warning("rounds", "Run `waggle sync` to see who does not answer")
         self.assertEqual(report["missing"], ["ada"])
         self.ada.signal(signal.SIGCONT)

@@ -44,7 +44,8 @@ class Resources(RemedyCase):
         value.write_bytes(os.urandom(MEBIBYTE))
         for number in range(program.MEMORY_FACTOR * 120):
             done = self.waggle("state", "put", f"big/{number}", "--file", value, "--type", "bytes",
-                               "--timeout", "3s", "--json")
+                               "--timeout", program.BRIEF_TIMEOUT, "--json")
+            self.assertNotEqual(done.stdout, "", done.stderr)
             if json.loads(done.stdout).get("reason") == "state_full":
                 break
         self.assertIn("used up its memory budget", done.stdout)
@@ -138,7 +139,7 @@ class ClusterResources(DatabaseCase, RemedyCase):
         self.put("k", "before")
         terms = self.shards("term")
         with disk.fault("hang /only/shard-"):
-            self.waggle("state", "put", "k", "during", "--timeout", "1s")
+            self.waggle("state", "put", "k", "during", "--timeout", program.BRIEF_TIMEOUT)
             only.wait_for_message("the owner has stopped committing")
         self.put("k", "after")
         self.assertEqual(self.shards("term"), terms)
@@ -149,7 +150,7 @@ class ClusterResources(DatabaseCase, RemedyCase):
         self.sql("CREATE FUNCTION no_space() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN "
                  "RAISE disk_full USING MESSAGE = 'No space left on device'; END $$",
                  "CREATE TRIGGER no_space BEFORE INSERT ON waggle.log EXECUTE FUNCTION no_space()")
-        self.waggle("state", "put", "k", "during", "--timeout", "1s")
+        self.waggle("state", "put", "k", "during", "--timeout", program.BRIEF_TIMEOUT)
         node.wait_for_message("free space on the database server")
         self.await_warning("store", "The tasks are retried", probe(node))
         self.sql("DROP TRIGGER no_space ON waggle.log")
