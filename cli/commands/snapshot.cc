@@ -186,7 +186,7 @@ Result<StoreKeyPtr> key_of_snapshot(const CommandLine& line, const Config& confi
 
 Parameter for_version_parameter() {
   return Parameter{"for_version", ParameterType::kString, "--for-version",
-                   "Save in the format of this older version, or name the keys that do not fit"}
+                   "Convert for 0.3.0 (commit 0d44bd95); later releases need no conversion"}
       .one_of({"0.3.0"});
 }
 

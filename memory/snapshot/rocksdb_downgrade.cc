@@ -17,6 +17,13 @@ namespace {
 
 constexpr std::uint64_t kNamedKeysMax = 50;
 
+// Release 0.3.1 calls itself 0.3.0, so its users must be told before they delete anything.
+Status refusal(std::string_view why) {
+  return failed(Code::kRejected,
+                "if the older `waggle version` shows commit 0d76d748 (release 0.3.1), save without "
+                "--for-version; version 0.3.0 (commit 0d44bd95) " + std::string(why));
+}
+
 bool holds_large_value(const Register* value) {
   return stub_of(value).value_or(Stub()).large();
 }
@@ -49,8 +56,7 @@ Status SnapshotDowngrade::prepare(SnapshotHead& head, Downgrade mode) {
   if (read) read = survey_all("conflicts", stored_rows::conflict);
   if (!read) return read;
   if (refused_ > 0)
-    return failed(Code::kRejected, fmt::format("version 0.3.0 cannot hold some keys ({} in all){}",
-                                               refused_, refused_keys_));
+    return refusal(fmt::format("cannot hold some keys ({} in all){}", refused_, refused_keys_));
   head.store_format = std::min(head.store_format, kStoreFormat);
   for (SnapshotSwarm& swarm : head.swarms) swarm.digest = digests_.at(swarm.swarm);
   return mode == Downgrade::kDropMarkers ? Status() : check_markers();
@@ -64,11 +70,11 @@ Status SnapshotDowngrade::check_markers() const {
     const bool is_marker = row && (row->table == AuxTable::kPresenceMarkers ||
                                    row->table == AuxTable::kBlockedEntities);
     if (!is_marker || marker_keys_.contains({row->swarm, row->key})) return {};
-    return failed(Code::kRejected,
-                  fmt::format("version 0.3.0 would forget that some entities of swarm '{}' are "
-                              "private, or that some spaces use WGS84; set them again while the "
-                              "swarm has room, or accept that with --drop-markers",
-                              row->swarm.value()));
+    return refusal(
+        fmt::format("would forget that some entities of swarm '{}' are private, or that some "
+                    "spaces use WGS84; set them again while the swarm has room, or accept that "
+                    "with --drop-markers",
+                    row->swarm.value()));
   };
   return oplog::scan_checkpointed(database_, "meta", check, at_);
 }

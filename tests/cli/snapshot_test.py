@@ -85,7 +85,8 @@ class OlderVersion(Snapshots):
         for file in self.file, "-":
             refused = self.expect(1, "snapshot", "save", file, "--store", self.store,
                                   "--for-version", "0.3.0")
-            self.assertRegex(refused.stderr, "(?s)2 in all.*'large'.*'~task/tidy'")
+            self.assertRegex(refused.stderr, "(?s)0d76d748.*without --for-version.*"
+                                             "2 in all.*'large'.*'~task/tidy'")
             self.assertEqual((refused.stdout, list(self.directory.glob("*.wsnap*"))), ("", []))
         self.out("state", "rm", "large")
         self.out("task", "cancel", "tidy")
