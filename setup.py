@@ -15,7 +15,9 @@ from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
 
 ROOT = Path(__file__).resolve().parent
-VERSION = re.findall(r"project\(waggle VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
+PROJECT = (ROOT / "CMakeLists.txt").read_text()
+VERSION = re.findall(r"project\(waggle VERSION (\S+)", PROJECT)[0]
+SONAME = "libwaggle.so." + re.findall(r"set\(WAGGLE_SOVERSION (\S+)\)", PROJECT)[0]
 
 
 def cmake(*arguments: str | Path) -> None:
@@ -40,8 +42,7 @@ class CMakeBuild(build_ext):  # type: ignore[misc]
         if not (built / target.name).exists():
             sys.exit(f"{build} was configured for another Python; set Python_EXECUTABLE there")
         target.parent.mkdir(parents=True, exist_ok=True)
-        soname = f"libwaggle.so.{VERSION.rpartition('.')[0]}"
-        for binary in built / target.name, built / soname:
+        for binary in built / target.name, built / SONAME:
             shutil.copy(binary, target.parent)
 
 

@@ -29,7 +29,9 @@ def digest(header: bytes) -> str:
 def record(revision: str) -> None:
     commit = git("rev-parse", "--verify", f"{revision}^{{commit}}").decode().strip()
     project = git("show", f"{commit}:CMakeLists.txt").decode()
-    version = re.findall(r"project\(waggle VERSION (\d+\.\d+)", project)[0]
+    # Up to 0.4.0, the library's name followed the project's version.
+    version = re.findall(r"(?:project\(waggle VERSION|set\(WAGGLE_SOVERSION) (\d+\.\d+)",
+                         project)[-1]
     paths = git("ls-tree", "-r", "--name-only", commit, "include").decode().splitlines()
     headers = {path: digest(git("show", f"{commit}:{path}"))
                for path in paths if path.endswith(".h")}
@@ -43,7 +45,7 @@ def check(library: str) -> None:
                for path in ROOT.glob("include/**/*.h")}
     changed = sorted({path for path, _ in headers.items() ^ release["headers"].items()})
     if changed and library == release["library"]:
-        sys.exit(f"{library} was released with other headers; raise the minor version in "
+        sys.exit(f"{library} was released with other headers; raise WAGGLE_SOVERSION in "
                  "CMakeLists.txt. These differ:\n  " + "\n  ".join(changed))
 
 

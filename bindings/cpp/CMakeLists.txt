@@ -21,8 +21,7 @@ target_link_libraries(waggle PRIVATE ${inner})
 set_target_properties(waggle PROPERTIES
   LINKER_LANGUAGE CXX
   VERSION ${PROJECT_VERSION}
-  # Minor versions keep source compatibility, but public structs gain fields.
-  SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+  SOVERSION ${WAGGLE_SOVERSION})
 target_compile_features(waggle PUBLIC cxx_std_23)
 target_include_directories(waggle PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
