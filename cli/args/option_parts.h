@@ -83,6 +83,7 @@ inline CLI::Option& store_key(CLI::App& app, CommandLine& line, const char* abou
 }
 
 // In options_table.cc: the commands that are declared with Parameters.
+void add_top_level_commands(CLI::App& app);
 void add_table_commands(CLI::App& app, Commands& commands);
 void add_operation_command(CLI::App& app, Commands& commands, const Operation& row);
 void add_parameters(DeclaredCommand& command, const std::vector<Parameter>& parameters);

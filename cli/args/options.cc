@@ -46,15 +46,27 @@ constexpr const char* kFooter =
 class Parser {
  public:
   // Declaring every command takes several milliseconds, so a known one is declared alone.
-  explicit Parser(const Operation* only = nullptr) : app_(kAbout, "waggle") {
+  explicit Parser(std::string_view first = "", std::string_view second = "")
+      : app_(kAbout, "waggle") {
     app_.footer(kFooter);
     app_.require_subcommand(1);
     app_.fallthrough();  // common flags may stand behind the command
     app_.set_help_flag("-h,--help", "Show this help");
     app_.set_version_flag("--version", [] { return std::string("waggle " WAGGLE_VERSION); });
     common();
-    if (only != nullptr) {
+    const std::string both = fmt::format("{} {}", first, second);
+    const auto only = std::ranges::find_if(operations(), [&](const Operation& row) {
+      return !first.empty() && (row.command == first || row.command == both);
+    });
+    if (only == operations().end() || only->command == first) add_top_level_commands(app_);
+    if (only != operations().end()) {
       add_operation_command(app_, commands_, *only);
+    } else if (first == "serve") {
+      serve();
+    } else if (first == "keys") {
+      keys();
+    } else if (both == "agent run") {
+      agent();
     } else {
       add_table_commands(app_, commands_);
       serve();
@@ -576,9 +588,7 @@ std::vector<CommandInfo> describe_commands() {
 }
 
 std::expected<CommandLine, int> parse_command_line(int argc, char** argv) {
-  const std::string command = argc > 2 ? fmt::format("{} {}", argv[1], argv[2]) : "-";
-  const auto row = std::ranges::find(operations(), command, &Operation::command);
-  return Parser(row != operations().end() ? &*row : nullptr).parse(argc, argv);
+  return Parser(argc > 1 ? argv[1] : "", argc > 2 ? argv[2] : "").parse(argc, argv);
 }
 
 }  // namespace waggle::cli

@@ -257,9 +257,12 @@ void add_operation_command(CLI::App& app, Commands& commands, const Operation& r
       .operation = &row;
 }
 
-void add_table_commands(CLI::App& app, Commands& commands) {
+void add_top_level_commands(CLI::App& app) {
   for (const auto& [group, name, summary] : kTopLevel)
     subcommand(app, name)->group(group)->description(summary);
+}
+
+void add_table_commands(CLI::App& app, Commands& commands) {
   for (const Operation& row : operations())
     if (!row.command.empty()) add_operation_command(app, commands, row);
   add_local_commands(app, commands);
