@@ -313,13 +313,17 @@ Status RocksdbDatabase::make(const std::string& path, const DatabaseKind& kind,
   rocksdb::DBOptions settings = database_settings(options, made.env_.get(), Recovery::kStrict);
   settings.listeners.push_back(made.background_);
   settings.create_if_missing = true;
-  settings.create_missing_column_families = true;
   settings.error_if_exists = true;
   OpenedDb db = nullptr;
-  rocksdb::Status status =
-      rocksdb::DB::Open(settings, path, descriptors(kind, options), &made.handles_, &db);
-  if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
+  const auto families = descriptors(kind, options);
+  rocksdb::Status status = rocksdb::DB::Open(settings, path, {families[0]}, &made.handles_, &db);
   made.db_ = std::unique_ptr<rocksdb::DB>(std::exchange(db, nullptr));
+  // Open would write and verify the options file again for each family that it creates.
+  std::vector<rocksdb::ColumnFamilyHandle*> added;
+  if (status.ok())
+    status = made.db_->CreateColumnFamilies({families.begin() + 1, families.end()}, &added);
+  made.handles_.insert(made.handles_.end(), added.begin(), added.end());
+  if (!status.ok()) return std::unexpected(open_error(path, kind.remedy, status));
   rocksdb::WriteBatch batch;
   rocksdb::ColumnFamilyHandle* meta = made.family(kMeta);
   status = batch.Put(meta, slice(store_keys::kFormat), std::to_string(kind.format));
