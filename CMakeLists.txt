@@ -67,11 +67,3 @@ set_target_properties(${waggle_libraries} waggle_api waggle_cli_parts PROPERTIES
 waggle_use_precompiled(waggle_pch ${waggle_libraries} waggle_api waggle_cli_parts)
 list(REMOVE_ITEM waggle_libraries waggle_gateway)  # which the training does not run
 waggle_use_profile(${waggle_libraries})
-
-# -Og compiles about a quarter faster than -O1, and no test spends much time in the front ends.
-if(WAGGLE_FAST_BUILD AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
-  foreach(target IN ITEMS waggle_ops waggle_gateway waggle_http waggle_cluster waggle_api waggle_cli_parts)
-    target_compile_options(${target} PRIVATE -Og
-      "$<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>")  # which GCC 12 reports falsely with -Og
-  endforeach()
-endif()

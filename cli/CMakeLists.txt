@@ -23,6 +23,11 @@ add_executable(waggle_cli main.cc)
 target_link_libraries(waggle_cli PRIVATE waggle_allocator waggle_cli_parts)
 
 set_target_properties(waggle_cli PROPERTIES OUTPUT_NAME waggle)
+waggle_use_precompiled(waggle_pch waggle_cli)
+if(WAGGLE_FAST_BUILD)
+  # The tests start it thousands of times, and relocating it takes a quarter of a short command.
+  target_link_options(waggle_cli PRIVATE -no-pie)
+endif()
 if(WAGGLE_STATIC_ROCKSDB AND TARGET RocksDB::rocksdb AND NOT WAGGLE_SANITIZE)
   set_target_properties(waggle_cli PROPERTIES LINKS_STATIC_ROCKSDB ON)  # see memory/CMakeLists.txt
 endif()

@@ -89,4 +89,6 @@ endif()
 
 # Optional.
 pkg_check_modules(libczmq libczmq)
+# The first run hides the cached list with a longer one, so the second would recompile its users.
+unset(libczmq_INCLUDE_DIRS)
 pkg_check_modules(jemalloc IMPORTED_TARGET jemalloc)

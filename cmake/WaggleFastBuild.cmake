@@ -1,5 +1,5 @@
-# WAGGLE_FAST_BUILD shortens builds with precompiled headers and the mold linker. Only the check
-# and edit presets enable it, so the other presets still find missing includes.
+# WAGGLE_FAST_BUILD shortens builds with precompiled headers, fewer optimization passes and the mold
+# linker. Only the check and edit presets enable it, so the other presets still find missing includes.
 
 # waggle_precompile(<name> [HEADERS <header>...] [LIBS <target>...] [OPTIONS <flag>...])
 # precompiles the standard library, fmt and HEADERS. Project headers change too often to gain.
@@ -42,10 +42,23 @@ if(WAGGLE_FAST_BUILD)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # GCC does not collect garbage until its heap reaches 1 GiB.
     add_compile_options(--param=ggc-min-heapsize=1048576)
+    # Most of what -O1 gains comes from inlining. These passes take a quarter of its compile time.
+    add_compile_options(
+      -fno-inline-functions-called-once -fno-ipa-modref -fno-ipa-profile -fno-ipa-reference
+      -fno-tree-pta -fno-tree-dominator-opts -fno-thread-jumps -fno-tree-fre -fno-tree-dse
+      -fno-tree-loop-optimize -fno-tree-ch -fno-tree-reassoc -fno-tree-sink -fno-tree-bit-ccp
+      -fno-tree-slsr -fno-tree-coalesce-vars -fno-move-loop-invariants -fno-dse -fno-if-conversion
+      -fno-if-conversion2 -fno-forward-propagate -fno-cprop-registers -fno-shrink-wrap
+      -fno-split-wide-types -fno-compare-elim -fno-combine-stack-adjustments -fno-reorder-blocks
+      -fira-region=one --param=ira-max-conflict-table-size=0)
+    # Without those passes, these warnings are false. The release preset has them.
+    add_compile_options(-Wno-maybe-uninitialized -Wno-stringop-overflow -Wno-stringop-overread
+      -Wno-array-bounds -Wno-free-nonheap-object)
     if(WAGGLE_CCACHE)
       # Without both settings ccache skips every source that uses a precompiled header.
       add_compile_options(-fpch-preprocess)
-      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros)
+      list(PREPEND CMAKE_CXX_COMPILER_LAUNCHER env CCACHE_SLOPPINESS=pch_defines,time_macros
+        CCACHE_DEPEND=1)  # a miss does not run the preprocessor twice
     endif()
   endif()
 endif()
