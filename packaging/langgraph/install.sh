@@ -9,16 +9,23 @@ build="$(readlink -f "${1:?usage: install.sh BUILD python|typescript}")"
 source="$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 target="$build/langgraph/${2:-}"
 mkdir -p "$build/langgraph"
+exec 9>"$target.lock"
+flock 9
 
 case "${2:-}" in
     typescript)
-        tarball="$("$source/../../bindings/typescript/pack.sh" "$build/langgraph/package")"
-        mkdir -p "$target"
-        cp "$source"/package*.json "$source"/../../{examples,tests,bench}/langgraph/*.mjs "$target"
-        npm ci --prefix "$target" --ignore-scripts --prefer-offline --no-audit --no-fund \
-            --loglevel=error >&2
-        mkdir "$target/node_modules/waggle-swarm"
-        tar -xzf "$tarball" -C "$target/node_modules/waggle-swarm" --strip-components=1
+        tarball="$("$source/../../bindings/typescript/pack.sh" "$build/bindings/typescript")"
+        inputs=("$source"/package*.json "$source"/../../{examples,tests,bench}/langgraph/*.mjs)
+        digest="$(sha256sum "${inputs[@]}" "$tarball" | sha256sum)"
+        if [[ $digest != "$(cat "$target/node_modules/.installed" 2>/dev/null)" ]]; then
+            mkdir -p "$target"
+            cp "${inputs[@]}" "$target"
+            npm ci --prefix "$target" --ignore-scripts --prefer-offline --no-audit --no-fund \
+                --loglevel=error >&2
+            mkdir "$target/node_modules/waggle-swarm"
+            tar -xzf "$tarball" -C "$target/node_modules/waggle-swarm" --strip-components=1
+            echo "$digest" >"$target/node_modules/.installed"
+        fi
         echo "$target"
         ;;
     python)
@@ -44,8 +51,6 @@ case "${2:-}" in
                 fi
             done
         }
-        exec 9>"$target.lock"
-        flock 9
         find_langgraph
         if [[ -n $python ]] && command -v micromamba >/dev/null; then
             version="$("$python" -c 'import sys; print("%d.%d" % sys.version_info[:2])')"

@@ -5,7 +5,7 @@ set(project "${PROJECT_BINARY_DIR}/langgraph/typescript")
 file(MAKE_DIRECTORY "${project}")
 
 waggle_add_test(langgraph_typescript_install COMMAND ${install} typescript)
-waggle_add_test(langgraph_typescript_validation ENVIRONMENT ${node}
+waggle_add_test(langgraph_typescript_validation LABEL long ENVIRONMENT ${node}
   COMMAND node node_modules/vitest/vitest.mjs run --globals --testTimeout 60000 --hookTimeout 60000
     validation.test.mjs)
 waggle_add_test(langgraph_typescript_saver COMMAND node saver_test.mjs ENVIRONMENT ${node})
@@ -16,8 +16,7 @@ set_tests_properties(langgraph_typescript_install PROPERTIES FIXTURES_SETUP lang
 set(demo "${python}" "${PROJECT_SOURCE_DIR}/examples/langgraph/langgraph_demo.py"
   "${PROJECT_BINARY_DIR}")
 waggle_add_test(langgraph_typescript_demo COMMAND ${demo} --language typescript)
-# The demo installs the packages anew.
-waggle_set_tests("_typescript_" RESOURCE_LOCK langgraph_typescript)
+set_tests_properties(langgraph_typescript_demo PROPERTIES FIXTURES_REQUIRED langgraph_typescript)
 
 if(TARGET waggle_python)
   set(launcher "${CMAKE_CURRENT_SOURCE_DIR}/with_langgraph.sh" "${PROJECT_BINARY_DIR}")
@@ -32,4 +31,4 @@ if(TARGET waggle_python)
     --language python)
   waggle_set_tests("_python_" SKIP_RETURN_CODE 77)
 endif()
-waggle_long_tests(".")
+waggle_early_tests(".")
