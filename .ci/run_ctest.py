@@ -1,4 +1,4 @@
-"""Runs CTest with the given arguments, and then lists what was skipped and why.
+"""Runs CTest with the given arguments, and then lists the slowest tests and what was skipped.
 
 If WAGGLE_FAIL_ON_SKIP is 1, a skip fails the run. A sanitizer's report always does.
 """
@@ -24,6 +24,7 @@ TOLERATED_WITH_SANITIZERS = {
     ("sim_mutants", "planting the mutants needs GCC"),
 }
 
+SLOWEST_SHOWN = 10
 # By default CTest keeps only the first kilobyte of a passed test's output.
 OUTPUT_BYTES = str(1 << 30)
 # A color code, as CTest writes it to XML.
@@ -71,6 +72,14 @@ def print_sanitizer_reports(folder: Path) -> bool:
     return bool(reports)
 
 
+def print_slowest(entries: list[ElementTree.Element]) -> None:
+    times = [(float(entry.attrib["time"]), entry.attrib["name"]) for entry in entries]
+    if len(times) > 1:
+        print("\nSlowest tests:")
+        for seconds, name in sorted(times, reverse=True)[:SLOWEST_SHOWN]:
+            print(f"  {seconds:6.1f} s  {name}")
+
+
 def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
@@ -90,6 +99,7 @@ def main() -> int:
             return status
         entries = ElementTree.parse(results).findall("testcase")
 
+    print_slowest(entries)
     skips = Counter((entry.attrib["name"], reason)
                     for entry in entries for reason in skip_reasons(entry))
     if entries:

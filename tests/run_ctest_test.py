@@ -65,6 +65,15 @@ class Skips(unittest.TestCase):
                     "sh", "-c", f"mkdir sanitizer_reports; echo '{text}' >sanitizer_reports/a.7")
                 self.assertEqual((status, text in report), (int(fails), fails))
 
+    def test_the_ten_slowest_tests_are_listed_in_order(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "CTestTestfile.cmake").write_text(
+            "".join(f"add_test(t{number} sleep 0.0{number % 10})\n" for number in range(12)))
+        report = subprocess.check_output([sys.executable, RUN_CTEST, "--test-dir", folder],
+                                         text=True).partition("Slowest tests:")[2]
+        times = [float(seconds) for seconds in re.findall(r"([\d.]+) s  t\d+", report)]
+        self.assertEqual((len(times), times), (10, sorted(times, reverse=True)))
+
     def test_a_failed_test_fails_the_run(self) -> None:
         self.assertNotEqual(self.run_entry("false", strict=False)[0], 0)
 
