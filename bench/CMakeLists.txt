@@ -1,6 +1,6 @@
 # `waggle_bench`: what the README of this folder explains. It takes Waggle from libwaggle.so like any
 # program, and beside it ZeroMQ and RocksDB themselves for the bare baselines.
-add_executable(waggle_bench)
+add_executable(waggle_bench EXCLUDE_FROM_ALL)
 target_sources(waggle_bench PRIVATE
   measure_hops.cc measure_stalls.cc
   measure_presence.cc measure_realtime.cc measure_watches.cc presence_agent.cc redis.cc
@@ -19,21 +19,18 @@ target_link_libraries(waggle_bench PRIVATE waggle_allocator
   waggle fmt::fmt PkgConfig::libzmq PkgConfig::libzstd PkgConfig::zlib waggle_rocksdb Threads::Threads)
 
 # The agents of `./dev bench swarm`.
-add_executable(waggle_members members/main.cc members/real.cc members/simulated.cc)
+add_executable(waggle_members EXCLUDE_FROM_ALL members/main.cc members/real.cc members/simulated.cc)
 target_link_libraries(waggle_members PRIVATE waggle_allocator
   waggle fmt::fmt PkgConfig::libzmq Threads::Threads)
 waggle_use_precompiled(waggle_pch waggle_members)
 add_dependencies(waggle_members waggle_cli)
 
-if(WAGGLE_SANITIZE)
-  set_target_properties(waggle_bench waggle_members PROPERTIES EXCLUDE_FROM_ALL ON)
-endif()
-
 # Speed is measured by `./dev bench`; this only shows that the program works.
-if(WAGGLE_BUILD_TESTS)
+if(WAGGLE_BUILD_TESTS AND NOT WAGGLE_SANITIZE)
+  add_dependencies(waggle_long_tier waggle_bench waggle_members)
   add_test(NAME bench_smoke COMMAND waggle_bench --quick --only resolution --json -)
   add_test(NAME bench_swarm_smoke COMMAND python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/large_swarm.py"
     $<TARGET_FILE:waggle_members> --program $<TARGET_FILE:waggle_cli>
     --size 20 --no-tenth --repeat 1 --rows agree differ quorum counter rejoin)
-  set_tests_properties(bench_smoke bench_swarm_smoke PROPERTIES LABELS bench TIMEOUT 120)
+  set_tests_properties(bench_smoke bench_swarm_smoke PROPERTIES LABELS long TIMEOUT 120)
 endif()

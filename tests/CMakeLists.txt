@@ -12,6 +12,8 @@ waggle_precompile(waggle_test_pch HEADERS <boost/test/unit_test.hpp> LIBS waggle
 
 # What `./dev fast` builds.
 add_custom_target(waggle_fast_tests)
+# The programs that only `./dev test --all` builds.
+add_custom_target(waggle_long_tier)
 
 # Scripts that call python3 find the system's Python through this link.
 file(MAKE_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}/bin")
@@ -37,12 +39,13 @@ if(WAGGLE_SANITIZE)
 endif()
 
 # waggle_add_test(<name> COMMAND <word>... [LABEL <label>] [ENVIRONMENT <VAR=value>...])
-# adds a CTest entry. The label is integration (default), fast, property, sim, exhaustive or fuzz.
+# adds a CTest entry. The label is integration (default), fast, property, sim, long or fuzz.
+# Only `./dev test --all` runs the label long.
 function(waggle_add_test name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "LABEL" "COMMAND;ENVIRONMENT")
   if(NOT arg_LABEL)
     set(arg_LABEL integration)
-  elseif(NOT arg_LABEL MATCHES "^(fast|property|sim|integration|exhaustive|fuzz)$")
+  elseif(NOT arg_LABEL MATCHES "^(fast|property|sim|integration|long|fuzz)$")
     message(FATAL_ERROR "${name}: unknown label '${arg_LABEL}'")
   endif()
   # The timeout only ends a test that hangs.
@@ -101,14 +104,13 @@ function(waggle_set_tests regex)
   set_tests_properties(${entries} PROPERTIES ${ARGN})
 endfunction()
 
-# Most entries wait, so CTest runs three per core. One that keeps a core busy counts as three.
-# These start first, because three slots are rarely free at once later.
+# Most entries wait, so CTest runs four per core. One that keeps a core busy counts as two.
 function(waggle_busy_tests regex)
-  waggle_set_tests("${regex}" PROCESSORS 3 COST 200)
+  waggle_set_tests("${regex}" PROCESSORS 2)
 endfunction()
 
-# Entries that wait for long start next, even before CTest has measured them.
-function(waggle_long_tests regex)
+# Entries that wait for long start first, even before CTest has measured them.
+function(waggle_early_tests regex)
   waggle_set_tests("${regex}" COST 100)
 endfunction()
 
@@ -132,10 +134,6 @@ function(waggle_test_program name)
   add_executable(${name} ${arg_SOURCES})
   target_compile_definitions(${name} PRIVATE WAGGLE_TEST_DIR="${CMAKE_CURRENT_SOURCE_DIR}")
   target_link_libraries(${name} PRIVATE waggle_test_main ${arg_LIBS})
-  if(WAGGLE_FAST_BUILD)
-    # -Og compiles faster than both -O0 and -O1. With it, GCC 12 reports this warning falsely.
-    target_compile_options(${name} PRIVATE -Og "$<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>")
-  endif()
   waggle_one_unit(${name})
   waggle_use_precompiled(waggle_test_pch ${name})
 endfunction()

@@ -1,6 +1,7 @@
 // The main function of every Boost.Test executable; see waggle_test() in CMakeLists.txt.
 // `EXECUTABLE -- foo_test.cc...` runs only the tests of those source files.
 
+#include <cstdlib>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -8,6 +9,8 @@
 #include <boost/test/tree/traverse.hpp>
 #include <boost/test/tree/visitor.hpp>
 #include <boost/test/unit_test.hpp>
+
+#include "tests/tier.h"
 
 namespace {
 
@@ -41,5 +44,6 @@ bool select_tests() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (!waggle::tier::is_long()) setenv("BOOST_TEST_RUN_FILTERS", "!@long", /*replace=*/0);
   return unit_test::unit_test_main(select_tests, argc, argv);
 }

@@ -1,6 +1,6 @@
 // Memory runs out while a frame or a stored record is read: the first allocation fails, then the
-// second, and so on until none does. A program of its own, since it replaces the operators new and
-// delete of the whole process.
+// second, and so on until none does. It replaces the operators new and delete of the whole
+// process.
 
 #include <atomic>
 #include <cstdlib>

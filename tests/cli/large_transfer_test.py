@@ -115,6 +115,7 @@ class Transfers(LargeCase):
         self.refused(3, "no key", "state", "get", "absent", "--output", "copy")
         self.assertFalse((self.directory / "copy").exists())
 
+    @program.long_tier
     @program.without_quarantine
     def test_memory_does_not_grow_with_the_value(self):
         self.serve()
@@ -154,7 +155,7 @@ class Transfers(LargeCase):
 
 
 class Interruptions(LargeCase):
-    data = DATA * 20
+    data = DATA * program.by_tier(10, 20)
 
     def suspend_after(self, process, field, size):
         """Lets the process run in short steps until it has moved that many bytes."""

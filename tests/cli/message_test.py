@@ -133,6 +133,7 @@ class Messages(ReplyCase):
             self.assertNotIn("secret", self.waggle(*command, "--json", *key("eve")).stdout)
         self.assertRegex(self.out("message", "receive", *key("bob")), "^m\tada\tsecret\n$")
 
+    @program.long_tier
     def test_ten_thousand_messages_survive_kills(self) -> None:
         def sender() -> program.Process:
             return self.agent("ada", "--data", self.directory / "ada")

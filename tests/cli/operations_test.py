@@ -109,6 +109,7 @@ class Operations(ReplyCase):
             for part in (schema, *schema.get("properties", {}).values()):
                 self.assertTrue(part["description"], name)
 
+    @program.long_tier
     def test_every_example_runs_on_an_agent(self):
         for row in self.rows:
             with self.subTest(row["name"]):

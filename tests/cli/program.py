@@ -36,6 +36,18 @@ LONG_HEARTBEAT = "30s"     # for tests that suspend a process, or that any recon
 # Scales a bound on memory: ThreadSanitizer adds shadow memory to every page that is used.
 MEMORY_FACTOR = 4 if "thread" in SANITIZERS else 1
 
+LONG_TIER = os.environ.get("WAGGLE_TEST_TIER") == "long"  # set by ./dev test --all
+
+
+def by_tier(short, long):
+    """The long tier has further seeds, combinations and sizes."""
+    return long if LONG_TIER else short
+
+
+def long_tier(test):
+    """For a test that only the long tier has. It does not count as skipped otherwise."""
+    return test if LONG_TIER else None
+
 
 def without_quarantine(test):
     """For a test that measures memory: AddressSanitizer keeps 256 MiB of freed blocks."""
@@ -305,13 +317,12 @@ class Case(unittest.TestCase):
                      "--authorized-keys", "authorized_keys", *(("--swarm", swarm) if swarm else ()))
 
     def until(self, condition, what):
-        deadline = time.monotonic() + HANG_LIMIT
-        pause = 0.02  # grows, because most conditions start a process
+        start = time.monotonic()
         while not condition():
-            if time.monotonic() > deadline:
+            waited = time.monotonic() - start
+            if waited > HANG_LIMIT:
                 self.fail(f"not in time: {what}")
-            time.sleep(pause)
-            pause = min(1.5 * pause, 0.25)
+            time.sleep(min(0.02 + waited / 4, 1))  # most conditions start a process
 
 
 def main():

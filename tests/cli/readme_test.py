@@ -1,6 +1,7 @@
 """Runs the manual's examples and checks its links. CONTRIBUTING.md gives the conventions."""
 
 import dataclasses
+import functools
 import os
 import pathlib
 import re
@@ -47,6 +48,7 @@ def prose(page):
     return FENCE.sub("", page.read_text("utf-8"))
 
 
+@functools.cache
 def anchors(page):
     headings = re.findall(r"^#+ (.*)", prose(page), re.M)
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -47,7 +47,7 @@ class DatabaseCase(program.Case):
 
     def use_new_database(self, template="template0"):
         self.database = f"test{next(self._numbers)}"
-        self.postgres.sql(f"CREATE DATABASE {self.database} TEMPLATE {template}")
+        self.postgres.sql(f"CREATE DATABASE {self.database} TEMPLATE {template} STRATEGY FILE_COPY")
         self.cluster = ("--cluster", self.postgres.conninfo(self.database))
         self.join = self.cluster + (() if self.replicas else ("--cluster-single-database",))
 

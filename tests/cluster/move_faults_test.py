@@ -28,9 +28,10 @@ class MoveFaults(MoveCase):
             self.start_node(name)
         self.put("key", "value")
         before = self.epoch(), self.history("key")
+        deaths = (("copying", "target"), ("ready", "source"),
+                  ("paused", "source"), ("paused", "target"))
         with self.counting(self.attached_agent("writer")):
-            for state, victim in (("copying", "target"), ("ready", "source"),
-                                  ("paused", "source"), ("paused", "target")):
+            for state, victim in program.by_tier(deaths[::2], deaths):
                 owners = self.await_separate_owners()
                 source = self.shard_of()
                 target = 1 - source

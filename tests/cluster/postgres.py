@@ -54,13 +54,12 @@ def free_port() -> int:
 
 
 def wait_until(condition: Callable[[], T | None], what: str) -> T:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    pause = 0.05  # grows, because most conditions start a process
+    start = time.monotonic()
     while not (result := condition()):
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - start
+        if waited > TIMEOUT_SECONDS:
             raise TimeoutError(f"timed out waiting for {what}")
-        time.sleep(pause)
-        pause = min(1.25 * pause, 0.25)
+        time.sleep(min(0.1 + waited / 3, 1))  # most conditions start a process and a backend
     return result
 
 
@@ -97,6 +96,9 @@ class Postgres:
     """A primary and its replicas, one of which must confirm each commit."""
 
     def __init__(self, replicas: int = 0) -> None:
+        # SCRAM's key derivation is much of what a short connection costs.
+        is_short_tier = os.environ.get("WAGGLE_TEST_TIER") == "short"
+        self.authentication = "md5" if is_short_tier else "scram-sha-256"
         self.replicated = replicas > 0
         self.password = secrets.token_hex(16)
         # The postgres user may be unable to reach root's TMPDIR.
@@ -154,7 +156,7 @@ class Postgres:
             for path in (self._directory, password_file):
                 os.chown(path, pwd.getpwnam("postgres").pw_uid, -1)
         self._run(server_command("initdb", "-D", self.primary.data, "-U", "waggle", "--no-sync",
-                                 "--no-locale", "-E", "UTF8", "--auth=scram-sha-256",
+                                 "--no-locale", "-E", "UTF8", f"--auth={self.authentication}",
                                  "--pwfile", password_file))
         with (self.primary.data / "postgresql.conf").open("a") as settings:
             settings.write(SETTINGS)

@@ -13,4 +13,4 @@ waggle_python_tests(endings
   "WAGGLE_ENDINGS_HOLDER=$<TARGET_FILE:waggle_endings_holder>"
   "WAGGLE_TYPESCRIPT=${PROJECT_BINARY_DIR}/bindings/typescript")
 waggle_set_tests("^endings_" FIXTURES_REQUIRED typescript)
-waggle_long_tests("^endings_")
+waggle_early_tests("^endings_")

@@ -15,6 +15,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
+#include "tests/tier.h"
 
 namespace waggle::testing::replay_test {
 namespace {
@@ -75,7 +76,7 @@ BOOST_AUTO_TEST_CASE(damaged_copies_of_the_corpus_pass) {
   Prng prng(7);
   for (const auto& [name, bytes] : read_corpus()) {
     BOOST_TEST_CONTEXT(name) {
-      for (int i = 0; i < 150; ++i) replay_input(damaged(bytes, prng));
+      for (std::uint64_t i = 0; i < tier::pick(15, 150); ++i) replay_input(damaged(bytes, prng));
     }
   }
 }

@@ -29,46 +29,44 @@ set(run "${CMAKE_CURRENT_BINARY_DIR}/run_guarantees")
 
 # One entry per fault, so that only one of them starts PostgreSQL.
 foreach(fault IN ITEMS none delayed_broadcasts agent_restart coordinator_kill takeover)
-  waggle_add_test(guarantees_fault_${fault} COMMAND "${run}" --pairwise --fault ${fault})
+  waggle_add_test(guarantees_fault_${fault} COMMAND "${run}" --sample --fault ${fault})
 endforeach()
 waggle_python_tests(guarantees ${environment})
-waggle_long_tests("^guarantees_")
+waggle_early_tests("^guarantees_")
 
-# 40 seeds in four parts.
+# waggle_seeded_test(<name> <script> <first seed> <seeds> <further seeds> <argument>...)
+# The further seeds belong to the long tier.
+function(waggle_seeded_test name script first seeds further)
+  set(command COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_${script}" ${ARGN})
+  waggle_add_test(guarantees_${name} ${command} --seed ${first} --seeds ${seeds})
+  if(further)
+    math(EXPR next "${first} + ${seeds}")
+    waggle_add_test(guarantees_${name}_long ${command} --seed ${next} --seeds ${further} LABEL long)
+  endif()
+endfunction()
+
 foreach(part RANGE 3)
   math(EXPR from "${part} * 10 + 1")
-  waggle_add_test(guarantees_model_${part}
-    COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 10 --seed ${from}
-      --front-end json_lines python commands)
+  waggle_seeded_test(model_${part} model ${from} 2 8 --front-end json_lines python commands)
 endforeach()
 # These run behind a faulty proxy, and mostly wait.
-waggle_add_test(guarantees_model_typescript
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --front-end typescript)
-waggle_add_test(guarantees_model_remote
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_model" --seeds 3 --seed 4
-    --front-end mcp typescript mcp_http)
-waggle_add_test(guarantees_invariance
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3
-    --variation restart partial interval no_replica agent_restart)
+waggle_seeded_test(model_typescript model 1 1 2 --front-end typescript)
+waggle_seeded_test(model_remote model 4 1 2 --front-end mcp typescript mcp_http)
+waggle_seeded_test(invariance invariance 1 1 2
+  --variation restart partial interval no_replica agent_restart)
 # Every fourth seed has puts that ask to be detached.
-waggle_add_test(guarantees_invariance_detached
+waggle_seeded_test(invariance_detached invariance 4 1 0 --variation detached restart)
+waggle_add_test(guarantees_invariance_detached_long LABEL long
   COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seed 4
-    --variation detached restart partial no_replica agent_restart)
-waggle_add_test(guarantees_invariance_front_ends
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 3 --variation front_ends)
-waggle_add_test(guarantees_invariance_links
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation links)
-waggle_add_test(guarantees_invariance_relay
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --seed 3 --variation relay)
-waggle_add_test(guarantees_invariance_during_rounds
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 4 --variation during_rounds)
-waggle_add_test(guarantees_invariance_rejoins
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation rejoins)
-# One seed for each library and for the commands.
-waggle_add_test(guarantees_invariance_sizes
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 6 --variation sizes)
-waggle_add_test(guarantees_invariance_takeover
-  COMMAND "${CMAKE_CURRENT_BINARY_DIR}/run_invariance" --seeds 2 --variation takeover)
+    --variation partial no_replica agent_restart)
+waggle_seeded_test(invariance_front_ends invariance 1 1 2 --variation front_ends)
+waggle_seeded_test(invariance_links invariance 1 1 1 --variation links)
+waggle_seeded_test(invariance_relay invariance 3 1 1 --variation relay)
+waggle_seeded_test(invariance_during_rounds invariance 1 2 2 --variation during_rounds)
+waggle_seeded_test(invariance_rejoins invariance 1 1 1 --variation rejoins)
+# Six seeds take each library and the commands in turn.
+waggle_seeded_test(invariance_sizes invariance 1 2 4 --variation sizes)
+waggle_seeded_test(invariance_takeover invariance 1 1 1 --variation takeover)
 waggle_set_tests("^guarantees_(fault_|model_[a-z]|parity|invariance_(front|rejoins|sizes))"
   FIXTURES_REQUIRED typescript)
 waggle_busy_tests("^guarantees_model_[0-9]")

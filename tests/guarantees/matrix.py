@@ -1,4 +1,4 @@
-"""Which combinations of workload, front end, replica and fault exist, and a pairwise subset."""
+"""Which combinations of workload, front end, replica and fault exist, and the tested subsets."""
 
 import itertools
 import zlib
@@ -74,15 +74,25 @@ def all_scenarios():
 
 
 def pairwise_scenarios():
-    """Greedily picks the scenario that covers the most new pairs, until none is left."""
+    """The long tier's scenarios, which have every possible pair of choices."""
+    return covering(Scenario.pairs)
+
+
+def short_scenarios():
+    """These have every choice, and every possible pair of a front end and a fault."""
+    return covering(lambda one: {*zip(one._fields, one), (one.front_end, one.fault)})
+
+
+def covering(traits_of):
+    """Greedily picks the scenario that covers the most new traits, until none is left."""
     # Ties go against takeovers, which are slow, and are otherwise broken by a hash. In table order,
     # most would go to the first replica and fault.
     shuffled = sorted(all_scenarios(), key=lambda scenario: (scenario.fault == "takeover",
                                                              zlib.crc32(str(scenario).encode())))
-    pairs = {scenario: scenario.pairs() for scenario in shuffled}
-    uncovered = set().union(*pairs.values())
+    traits = {scenario: traits_of(scenario) for scenario in shuffled}
+    uncovered = set().union(*traits.values())
     chosen = []
     while uncovered:
-        chosen.append(max(shuffled, key=lambda scenario: len(pairs[scenario] & uncovered)))
-        uncovered -= pairs[chosen[-1]]
+        chosen.append(max(shuffled, key=lambda scenario: len(traits[scenario] & uncovered)))
+        uncovered -= traits[chosen[-1]]
     return sorted(chosen)

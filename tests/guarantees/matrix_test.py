@@ -1,4 +1,4 @@
-"""The scenarios of ./dev test cover every possible pair."""
+"""The short tier has every choice, and the long tier every possible pair."""
 
 import itertools
 import pathlib
@@ -15,6 +15,13 @@ class MatrixTest(unittest.TestCase):
         for first, second in itertools.combinations(range(len(matrix.DIMENSIONS)), 2):
             self.assertEqual({(one[first], one[second]) for one in chosen},
                              {(one[first], one[second]) for one in possible})
+
+    def test_the_short_set_has_every_choice_and_each_front_end_under_each_fault(self):
+        possible, chosen = matrix.all_scenarios(), matrix.short_scenarios()
+        for dimension, names in matrix.DIMENSIONS.items():
+            self.assertEqual({getattr(one, dimension) for one in chosen}, set(names))
+        self.assertEqual({(one.front_end, one.fault) for one in chosen},
+                         {(one.front_end, one.fault) for one in possible})
 
     def test_every_missing_pair_is_named_by_an_exclusion(self):
         chosen = matrix.pairwise_scenarios()

@@ -22,6 +22,7 @@ class OperationTableTest(program.Case):
         rows = [row["name"] for row in self.json("reference", "operations")["operations"]]
         self.assertCountEqual([*DRAWN, *" ".join(NEVER_DRAWN.values()).split()], rows)
 
+    @program.long_tier
     def test_the_seeds_draw_every_listed_call(self):
         plans = (draw(seed, ["json_lines", "python", "commands"])[1] for seed in range(1, 201))
         drawn = {call["op"] for steps in plans for step in steps for call in step.calls}
@@ -193,6 +194,7 @@ class ReadsBeforeEachPut(LiveSwarm):
 
 
 class PlantedBugTest(program.Case):
+    @program.long_tier
     def test_a_lost_update_is_found_and_shortened(self):
         key = "app/open/keep"
         put = {"op": "put", "key": key, "value": {"a": 1}}

@@ -47,6 +47,7 @@ class PlantedBugsTest(program.Case):
     def test_every_workload_has_a_planted_bug(self):
         self.assertEqual({workload for workload, _, _ in CASES}, set(WORKLOADS))
 
+    @program.long_tier
     def test_every_planted_bug_is_found(self):
         for workload, bug, message in CASES:
             with self.subTest(workload, message=message):

@@ -31,7 +31,7 @@ def main():
     for dimension, names in matrix.DIMENSIONS.items():
         parser.add_argument("--" + dimension.replace("_", "-"), nargs="+", metavar="NAME",
                             choices=list(names), default=list(names), help=", ".join(names))
-    parser.add_argument("--pairwise", action="store_true",
+    parser.add_argument("--sample", action="store_true",
                         help="run only the scenarios of ./dev test")
     parser.add_argument("--repeat", type=int, default=1, metavar="N",
                         help="run each scenario N times")
@@ -39,7 +39,8 @@ def main():
     options = parser.parse_args()
 
     selection = {dimension: getattr(options, dimension) for dimension in matrix.DIMENSIONS}
-    candidates = matrix.pairwise_scenarios() if options.pairwise else matrix.all_scenarios()
+    sample = program.by_tier(matrix.short_scenarios, matrix.pairwise_scenarios)
+    candidates = sample() if options.sample else matrix.all_scenarios()
     scenarios = [scenario for scenario in candidates if scenario.matches(selection)]
     if not scenarios:
         parser.error("no scenario matches; matrix.py lists the excluded combinations")

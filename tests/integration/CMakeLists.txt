@@ -9,7 +9,7 @@ waggle_python_tests(integration "WAGGLE_LINEARIZABLE=$<TARGET_FILE:waggle_linear
 waggle_set_tests("^integration_" SKIP_RETURN_CODE 77)
 
 # A few cycles of ./dev soak. The seed is fixed: what differs between two runs is the machine's.
-waggle_add_test(integration_soak
+waggle_add_test(integration_soak LABEL long
   COMMAND "${python}" "${CMAKE_CURRENT_SOURCE_DIR}/soak.py" --cycles 12 --seed 5)
-waggle_long_tests("^integration_")
+waggle_early_tests("^integration_")
 waggle_busy_tests("_(flood|memory|storm)_test")

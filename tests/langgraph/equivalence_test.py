@@ -7,10 +7,10 @@ import random
 from langgraph.checkpoint.memory import InMemorySaver
 from langgraph.store.memory import InMemoryStore
 
-from program import PATIENCE, Case, main
+from program import PATIENCE, Case, by_tier, main
 from waggle.langgraph import WaggleSaver, WaggleStore
 
-SEEDS = range(int(os.getenv("WAGGLE_SEED", 1)), int(os.getenv("WAGGLE_SEEDS", 4)) + 1)
+SEEDS = range(int(os.getenv("WAGGLE_SEED", 1)), int(os.getenv("WAGGLE_SEEDS", by_tier(1, 4))) + 1)
 TEXTS = ["a", "a/b", "a*", "a?", "*", "a\\", "%2A", "ä☃😀", "~", "a b\0\n", "x" * 3000,
          "x" * 3000 + "y"]
 

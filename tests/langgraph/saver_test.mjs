@@ -97,8 +97,9 @@ scenario("sixty tool calls of 20 kB take under 5 MiB", async ({ open, run }) => 
   assert.equal(Object.getPrototypeOf(messages[1]), AIMessage.prototype);
 });
 
-scenario("a value of 20 MiB and a record with many channels read back", async ({ open }) => {
-  for (const [id, value] of [noise(1, 20 * 2 ** 20), new Uint8Array(20 * 2 ** 20)].entries()) {
+scenario("a large value and a record with many channels read back", async ({ open }) => {
+  const size = (process.env.WAGGLE_TEST_TIER === "long" ? 20 : 3) * 2 ** 20;
+  for (const [id, value] of [noise(1, size), new Uint8Array(size)].entries()) {
     await put(open(), `${id}`, value);
     assert.equal(Buffer.compare(await latest(open()), value), 0);
   }

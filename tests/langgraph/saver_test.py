@@ -21,7 +21,7 @@ from langgraph.graph import END, START, StateGraph
 from langgraph.types import Command, Send, interrupt
 
 import waggle
-from program import PATIENCE, Case, main
+from program import PATIENCE, Case, long_tier, main
 from proxy import NEAR, Proxy
 from waggle.langgraph import DamagedCheckpoint, WaggleSaver
 from waggle.values import value_of
@@ -143,6 +143,7 @@ class GraphTest(SaverCase):
         for step, state in enumerate(reversed(history[:-1])):
             self.assertEqual(state.values["messages"], result["messages"][:step])
 
+    @long_tier
     def test_a_value_of_20_mib_and_a_record_with_many_channels_read_back(self):
         for id, value in enumerate((noise(1, 20 * 2**20), bytes(20 * 2**20))):
             put(self.saver, str(id), value)

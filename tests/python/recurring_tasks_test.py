@@ -80,6 +80,7 @@ class RecurringTasks(program.Case):
             # The log has wall-clock times, whereas the limit follows the monotonic clock.
             self.assertGreater(shortest, timedelta(milliseconds=900), group)
 
+    @program.long_tier
     def test_a_graph_with_rate_limits_and_recurring_tasks_is_exact_under_kills(self):
         server = self.serve(config=SCHEDULES)
         results = self.add_graph()

@@ -4,4 +4,4 @@ add_library(waggle_faulty_disk MODULE faulty_disk.cc)
 target_compile_options(waggle_faulty_disk PRIVATE -fno-sanitize=all)
 waggle_python_tests(remedies "PYTHONPATH=${python_path}:${helpers}"
   "WAGGLE_FAULTY_DISK=$<TARGET_FILE:waggle_faulty_disk>")
-waggle_long_tests("^remedies_(cluster|last_minute|resources)_test$")
+waggle_early_tests("^remedies_(cluster|last_minute|resources)_test$")

@@ -52,7 +52,10 @@ add_custom_command(
           "${mutated_dir}" ${mutated_sources}
   DEPENDS mutants.py ${mutated_originals}
   VERBATIM)
-add_executable(waggle_sim_mutants mutants_main.cc ${mutated_copies} "${mutated_dir}/mutants.inc")
+# Every build checks that the mutations still match the sources, but only the long tier compiles them.
+add_custom_target(waggle_mutated_sources ALL DEPENDS "${mutated_dir}/mutants.inc")
+add_executable(waggle_sim_mutants EXCLUDE_FROM_ALL mutants_main.cc ${mutated_copies})
+add_dependencies(waggle_sim_mutants waggle_mutated_sources)
 target_include_directories(waggle_sim_mutants PRIVATE "${mutated_dir}")
 target_link_libraries(waggle_sim_mutants PRIVATE waggle_sim_world)
 # An original may share its object with sources that have no copy. What is linked first counts, and
@@ -60,12 +63,13 @@ target_link_libraries(waggle_sim_mutants PRIVATE waggle_sim_world)
 target_link_options(waggle_sim_mutants PRIVATE -Wl,--allow-multiple-definition)
 # That holds only for GCC. Clang inlines the original into callers in the same object.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  waggle_add_test(sim_finds_planted_mutants LABEL sim COMMAND waggle_sim_mutants)
+  waggle_add_test(sim_finds_planted_mutants LABEL long COMMAND waggle_sim_mutants)
+  add_dependencies(waggle_long_tier waggle_sim_mutants)
 else()
-  set_target_properties(waggle_sim_mutants PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
+  set_target_properties(waggle_sim_mutants PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
   waggle_skipped_test(sim_mutants "planting the mutants needs GCC")
 endif()
 
 waggle_use_precompiled(waggle_pch waggle_sim_world waggle_sim waggle_sim_mutants)
 waggle_one_unit(waggle_sim_world waggle_sim_mutants)
-waggle_busy_tests("^sim_")
+waggle_busy_tests("^sim_(seeds|finds|checkers|orders|frame|persist)")

@@ -35,7 +35,7 @@ std::uint64_t caught_by(const PlantedBug& bug) {
 
 }  // namespace
 
-BOOST_AUTO_TEST_CASE(every_planted_bug_is_caught_by_its_checker) {
+BOOST_AUTO_TEST_CASE(every_planted_bug_is_caught_by_its_checker, *boost::unit_test::label("long")) {
   for (const PlantedBug& bug : planted_bugs()) {
     const std::uint64_t seed = caught_by(bug);
     BOOST_TEST(seed != 0u, "not caught by '" << bug.checker.text() << "': " << bug.name);

@@ -2,7 +2,8 @@
 // and every pair of frames, lost, doubled or late. Whatever the checkers watch holds each time.
 //
 // Bound: two faults a history. A frame that comes late, or for the second time, comes some writes
-// later, so that it is overtaken by what was sent behind it.
+// later, so that it is overtaken by what was sent behind it. The short tier takes each single
+// fault, and a sample of the pairs.
 
 #include <cstdint>
 #include <string>
@@ -12,6 +13,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "tests/sim/random_world.h"
+#include "tests/tier.h"
 
 namespace waggle::sim {
 namespace {
@@ -45,7 +47,9 @@ std::uint64_t holds(std::uint64_t seed, std::vector<FatedFrame> fated) {
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(no_two_frames_lost_doubled_or_late_break_anything) {
+  const std::uint64_t stride = tier::pick(23, 1);
   std::uint64_t histories = 0;
+  std::uint64_t pairs = 0;
   for (const std::uint64_t seed : {1u, 2u}) {
     const std::uint64_t frames = holds(seed, {});
     BOOST_TEST_REQUIRE(frames > 20u);
@@ -56,6 +60,7 @@ BOOST_AUTO_TEST_CASE(no_two_frames_lost_doubled_or_late_break_anything) {
         ++histories;
         for (std::uint64_t second = first + 1; second <= then; ++second)
           for (const Fate other : kFates) {
+            if (pairs++ % stride != 0) continue;
             (void)holds(seed, {{first, fate}, {second, other}});
             ++histories;
           }

@@ -7,6 +7,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "tests/sim/round_script.h"
+#include "tests/tier.h"
 
 namespace waggle::sim::invariance {
 
@@ -18,7 +19,7 @@ BOOST_AUTO_TEST_CASE(restarts_and_replicas_change_no_result) {
       {"restarts", {.expiry = false, .restarts = true}},
       {"interval", {.expiry = false, .interval = IntervalOptions{.flush_after = Millis{1}}}},
       {"partial", {.expiry = false, .partial = PartialReplicaOptions{{{"all", {"*"}}}}}}};
-  for (std::uint64_t seed = 1; seed <= round_script::seeds_or(40); ++seed) {
+  for (std::uint64_t seed = 1; seed <= round_script::seeds_or(tier::pick(10, 40)); ++seed) {
     Script plain(seed, {.expiry = false});
     std::vector<std::string> expected(40);
     for (std::string& step : expected) step = plain.step();

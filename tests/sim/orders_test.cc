@@ -14,7 +14,8 @@
 // lead to the same (sleep sets, P. Godefroid 1996). A test below compares that with all orders.
 //
 // WAGGLE_FAULTS=2 allows more of them, WAGGLE_DEPTH=9 ends the search after so many choices: then
-// frames arrive as they were sent. WAGGLE_HISTORY="puts: a1-writes a1-up" tells that one.
+// frames arrive as they were sent. The short tier ends it after six.
+// WAGGLE_HISTORY="puts: a1-writes a1-up" tells that one.
 
 #include <algorithm>
 #include <cstdint>
@@ -33,6 +34,7 @@
 #include "protocol/calls/writes.h"
 #include "tests/sim/random_world.h"
 #include "tests/sim/world.h"
+#include "tests/tier.h"
 
 namespace waggle::sim {
 namespace {
@@ -353,11 +355,12 @@ BOOST_AUTO_TEST_CASE(no_order_of_frames_and_writes_breaks_anything) {
   if (const char* history = std::getenv("WAGGLE_HISTORY")) return tell(history);
   for (Work work : works()) {
     work.faults = number_of("WAGGLE_FAULTS", work.faults);
-    if (!Search(work, true, number_of("WAGGLE_DEPTH", SIZE_MAX)).run()) return;
+    if (!Search(work, true, number_of("WAGGLE_DEPTH", tier::pick(6, SIZE_MAX))).run()) return;
   }
 }
 
-BOOST_AUTO_TEST_CASE(the_orders_that_are_left_out_tell_nobody_anything_else) {
+BOOST_AUTO_TEST_CASE(the_orders_that_are_left_out_tell_nobody_anything_else,
+                     *boost::unit_test::label("long")) {
   const Work works[] = {{"orders", 0, {{add_to_all("a1", 1)}, {add_to_all("a2", 2)}}},
                         {"faults", 1, {{add_to_all("a1", 1)}, {}}}};
   for (const Work& work : works) {

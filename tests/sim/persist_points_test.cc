@@ -1,12 +1,13 @@
 // A process dies at every single batch of a small history, the coordinator's or an agent's: with
 // the batch on the disk and nobody told, and without it. Whatever the checkers watch holds after
-// each of these deaths.
+// each of these deaths. The short tier takes every eighth batch.
 
 #include <cstdint>
 
 #include <boost/test/unit_test.hpp>
 
 #include "tests/sim/random_world.h"
+#include "tests/tier.h"
 
 namespace waggle::sim {
 namespace {
@@ -34,7 +35,8 @@ std::uint64_t batches_of(const Plan& plan) {
 void die_at_each_batch(std::uint64_t seed, bool agent) {
   const std::uint64_t batches = batches_of(busy_plan(seed, agent));
   BOOST_TEST_REQUIRE(batches > 20u);
-  for (std::uint64_t at = 1; at <= batches; ++at)
+  const std::uint64_t stride = tier::pick(8, 1);
+  for (std::uint64_t at = 1; at <= batches; at += stride)
     for (const bool stays : {false, true}) {
       Plan plan = busy_plan(seed, agent);
       plan.dies_at_batch = at;
@@ -42,7 +44,7 @@ void die_at_each_batch(std::uint64_t seed, bool agent) {
       BOOST_TEST(batches_of(plan) != 0u, "seed " << seed << ", batch " << at << " of " << batches
                                                  << (stays ? ", on the disk" : ", not written"));
     }
-  BOOST_TEST_MESSAGE("seed " << seed << ": " << 2 * batches << " deaths");
+  BOOST_TEST_MESSAGE("seed " << seed << ": " << batches << " batches");
 }
 
 }  // namespace

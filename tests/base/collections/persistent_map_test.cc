@@ -17,6 +17,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
+#include "tests/tier.h"
 
 namespace waggle {
 
@@ -220,7 +221,7 @@ Weight WeighHolder::operator()(const std::string& key, const Holder& holder) con
 }  // namespace
 
 BOOST_AUTO_TEST_CASE(random_versions_are_as_plain_maps_and_never_change) {
-  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+  for (std::uint64_t seed = 1; seed <= tier::pick(10, 60); ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       World world(seed);
       for (int i = 0; i < 3000; ++i) {

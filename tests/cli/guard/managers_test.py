@@ -55,18 +55,21 @@ class Managers(GuardCase):
                            "touch -d '1 minute' lefthook.yml; git commit -am edit; "
                            "test -e .git/hooks/prepare-commit-msg")
 
+    @program.long_tier
     def test_husky_can_come_first(self) -> None:
         self.check_husky(guard_first=False)
 
     def test_husky_can_come_second(self) -> None:
         self.check_husky(guard_first=True)
 
+    @program.long_tier
     def test_pre_commit_can_come_first(self) -> None:
         self.check_pre_commit(guard_first=False)
 
     def test_pre_commit_can_come_second(self) -> None:
         self.check_pre_commit(guard_first=True)
 
+    @program.long_tier
     def test_lefthook_can_come_first(self) -> None:
         self.check_lefthook(guard_first=False)
 

@@ -17,6 +17,7 @@
 
 #include "base/prng.h"
 #include "tests/crdt/rules/merge_world.h"
+#include "tests/tier.h"
 
 namespace waggle::laws {
 namespace {
@@ -163,7 +164,7 @@ World::Met operator+(World::Met a, const World::Met& b) {
 
 // All schedules of a type; what they met, of all together.
 World::Met hold_in_random_schedules(ValueType type) {
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
   World::Met met;
   for (std::uint64_t seed = first; seed < first + schedules; ++seed) {
@@ -322,22 +323,26 @@ BOOST_AUTO_TEST_CASE(a_map_has_the_fields_with_an_unremoved_update_each_by_its_t
   BOOST_TEST(met.deltas > 0U);
 }
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_flag) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_flag,
+                     *boost::unit_test::label("long")) {
   for (const ValueType type : {ValueType::kEnableFlag, ValueType::kDisableFlag})
     hold_in_all_schedules(type, {FlagOp{true, type}, FlagOp{false, type}});
 }
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_set) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_set,
+                     *boost::unit_test::label("long")) {
   for (const ValueType type : {ValueType::kOrSet, ValueType::kRemoveWinsSet})
     hold_in_all_schedules(type, {SetAddOp{{"x"}, type}, SetRemoveOp{{"x"}, type}});
 }
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_resettable_counter) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_resettable_counter,
+                     *boost::unit_test::label("long")) {
   const ValueType type = ValueType::kResettableCounter;
   hold_in_all_schedules(type, {IncrOp{3, type}, ResetOp{}});
 }
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_what_adds_up_or_grows) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_what_adds_up_or_grows,
+                     *boost::unit_test::label("long")) {
   hold_in_all_schedules(ValueType::kCounter, {IncrOp{3}, IncrOp{-2}});
   hold_in_all_schedules(ValueType::kGrowCounter,
                         {IncrOp{1, ValueType::kGrowCounter}, IncrOp{2, ValueType::kGrowCounter}});
@@ -352,7 +357,8 @@ BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_what_add
   hold_in_all_schedules(ValueType::kOnceFlag, {raise, raise});
 }
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_siblings_and_fields) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_siblings_and_fields,
+                     *boost::unit_test::label("long")) {
   hold_in_all_schedules(ValueType::kMultiRegister,
                         {PutOp{ContentType::kText, "x", ValueType::kMultiRegister},
                          PutOp{ContentType::kText, "y", ValueType::kMultiRegister}});

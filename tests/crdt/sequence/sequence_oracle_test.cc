@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "tests/crdt/sequence/sequence_world.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -22,7 +23,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 }
 
 void run_schedules(SequenceUnit unit) {
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
   for (std::uint64_t seed = first; seed < first + schedules; ++seed) {
     BOOST_TEST_INFO_SCOPE("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed);
@@ -129,7 +130,8 @@ BOOST_AUTO_TEST_CASE(long_schedules_give_what_the_tree_of_the_paper_gives) {
     for (int steps = 0; steps < 250; ++steps) world.step();
     world.finish();
   };
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", 20'000) / 400;
+  const std::uint64_t schedules =
+      from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000)) / 400;
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
   for (std::uint64_t seed = first; seed < first + std::max<std::uint64_t>(schedules, 1); ++seed)
     run(seed);
@@ -139,7 +141,8 @@ BOOST_AUTO_TEST_CASE(long_schedules_give_what_the_tree_of_the_paper_gives) {
 
 // As a program writes and no person: dozens of edits of one operation where others wrote meanwhile.
 BOOST_AUTO_TEST_CASE(operations_of_many_edits_at_one_place_give_what_the_tree_of_the_paper_gives) {
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", 20'000) / 250;
+  const std::uint64_t schedules =
+      from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000)) / 250;
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
   for (std::uint64_t seed = first; seed < first + std::max<std::uint64_t>(schedules, 1); ++seed) {
     BOOST_TEST_INFO_SCOPE("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed);

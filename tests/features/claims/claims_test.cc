@@ -14,6 +14,7 @@
 #include "base/prng.h"
 #include "features/claims/claim_record.h"
 #include "features/claims/limits.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -262,7 +263,7 @@ BOOST_AUTO_TEST_CASE(a_full_line_is_served_whoever_asks_again) {
   const std::string same(limits::kClaimBytes - 6, 'a');
   for (std::size_t i = 0; i < limits::kClaimPatterns; ++i)
     claims.hold(claim(fmt::format("*{:04}{}", i, same), i + 1), Instant{90'000});
-  for (int round = 0; round < 10; ++round)
+  for (std::uint64_t round = 0; round < tier::pick(2, 10); ++round)
     for (std::size_t i = 0; i < limits::kClaimsWaiting; ++i) {
       const std::string wanted = fmt::format("?{:04}{}", i, same);
       BOOST_TEST_REQUIRE(*claims.line().wait(waiting(wanted, i + 1)) == 1u);

@@ -18,6 +18,7 @@
 #include "base/json/json_pointer.h"
 #include "base/prng.h"
 #include "resolver/json/json_merge.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -467,7 +468,7 @@ BOOST_AUTO_TEST_CASE(large_keyed_arrays_need_no_bound) {
 
 BOOST_AUTO_TEST_CASE(all_options_agree_with_the_oracle_and_keep_the_laws) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   std::uint64_t clean = 0;
   std::map<Kind, std::uint64_t> kinds;
   for (std::uint64_t seed = first; seed < first + count; ++seed) {

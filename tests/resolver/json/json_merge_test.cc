@@ -20,6 +20,7 @@
 #include "base/json/json_pointer.h"
 #include "base/prng.h"
 #include "resolver/json/json_array_merge.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -400,7 +401,7 @@ BOOST_AUTO_TEST_CASE(a_favored_side_wins_only_at_the_conflict) {
 
 BOOST_AUTO_TEST_CASE(laws_hold_for_random_triples) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   std::uint64_t clean = 0;
   std::uint64_t mixed = 0;
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
@@ -428,7 +429,7 @@ BOOST_AUTO_TEST_CASE(laws_hold_for_random_triples) {
 
 BOOST_AUTO_TEST_CASE(two_levels_of_scalars_agree_with_the_oracle) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {
       Prng prng(seed);
@@ -455,7 +456,7 @@ Json::Array joined(const Json::Array& a, const Json::Array& b, const Json::Array
 // is known without a comparison of items.
 BOOST_AUTO_TEST_CASE(changes_of_an_array_on_either_side_of_an_item_that_stays_are_joined) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 20'000);
+  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
   const Json::Array middle = {{std::string("middle")}};
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {

@@ -17,6 +17,7 @@
 #include "resolver/text/moves.h"
 #include "resolver/text/text_edits.h"
 #include "resolver/three_way.h"
+#include "tests/tier.h"
 
 namespace waggle {
 namespace {
@@ -79,7 +80,7 @@ BOOST_AUTO_TEST_CASE(edits_within_one_line_are_combined) {
 }
 
 BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
-  for (std::uint64_t seed = 0; seed < kCharacterSeeds; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(kCharacterSeeds / 10, kCharacterSeeds); ++seed) {
     BOOST_TEST_INFO_SCOPE("seed " << seed);
     Prng prng(seed);
     const auto characters = random_characters(prng, prng.below(60));
@@ -110,7 +111,7 @@ BOOST_AUTO_TEST_CASE(the_laws_hold_for_random_edits) {
 
 // Every character is distinct, so there is one correct result, which is built alongside the sides.
 BOOST_AUTO_TEST_CASE(each_edit_by_either_side_or_both_takes_effect_once) {
-  for (std::uint64_t seed = 0; seed < kCharacterSeeds; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(kCharacterSeeds / 10, kCharacterSeeds); ++seed) {
     Prng prng(seed);
     std::uint32_t next = 0;
     const auto fresh = [&](int count) {

@@ -14,6 +14,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "base/prng.h"
+#include "tests/tier.h"
 
 namespace waggle {
 
@@ -98,7 +99,7 @@ TextMergeOptions some_options(Prng& prng) {
 template <typename Check>
 void for_each_triple(Check check) {
   const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", 30'000);
+  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(10'000, 30'000));
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed) {
       Prng prng(seed);
@@ -191,7 +192,8 @@ BOOST_AUTO_TEST_CASE(sides_changed_about_mirror_the_merge) {
       if (options.favor != TextFavor::kUnion) BOOST_REQUIRE(merge.text == mirror.text);
     }
   });
-  if (from_environment("WAGGLE_SCHEDULES", 30'000) > 1000) BOOST_TEST(conflicts > 1000U);
+  if (from_environment("WAGGLE_SCHEDULES", tier::pick(10'000, 30'000)) > 1000)
+    BOOST_TEST(conflicts > 1000U);
 }
 
 BOOST_AUTO_TEST_CASE(a_merge_has_conflicts_iff_it_is_not_automergeable) {

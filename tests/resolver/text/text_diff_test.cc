@@ -13,6 +13,7 @@
 
 #include "base/prng.h"
 #include "resolver/text/text_units.h"
+#include "tests/tier.h"
 
 namespace waggle {
 
@@ -114,7 +115,7 @@ BOOST_AUTO_TEST_CASE(many_units_of_every_length_are_told_apart) {
 }
 
 BOOST_AUTO_TEST_CASE(within_the_bounds_the_longest_common_subsequence_is_found) {
-  for (std::uint64_t seed = 0; seed < 20'000; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(2'000, 20'000); ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       Prng prng(seed);
       const std::uint64_t kinds = 1 + prng.below(8);
@@ -128,7 +129,7 @@ BOOST_AUTO_TEST_CASE(within_the_bounds_the_longest_common_subsequence_is_found) 
 BOOST_AUTO_TEST_CASE(beyond_the_bounds_it_is_still_a_common_subsequence) {
   std::size_t found = 0;
   std::size_t longest = 0;
-  for (std::uint64_t seed = 0; seed < 20'000; ++seed) {
+  for (std::uint64_t seed = 0; seed < tier::pick(2'000, 20'000); ++seed) {
     BOOST_TEST_CONTEXT("seed " << seed) {
       Prng prng(seed);
       const std::uint64_t kinds = 1 + prng.below(40);
