@@ -4,8 +4,6 @@
 
 #include <vector>
 
-#include <poll.h>
-
 #include "runtime/io/polling/poll_source.h"
 
 namespace waggle {
@@ -27,7 +25,7 @@ class PollSet final : FdWatch {
   void forget(int fd) override;
 
   std::vector<PollSource*> sources_;
-  std::vector<pollfd> fds_;
+  const int epoll_;
 };
 
 }  // namespace waggle
