@@ -12,7 +12,7 @@ usage: ./dev fresh [--keep] RELEASE [COMMAND]...
 
 Installs a minimal Debian system in a temporary directory, and runs ./dev there as an ordinary user.
 It needs root or sudo and a network, and fails if a command fails or prints a build warning. The demo
-and the tests take about 40 minutes on two cores.
+and the tests take about 35 minutes on two cores.
 
 RELEASE is a Debian release, such as bookworm (12) or trixie (13). Each COMMAND holds the arguments of
 one ./dev call, such as package or 'bench --quick'. The default is: demo test. They run on a copy of this

@@ -21,7 +21,8 @@ constexpr std::uint64_t kNamedKeysMax = 50;
 Status refusal(std::string_view why) {
   return failed(Code::kRejected,
                 "if the older `waggle version` shows commit 0d76d748 (release 0.3.1), save without "
-                "--for-version; version 0.3.0 (commit 0d44bd95) " + std::string(why));
+                "--for-version; version 0.3.0 (commit 0d44bd95) " +
+                    std::string(why));
 }
 
 bool holds_large_value(const Register* value) {
