@@ -8,7 +8,7 @@
 
 #include "protocol/event.h"
 #include "runtime/io/addresses/beacon.h"
-#include "runtime/io/failover/poll_set.h"
+#include "runtime/io/polling/poll_set.h"
 #include "runtime/io/sockets/zmq_agent.h"
 #include "runtime/io/sockets/zmq_context.h"
 #include "runtime/io/system_clock.h"

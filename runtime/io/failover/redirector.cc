@@ -10,9 +10,9 @@
 #include "capnp/codec.h"
 #include "protocol/messages/session.h"
 #include "protocol/relays.h"
-#include "runtime/io/failover/poll_set.h"
 #include "runtime/io/limits.h"
 #include "runtime/io/local_peers.h"
+#include "runtime/io/polling/poll_set.h"
 #include "runtime/io/system_clock.h"
 
 namespace waggle {

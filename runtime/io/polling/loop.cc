@@ -1,12 +1,6 @@
 #include "runtime/io/polling/loop.h"
 
 #include <algorithm>
-#include <array>
-#include <cerrno>
-#include <cstring>
-
-#include <sys/epoll.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "runtime/io/limits.h"
@@ -16,27 +10,19 @@ namespace waggle {
 
 namespace {
 
-constexpr std::uint64_t kOwnId = 0;  // of the loop's own descriptor
 constexpr std::int64_t kDrainSleepMillis = 10;
-constexpr std::int64_t kSleepMaxMillis = 60'000;
 
 }  // namespace
 
 // One host, and the watch that its sources talk to.
 struct Loop::Entry final : FdWatch {
-  Entry(int epoll_fd, std::uint64_t number, Host& the_host, std::vector<PollSource*> the_sources)
-      : epoll(epoll_fd), id(number), host(the_host), sources(std::move(the_sources)) {}
+  Entry(Epoll& set, std::uint64_t number, Host& the_host, std::vector<PollSource*> the_sources)
+      : epoll(set), id(number), host(the_host), sources(std::move(the_sources)) {}
 
-  void watch(int fd) override {
-    epoll_event event{};
-    event.events = EPOLLIN | EPOLLET;
-    event.data.u64 = id << 32 | static_cast<std::uint32_t>(fd);
-    WAGGLE_CHECK(epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0,
-                 "descriptor " + std::to_string(fd) + ": " + std::strerror(errno));
-  }
-  void forget(int fd) override { epoll_ctl(epoll, EPOLL_CTL_DEL, fd, nullptr); }
+  void watch(int fd) override { epoll.add(fd, id); }
+  void forget(int fd) override { epoll.remove(fd); }
 
-  const int epoll;
+  Epoll& epoll;
   const std::uint64_t id;
   Host& host;
   const std::vector<PollSource*> sources;
@@ -53,19 +39,14 @@ struct Loop::Entry final : FdWatch {
   std::uint64_t stepped_before = 0;
 };
 
-Loop::Loop(const Options& options) : options_(options), epoll_(epoll_create1(EPOLL_CLOEXEC)) {
-  WAGGLE_CHECK(epoll_ >= 0, std::strerror(errno));
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLET;
-  event.data.u64 = kOwnId;
-  WAGGLE_CHECK(epoll_ctl(epoll_, EPOLL_CTL_ADD, wake_.fd(), &event) == 0, std::strerror(errno));
+Loop::Loop(const Options& options) : options_(options) {
+  epoll_.add(wake_.fd());
 }
 
 Loop::~Loop() {
   for (const auto& [id, entry] : entries_) {
     for (PollSource* source : entry->sources) source->attach(nullptr);
   }
-  ::close(epoll_);
 }
 
 // ---- hosts -------------------------------------------------------------------------------------
@@ -312,22 +293,13 @@ void Loop::run_watcher() {
 }
 
 void Loop::wait(Instant until) {
-  int timeout = -1;
-  if (until != Instant::never()) {
-    const std::int64_t millis = until.millis - monotonic_now().millis;
-    timeout = static_cast<int>(std::clamp<std::int64_t>(millis, 0, kSleepMaxMillis));
-  }
-  std::array<epoll_event, 256> events;
-  const int count = epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), timeout);
-  WAGGLE_CHECK(count >= 0 || errno == EINTR, std::strerror(errno));
-  ++counters_.wakeups;
-  for (int i = 0; i < count; ++i) {
-    const std::uint64_t which = events[static_cast<std::size_t>(i)].data.u64;
-    Entry* entry = find(which >> 32);
-    if (entry == nullptr) continue;
-    for (PollSource* source : entry->sources) source->spoke(static_cast<int>(which & UINT32_MAX));
+  epoll_.wait(until, [this](int fd, std::uint64_t id) {
+    Entry* entry = find(id);
+    if (entry == nullptr) return;
+    for (PollSource* source : entry->sources) source->spoke(fd);
     make_ready(*entry);
-  }
+  });
+  ++counters_.wakeups;
 }
 
 void Loop::drain() {

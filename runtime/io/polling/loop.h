@@ -32,6 +32,7 @@
 
 #include "protocol/event.h"
 #include "runtime/io/host.h"
+#include "runtime/io/polling/epoll.h"
 #include "runtime/io/polling/poll_source.h"
 #include "runtime/io/polling/wake_fd.h"
 
@@ -106,7 +107,7 @@ class Loop {
   [[nodiscard]] Entry* find(std::uint64_t id);
 
   const Options options_;
-  int epoll_ = -1;
+  Epoll epoll_;
   WakeFd wake_;
   std::function<void()> watcher_;
   std::function<void(Host&)> on_stopped_;

@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "runtime/io/failover/poll_set.h"
+#include "runtime/io/polling/poll_set.h"
 #include "runtime/io/relay/relay_sessions.h"
 #include "runtime/io/system_clock.h"
 

@@ -1,4 +1,4 @@
-#include "runtime/io/failover/poll_set.h"
+#include "runtime/io/polling/poll_set.h"
 
 #include <boost/test/unit_test.hpp>
 

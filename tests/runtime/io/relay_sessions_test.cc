@@ -8,7 +8,7 @@
 #include <boost/test/unit_test.hpp>
 
 #include "capnp/codec.h"
-#include "runtime/io/failover/poll_set.h"
+#include "runtime/io/polling/poll_set.h"
 #include "runtime/io/system_clock.h"
 #include "tests/runtime/io/scratch.h"
 
