@@ -20,7 +20,8 @@ add_compile_options("-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=")
 
 # Lets GCC inline calls within libwaggle.so. Only for releases: the mutation tests replace symbols.
 add_compile_options("$<$<CONFIG:Release>:-fno-semantic-interposition;-fvisibility-inlines-hidden>")
-add_link_options("$<$<CONFIG:Release>:LINKER:-Bsymbolic-functions>")
+# Otherwise each process looks up the library's own functions when it starts.
+add_link_options("$<$<OR:$<CONFIG:Release>,$<BOOL:${WAGGLE_FAST_BUILD}>>:LINKER:-Bsymbolic-functions>")
 
 add_compile_options(-Wall -Wextra -Wshadow "$<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>"
                     "$<$<COMPILE_LANG_AND_ID:CXX,Clang>:-Wthread-safety>")

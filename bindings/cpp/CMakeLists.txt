@@ -22,10 +22,6 @@ set_target_properties(waggle PROPERTIES
   LINKER_LANGUAGE CXX
   VERSION ${PROJECT_VERSION}
   SOVERSION ${WAGGLE_SOVERSION})
-if(WAGGLE_FAST_BUILD)
-  # Otherwise each process looks up the library's own functions.
-  target_link_options(waggle PRIVATE LINKER:-Bsymbolic-functions)
-endif()
 target_compile_features(waggle PUBLIC cxx_std_23)
 target_include_directories(waggle PUBLIC
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>"
