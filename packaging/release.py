@@ -14,24 +14,22 @@ import sys
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[1]
+from last_release import RECORD, ROOT, git
+
 TEST_PARTS = 4
 SIM_PARTS = 50
 SEEDS_PER_PART = 1000
 
 
-def git(*arguments: str) -> str:
-    done = subprocess.run(["git", "-C", ROOT, *arguments], stdout=subprocess.PIPE, text=True)
-    if done.returncode != 0:
-        sys.exit("dev: ./dev release needs a git checkout")
-    return done.stdout.strip()
+def head() -> str:
+    return git("rev-parse", "HEAD").decode().strip()
 
 
 def steps_of(commit: str) -> dict[str, list[str]]:
     def in_parts(command: str) -> list[str]:
         return [f"{command} -I {part + 1},,{TEST_PARTS}" for part in range(TEST_PARTS)]
 
-    previous = json.loads((ROOT / "packaging/last-release.json").read_text())["commit"]
+    previous = json.loads(RECORD.read_text())["commit"]
     # Each commit has its own range of seeds, so that they are new and a failure can be repeated.
     first_seed = int(commit[:7], 16) * SIM_PARTS * SEEDS_PER_PART + 1
     return {
@@ -57,14 +55,14 @@ def duration(seconds: float) -> str:
 
 class Release:
     def __init__(self) -> None:
-        self.commit = git("rev-parse", "HEAD")
+        self.commit = head()
         self.steps = steps_of(self.commit)
 
     def records(self, step: str) -> Path:
         return ROOT / "build/release-steps" / self.commit / step
 
     def require_unchanged(self) -> None:
-        if git("rev-parse", "HEAD") != self.commit or git("status", "--porcelain"):
+        if head() != self.commit or git("status", "--porcelain"):
             sys.exit(f"dev: the checkout differs from commit {self.commit[:8]}; commit any "
                      "changes and run ./dev release again")
 

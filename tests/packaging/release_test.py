@@ -19,7 +19,7 @@ class Release(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for folder in "packaging", "build":
             (self.root / folder).mkdir()
-        for name in "release.py", "last-release.json":
+        for name in "release.py", "last_release.py", "last-release.json":
             shutil.copy(PACKAGING / name, self.root / "packaging")
         (self.root / ".gitignore").write_text("build\n")
         (self.root / "dev").write_text(DEV)
@@ -41,7 +41,7 @@ class Release(unittest.TestCase):
         """Returns the commands that it ran."""
         calls = self.root / "build/calls"
         calls.write_text("")
-        self.done = subprocess.run([sys.executable, "packaging/release.py", *arguments],
+        self.done = subprocess.run([sys.executable, "-B", "packaging/release.py", *arguments],
                                    cwd=self.root, capture_output=True, text=True)
         self.assertEqual(self.done.returncode, status, self.done.stderr)
         return calls.read_text().splitlines()
