@@ -475,8 +475,7 @@ BOOST_AUTO_TEST_CASE(waiting_ephemeral_writes_are_bounded_and_all_answered) {
   BOOST_TEST((bench.told<CommandFailed>() == nullptr));
 }
 
-BOOST_AUTO_TEST_CASE(waiting_synchronisations_are_bounded_and_an_answer_makes_room,
-                     *boost::unit_test::label("long")) {
+BOOST_AUTO_TEST_CASE(waiting_synchronisations_are_bounded_and_an_answer_makes_room) {
   Bench bench;
   const auto sync = [](RequestId request) { return sync_command(request, {}); };
   fill_queue(bench, sync);
@@ -492,8 +491,7 @@ BOOST_AUTO_TEST_CASE(waiting_synchronisations_are_bounded_and_an_answer_makes_ro
   BOOST_TEST((bench.told<CommandFailed>() != nullptr));
 }
 
-BOOST_AUTO_TEST_CASE(waiting_reads_are_bounded_and_an_answer_makes_room,
-                     *boost::unit_test::label("long")) {
+BOOST_AUTO_TEST_CASE(waiting_reads_are_bounded_and_an_answer_makes_room) {
   Bench bench;
   // All but the first wait for more than the agent gets.
   const auto read = [](RequestId request) {

@@ -33,13 +33,10 @@ class ParityTest(program.Case):
         self.assertCountEqual([*compared, *" ".join(NOT_COMPARED.values()).split()], rows)
 
     def compare(self, topic):
-        admin, *others = [name for name in ACCESS if list(topic.rows(name))]
-        # In the short tier, the topics take turns with the restricted agents.
-        turn = list(TOPICS.values()).index(topic)
-        names = [admin, *program.by_tier(others[turn % len(others):][:1] if others else [], others)]
-        testbed = Testbed(self, names)
-        for name in names:
-            self.compare_as(testbed, name, topic, [*topic.rows(name), boss("list")])
+        testbed = Testbed(self)
+        for name in ACCESS:
+            if rows := list(topic.rows(name)):
+                self.compare_as(testbed, name, topic, [*rows, boss("list")])
 
     def compare_as(self, testbed, name, topic, rows):
         expected = run_in_python(testbed, name, topic, rows)

@@ -120,7 +120,6 @@ class FullDisk(program.Case):
                    "the upload is discarded")
         self.until(self.writable, "writes resume")
 
-    @program.long_tier
     def test_replaced_values_give_way_to_a_value_that_needs_their_room(self):
         self.disk.grow("400m")
         serve = self.serve_on_disk(reserve="256MiB")

@@ -86,7 +86,6 @@ class Flood(program.Case):
         coordinator = self.serve(heartbeat=HEARTBEAT)
         self.check_served(coordinator, self.attached_agent)
 
-    @program.long_tier
     @program.without_quarantine
     def test_a_crowd_of_strangers_before_a_coordinator_with_keys(self):
         self.out("keys", "new", "hive.key", coordinator=False)

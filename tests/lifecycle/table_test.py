@@ -47,7 +47,6 @@ allow = [%s]
 
 
 class Scene(program.Case):
-    short_tier_rows = slice(None)
     heartbeat = "1s"
     worker: program.Process
 
@@ -337,8 +336,7 @@ def check(scene: Scene, row: Row) -> None:
 
 
 def with_table(front_end: type[Scene]) -> type[Scene]:
-    rows = list(TABLE.items())
-    for name, row in program.by_tier(rows[front_end.short_tier_rows], rows):
+    for name, row in TABLE.items():
         setattr(front_end, f"test_{name}", lambda scene, row=row: check(scene, row))
     return front_end
 
@@ -361,8 +359,6 @@ class TaskRun(Scene):
 
 @with_table
 class Blocking(Scene):
-    short_tier_rows = slice(0, None, 2)  # Asyncio has the others
-
     def start_worker(self, row: Row) -> program.Process:
         return self.start(WORKERS / "blocking_worker.py", self.endpoint, row.timeout, TTL,
                           row.grace, row.count, program=sys.executable)
@@ -370,8 +366,6 @@ class Blocking(Scene):
 
 @with_table
 class Asyncio(Scene):
-    short_tier_rows = slice(1, None, 2)
-
     def start_worker(self, row: Row) -> program.Process:
         return self.start(WORKERS / "asyncio_worker.py", self.endpoint, row.timeout, TTL,
                           row.grace, row.count, program=sys.executable)

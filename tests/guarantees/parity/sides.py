@@ -42,13 +42,12 @@ def may_read(name, key):
 class Testbed:
     """A coordinator on which each agent has a key for Python and a token for TypeScript."""
 
-    def __init__(self, case, names):
+    def __init__(self, case):
         self.case = case
         self.tokens = {}
         self._swarms = itertools.count()
         rules = []
-        for name in (*names, "boss"):
-            access = ACCESS["admin" if name == "boss" else name]
+        for name, access in {**ACCESS, "boss": ACCESS["admin"]}.items():
             case.issue_keys(name)
             self.tokens[name] = case.out("token", "new", name, "--tokens", "tokens").strip()
             rules += [f'[[rule]]\nagents = ["{name}"]\nkeys = {keys.split()}\n'
