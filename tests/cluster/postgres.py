@@ -96,7 +96,8 @@ class Postgres:
     """A primary and its replicas, one of which must confirm each commit."""
 
     def __init__(self, replicas: int = 0) -> None:
-        # SCRAM's key derivation is much of what a short connection costs.
+        # SCRAM's key derivation is much of what a short connection costs. Benchmarks and the demo
+        # set no tier, and use SCRAM as production does.
         is_short_tier = os.environ.get("WAGGLE_TEST_TIER") == "short"
         self.authentication = "md5" if is_short_tier else "scram-sha-256"
         self.replicated = replicas > 0

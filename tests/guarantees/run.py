@@ -31,7 +31,7 @@ def main():
     for dimension, names in matrix.DIMENSIONS.items():
         parser.add_argument("--" + dimension.replace("_", "-"), nargs="+", metavar="NAME",
                             choices=list(names), default=list(names), help=", ".join(names))
-    parser.add_argument("--sample", action="store_true",
+    parser.add_argument("--sample", "--pairwise", action="store_true",
                         help="run only the scenarios of ./dev test")
     parser.add_argument("--repeat", type=int, default=1, metavar="N",
                         help="run each scenario N times")

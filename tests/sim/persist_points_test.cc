@@ -36,7 +36,7 @@ void die_at_each_batch(std::uint64_t seed, bool agent) {
   const std::uint64_t batches = batches_of(busy_plan(seed, agent));
   BOOST_TEST_REQUIRE(batches > 20u);
   const std::uint64_t stride = tier::pick(8, 1);
-  for (std::uint64_t at = 1; at <= batches; at += stride)
+  for (std::uint64_t at = 1 + seed * 3 % stride; at <= batches; at += stride)
     for (const bool stays : {false, true}) {
       Plan plan = busy_plan(seed, agent);
       plan.dies_at_batch = at;

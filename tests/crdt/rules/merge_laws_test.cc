@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <limits>
 #include <optional>
 #include <string>
@@ -125,11 +124,6 @@ Op some_op(ValueType type, Prng& random) {
 
 // ---- random schedules --------------------------------------------------------------------------
 
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text != nullptr ? std::strtoull(text, nullptr, 10) : otherwise;
-}
-
 void play(World& world, ValueType type, Prng& random) {
   constexpr std::uint64_t kWrites = 30;  // below limits::kCounterShares
   for (std::uint64_t steps = 8 + random.below(40); steps > 0; --steps) {
@@ -164,8 +158,8 @@ World::Met operator+(World::Met a, const World::Met& b) {
 
 // All schedules of a type; what they met, of all together.
 World::Met hold_in_random_schedules(ValueType type) {
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
+  const std::uint64_t schedules = tier::schedules();
+  const std::uint64_t first = tier::first_seed();
   World::Met met;
   for (std::uint64_t seed = first; seed < first + schedules; ++seed) {
     Prng random(seed);

@@ -60,16 +60,14 @@ class Exhaustive {
   std::uint64_t schedules_ = 0;
 };
 
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_text,
-                     *boost::unit_test::label("long")) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_text) {
   using enum World::Move;
   Exhaustive all(SequenceUnit::kScalar, {kInsertFirst, kInsertLast, kRemoveFirst});
   BOOST_TEST(all.run() > 100'000U);
 }
 
 // A list differs in its units alone.
-BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_list,
-                     *boost::unit_test::label("long")) {
+BOOST_AUTO_TEST_CASE(every_schedule_of_three_authors_and_four_writes_of_a_list) {
   using enum World::Move;
   BOOST_TEST(Exhaustive(SequenceUnit::kElement, {kInsertFirst, kRemoveFirst}).run() > 20'000U);
 }

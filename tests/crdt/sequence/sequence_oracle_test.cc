@@ -2,7 +2,6 @@
 // WAGGLE_SEED choose how many and which.
 
 #include <algorithm>
-#include <cstdlib>
 #include <string>
 #include <utility>
 #include <vector>
@@ -17,14 +16,9 @@ BOOST_AUTO_TEST_SUITE(sequence_oracle_test)
 
 using sequence_laws::World;
 
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text != nullptr ? std::strtoull(text, nullptr, 10) : otherwise;
-}
-
 void run_schedules(SequenceUnit unit) {
-  const std::uint64_t schedules = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
+  const std::uint64_t schedules = tier::schedules();
+  const std::uint64_t first = tier::first_seed();
   for (std::uint64_t seed = first; seed < first + schedules; ++seed) {
     BOOST_TEST_INFO_SCOPE("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed);
     Prng random(seed);
@@ -130,9 +124,8 @@ BOOST_AUTO_TEST_CASE(long_schedules_give_what_the_tree_of_the_paper_gives) {
     for (int steps = 0; steps < 250; ++steps) world.step();
     world.finish();
   };
-  const std::uint64_t schedules =
-      from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000)) / 400;
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
+  const std::uint64_t schedules = tier::schedules() / 400;
+  const std::uint64_t first = tier::first_seed();
   for (std::uint64_t seed = first; seed < first + std::max<std::uint64_t>(schedules, 1); ++seed)
     run(seed);
   // Where a folded tombstone before a unit with a name was missed.
@@ -141,9 +134,8 @@ BOOST_AUTO_TEST_CASE(long_schedules_give_what_the_tree_of_the_paper_gives) {
 
 // As a program writes and no person: dozens of edits of one operation where others wrote meanwhile.
 BOOST_AUTO_TEST_CASE(operations_of_many_edits_at_one_place_give_what_the_tree_of_the_paper_gives) {
-  const std::uint64_t schedules =
-      from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000)) / 250;
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
+  const std::uint64_t schedules = tier::schedules() / 250;
+  const std::uint64_t first = tier::first_seed();
   for (std::uint64_t seed = first; seed < first + std::max<std::uint64_t>(schedules, 1); ++seed) {
     BOOST_TEST_INFO_SCOPE("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed);
     Prng random(seed);

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <map>
 #include <set>
 #include <string>
@@ -52,11 +51,6 @@ void check(std::string_view base, std::string_view ours, std::string_view theirs
     BOOST_TEST(found == expected.conflicts, boost::test_tools::per_element());
     BOOST_TEST(merge.automergeable() == expected.conflicts.empty());
   }
-}
-
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
 // ---- Random documents: two keyed arrays within each other, scalars, and members of any type.
@@ -467,8 +461,8 @@ BOOST_AUTO_TEST_CASE(large_keyed_arrays_need_no_bound) {
 }
 
 BOOST_AUTO_TEST_CASE(all_options_agree_with_the_oracle_and_keep_the_laws) {
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
+  const std::uint64_t first = tier::first_seed();
+  const std::uint64_t count = tier::schedules();
   std::uint64_t clean = 0;
   std::map<Kind, std::uint64_t> kinds;
   for (std::uint64_t seed = first; seed < first + count; ++seed) {

@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <iterator>
 #include <map>
 #include <set>
@@ -49,11 +48,6 @@ void check(const Case& given) {
     for (const JsonConflict& conflict : merge.conflicts) paths.push_back(conflict.path);
     BOOST_TEST(paths == given.conflicts, boost::test_tools::per_element());
   }
-}
-
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
 // Few names and scalars, so that the three meet often.
@@ -400,8 +394,8 @@ BOOST_AUTO_TEST_CASE(a_favored_side_wins_only_at_the_conflict) {
 }
 
 BOOST_AUTO_TEST_CASE(laws_hold_for_random_triples) {
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
+  const std::uint64_t first = tier::first_seed();
+  const std::uint64_t count = tier::schedules();
   std::uint64_t clean = 0;
   std::uint64_t mixed = 0;
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
@@ -428,8 +422,8 @@ BOOST_AUTO_TEST_CASE(laws_hold_for_random_triples) {
 }
 
 BOOST_AUTO_TEST_CASE(two_levels_of_scalars_agree_with_the_oracle) {
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
+  const std::uint64_t first = tier::first_seed();
+  const std::uint64_t count = tier::schedules();
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {
       Prng prng(seed);
@@ -455,8 +449,8 @@ Json::Array joined(const Json::Array& a, const Json::Array& b, const Json::Array
 // Where each side changed one end and an item that nowhere else occurs stands between, the result
 // is known without a comparison of items.
 BOOST_AUTO_TEST_CASE(changes_of_an_array_on_either_side_of_an_item_that_stays_are_joined) {
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(2'000, 20'000));
+  const std::uint64_t first = tier::first_seed();
+  const std::uint64_t count = tier::schedules();
   const Json::Array middle = {{std::string("middle")}};
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SEED=" << seed << " WAGGLE_SCHEDULES=1") {

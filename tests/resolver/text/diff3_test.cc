@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <set>
 #include <string>
 #include <string_view>
@@ -21,12 +20,6 @@ namespace waggle {
 BOOST_AUTO_TEST_SUITE(diff3)
 
 namespace {
-
-// Triples of a randomized case, and the first seed: WAGGLE_SCHEDULES=1 WAGGLE_SEED=7 repeats one.
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
 
 struct Triple {
   std::string base, ours, theirs;
@@ -98,8 +91,8 @@ TextMergeOptions some_options(Prng& prng) {
 // Runs `check` with the triple, options and generator of each seed.
 template <typename Check>
 void for_each_triple(Check check) {
-  const std::uint64_t first = from_environment("WAGGLE_SEED", 1);
-  const std::uint64_t count = from_environment("WAGGLE_SCHEDULES", tier::pick(10'000, 30'000));
+  const std::uint64_t first = tier::first_seed();
+  const std::uint64_t count = tier::schedules(10'000, 30'000);
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
     BOOST_TEST_CONTEXT("WAGGLE_SCHEDULES=1 WAGGLE_SEED=" << seed) {
       Prng prng(seed);
@@ -192,8 +185,7 @@ BOOST_AUTO_TEST_CASE(sides_changed_about_mirror_the_merge) {
       if (options.favor != TextFavor::kUnion) BOOST_REQUIRE(merge.text == mirror.text);
     }
   });
-  if (from_environment("WAGGLE_SCHEDULES", tier::pick(10'000, 30'000)) > 1000)
-    BOOST_TEST(conflicts > 1000U);
+  if (tier::schedules(10'000, 30'000) > 1000) BOOST_TEST(conflicts > 1000U);
 }
 
 BOOST_AUTO_TEST_CASE(a_merge_has_conflicts_iff_it_is_not_automergeable) {
