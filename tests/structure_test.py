@@ -51,7 +51,7 @@ COORDINATOR_ORDER = """
     state/outcome_queue state/refused_writes state/writers state/log_encoder
     state/signed_record state/step_context state/swarm_service state/capacity state/ledger
     state/member_entry state/members state/write_jobs state/deferred_rows state/stored_names
-    rounds/spent_offers rounds/early_decisions
+    offers/spent_offers offers/early_decisions
     admission/access_history
     admission/access_control admission/read_filter admission/rate_limiter admission/view_history
     admission/claim_rights admission/older_agents admission/commit_gate
@@ -72,17 +72,17 @@ COORDINATOR_ORDER = """
     services/ancestor_loader services/key_writer services/dry_run services/waiting_writes
     services/write_pipeline services/key_stream services/subscription_service
     services/lost_agents claims/claimants services/activity
-    rounds/key_answers rounds/answer_list rounds/answer_intake rounds/joined_offers
-    rounds/instance_votes rounds/offer_bases rounds/round rounds/rounds rounds/round_survey
-    rounds/round_keys rounds/share_handover rounds/skip_check
+    rounds/key_answers offers/answer_list offers/answer_intake offers/joined_offers
+    rounds/instance_votes offers/offer_bases rounds/round rounds/rounds rounds/round_survey
+    rounds/round_keys offers/share_handover offers/skip_check
     rounds/round_settlement rounds/round_amendment rounds/round_journal
-    rounds/round_request rounds/round_report rounds/cron rounds/scheduler rounds/round_committer
+    rounds/round_request rounds/round_report schedules/cron schedules/scheduler rounds/round_committer
     swarm inspection/views inspection/swarm_views inspection/round_views inspection/work_views
     inspection/tree_views inspection/wait_graph inspection/diagnosis inspection/group_findings
     inspection/task_findings inspection/claim_findings inspection/team_findings
     inspection/wait_survey inspection/wait_findings
-    swarm_map rounds/offer_results rounds/stored_report rounds/recent_reports
-    rounds/round_service rounds/round_answers rounds/round_conclusion rounds/scheduled_tasks
+    swarm_map offers/offer_results rounds/stored_report rounds/recent_reports
+    rounds/round_service rounds/round_answers rounds/round_conclusion schedules/scheduled_tasks
     gauges status_reporter reads membership swarm_admin
     router coordinator
 """.split()

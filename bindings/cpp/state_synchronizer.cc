@@ -23,7 +23,7 @@
 #include "bindings/cpp/voting_algorithm.h"
 #include "consensus/limits.h"
 #include "coordinator/options.h"
-#include "coordinator/rounds/scheduler.h"
+#include "coordinator/schedules/scheduler.h"
 #include "features/presence/checks.h"
 #include "protocol/request_metadata.h"
 #include "protocol/shape.h"

@@ -9,7 +9,7 @@
 #include "cli/config/pattern_hints.h"
 #include "consensus/ballot.h"
 #include "consensus/limits.h"
-#include "coordinator/rounds/cron.h"
+#include "coordinator/schedules/cron.h"
 #include "features/presence/time_zone.h"
 #include "ops/durations.h"
 #include "protocol/shape.h"

@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "base/time.h"
-#include "coordinator/rounds/answer_list.h"
-#include "coordinator/rounds/joined_offers.h"
+#include "coordinator/offers/answer_list.h"
+#include "coordinator/offers/joined_offers.h"
+#include "coordinator/offers/spent_offers.h"
 #include "coordinator/rounds/key_answers.h"
-#include "coordinator/rounds/spent_offers.h"
 #include "coordinator/state/write_jobs.h"
 #include "protocol/access.h"
 #include "protocol/round_options.h"

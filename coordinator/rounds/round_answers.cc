@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "coordinator/rounds/offer_results.h"
+#include "coordinator/offers/offer_results.h"
 #include "coordinator/rounds/round_service.h"
 #include "protocol/revision_bump.h"
 #include "protocol/shape.h"

@@ -10,10 +10,10 @@
 #include <fmt/format.h>
 
 #include "base/limits.h"
-#include "coordinator/rounds/offer_results.h"
+#include "coordinator/offers/offer_results.h"
+#include "coordinator/offers/skip_check.h"
 #include "coordinator/rounds/round_report.h"
 #include "coordinator/rounds/round_service.h"
-#include "coordinator/rounds/skip_check.h"
 #include "crdt/stub.h"
 
 namespace waggle::coord {

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "coordinator/admission/access_control.h"
-#include "coordinator/rounds/answer_intake.h"
+#include "coordinator/offers/answer_intake.h"
 #include "coordinator/rounds/recent_reports.h"
 #include "coordinator/rounds/rounds.h"
-#include "coordinator/rounds/scheduler.h"
+#include "coordinator/schedules/scheduler.h"
 #include "coordinator/state/step_context.h"
 #include "coordinator/swarm_map.h"
 

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "base/limits.h"
-#include "coordinator/rounds/offer_bases.h"
+#include "coordinator/offers/offer_bases.h"
+#include "coordinator/offers/share_handover.h"
 #include "coordinator/rounds/round_keys.h"
 #include "coordinator/rounds/round_survey.h"
 #include "coordinator/rounds/rounds.h"
-#include "coordinator/rounds/share_handover.h"
 #include "protocol/time_to_live.h"
 
 namespace waggle {

@@ -6,7 +6,7 @@
 #include <map>
 #include <optional>
 
-#include "coordinator/rounds/answer_list.h"
+#include "coordinator/offers/answer_list.h"
 #include "coordinator/rounds/instance_votes.h"
 #include "coordinator/rounds/rounds.h"
 

@@ -19,7 +19,7 @@
 #include "coordinator/admission/rate_limiter.h"
 #include "coordinator/admission/read_filter.h"
 #include "coordinator/admission/write_rules.h"
-#include "coordinator/rounds/spent_offers.h"
+#include "coordinator/offers/spent_offers.h"
 #include "coordinator/services/dry_run.h"
 #include "coordinator/services/key_writer.h"
 #include "coordinator/services/waiting_writes.h"

@@ -1,4 +1,4 @@
-#include "coordinator/rounds/cron.h"
+#include "coordinator/schedules/cron.h"
 
 #include <algorithm>
 #include <cstdint>

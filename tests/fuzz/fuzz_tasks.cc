@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "coordinator/rounds/cron.h"
+#include "coordinator/schedules/cron.h"
 #include "features/tasks/rate.h"
 #include "features/tasks/task.h"
 #include "features/tasks/task_filter.h"

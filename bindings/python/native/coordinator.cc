@@ -11,7 +11,7 @@
 #include "bindings/python/native/simulation.h"
 #include "bindings/python/native/state_requests.h"
 #include "bindings/python/native/support.h"
-#include "coordinator/rounds/scheduler.h"
+#include "coordinator/schedules/scheduler.h"
 #include "features/realtime/checks.h"
 #include "ops/repeated_offers.h"
 #include "ops/value_json.h"

@@ -1,4 +1,4 @@
-#include "coordinator/rounds/scheduler.h"
+#include "coordinator/schedules/scheduler.h"
 
 #include <algorithm>
 #include <utility>

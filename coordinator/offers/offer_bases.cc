@@ -1,4 +1,4 @@
-#include "coordinator/rounds/offer_bases.h"
+#include "coordinator/offers/offer_bases.h"
 
 #include <algorithm>
 

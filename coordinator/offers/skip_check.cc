@@ -1,4 +1,4 @@
-#include "coordinator/rounds/skip_check.h"
+#include "coordinator/offers/skip_check.h"
 
 #include <algorithm>
 #include <tuple>

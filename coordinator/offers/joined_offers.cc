@@ -1,4 +1,4 @@
-#include "coordinator/rounds/joined_offers.h"
+#include "coordinator/offers/joined_offers.h"
 
 #include <algorithm>
 #include <string_view>

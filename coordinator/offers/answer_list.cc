@@ -1,4 +1,4 @@
-#include "coordinator/rounds/answer_list.h"
+#include "coordinator/offers/answer_list.h"
 
 #include <algorithm>
 #include <utility>

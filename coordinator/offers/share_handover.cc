@@ -1,4 +1,4 @@
-#include "coordinator/rounds/share_handover.h"
+#include "coordinator/offers/share_handover.h"
 
 #include <algorithm>
 #include <cstdint>

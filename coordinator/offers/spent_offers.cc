@@ -1,4 +1,4 @@
-#include "coordinator/rounds/spent_offers.h"
+#include "coordinator/offers/spent_offers.h"
 
 #include <algorithm>
 #include <bit>

@@ -1,4 +1,4 @@
-#include "coordinator/rounds/offer_results.h"
+#include "coordinator/offers/offer_results.h"
 
 #include <algorithm>
 #include <cstdint>

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "coordinator/rounds/spent_offers.h"
+#include "coordinator/offers/spent_offers.h"
 
 namespace waggle::coord {
 

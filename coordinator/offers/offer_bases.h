@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "coordinator/rounds/answer_list.h"
+#include "coordinator/offers/answer_list.h"
 #include "coordinator/state/history.h"
 #include "protocol/row.h"
 #include "resolver/round.h"

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "coordinator/rounds/cron.h"
+#include "coordinator/schedules/cron.h"
 #include "protocol/messages/rounds.h"
 #include "protocol/row.h"
 #include "protocol/schedule.h"

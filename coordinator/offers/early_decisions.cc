@@ -1,4 +1,4 @@
-#include "coordinator/rounds/early_decisions.h"
+#include "coordinator/offers/early_decisions.h"
 
 #include <algorithm>
 #include <iterator>

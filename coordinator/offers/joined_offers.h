@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "coordinator/rounds/answer_list.h"
+#include "coordinator/offers/answer_list.h"
 #include "coordinator/state/sessions.h"
 #include "protocol/access.h"
 #include "resolver/policy.h"

@@ -1,4 +1,4 @@
-#include "coordinator/rounds/answer_intake.h"
+#include "coordinator/offers/answer_intake.h"
 
 #include <algorithm>
 #include <memory>

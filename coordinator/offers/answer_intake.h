@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "coordinator/rounds/answer_list.h"
+#include "coordinator/offers/answer_list.h"
 #include "coordinator/state/sessions.h"
 #include "protocol/messages/rounds.h"
 
