@@ -38,7 +38,7 @@ bool Round::misses(const AgentId& member) const {
 }
 
 bool Round::awaits(const AgentId& member) const {
-  if (settling.over) return false;
+  if (is_settling()) return false;
   return request.min_offers > 0 ? asking.places.contains(member) : misses(member);
 }
 

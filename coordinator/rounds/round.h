@@ -34,6 +34,19 @@ struct RoundCall {
 };
 
 struct Round {
+  // The phase of the current asking. It only moves down this list.
+  enum class Phase : std::uint8_t {
+    kAsked,
+    kReminded,       // the silent members were asked once more
+    kOffersChanged,  // members or offers arrived during a wait, so everybody will be asked again
+    kSettlingEarly,  // no further answer is needed
+    kSettlingLate,   // the deadline has passed
+  };
+  enum class Attempt : std::uint8_t {
+    kFirst,
+    kMovedKeys,  // it was narrowed to the keys that moved during the first one
+  };
+
   // What to synchronize, for whom and until when.
   struct Request : RoundOptions {
     SwarmId swarm;
@@ -45,7 +58,6 @@ struct Round {
     std::optional<std::size_t> schedule;  // the schedule that started it; there is no caller then
     bool all = false;
     bool named = false;  // the caller named its keys
-    bool again = false;  // it was narrowed to the keys that moved during the first asking
     std::vector<Key> wanted;
     std::vector<Key> patterns;  // with `all`: restricts the round to the keys that match
     std::optional<std::set<AgentId>> in_area;  // if set, only these members are asked
@@ -71,7 +83,6 @@ struct Round {
     std::uint64_t scope = 0;     // identifies the keys or globs
     std::uint64_t purges = 0;    // StepContext::purges() at the asking
     Instant remind_at;
-    bool reminded = false;
     std::vector<AgentId> roster;
     std::unordered_map<AgentId, std::size_t> places;  // in the roster
     // The members that may read only some of the keys, and take no part in the others.
@@ -87,7 +98,6 @@ struct Round {
     std::map<AgentId, std::size_t> offering_voters;  // how many of those each voter has
     // The merge states against which offers were checked, with their sizes.
     std::map<Key, std::pair<MergeStatePtr, std::size_t>> measured;
-    bool waited = false;           // members or offers were added after the first answers
     std::set<AgentId> failed;      // missing members whose handler has failed
     std::set<AgentId> asked_full;  // members whose delta could not be used
     std::set<Key> mentioned;       // with `all`: reported even if no answer names them
@@ -108,8 +118,6 @@ struct Round {
   };
   // The progress of deciding the keys of one asking.
   struct Settling {
-    bool over = false;                     // answers are no longer collected
-    bool early = false;                    // that was before the deadline
     std::shared_ptr<JoinedOffers> joined;  // null if no answer has a repeatable offer
     coord::WriteJobs::Progress jobs;       // of the next slice
     Key through;                           // the keys are settled up to this one
@@ -141,11 +149,15 @@ struct Round {
   };
 
   RoundId id;  // each asking has a new one
+  Phase phase = Phase::kAsked;
+  Attempt attempt = Attempt::kFirst;
   Request request;
   Asking asking;
   Settling settling;
   Findings result;
 
+  // True once answers are no longer collected.
+  [[nodiscard]] bool is_settling() const { return phase >= Phase::kSettlingEarly; }
   void enroll(const AgentId& member);
   // Null if the member is not in the roster or has not answered.
   [[nodiscard]] const MemberAnswer* answer_of(const AgentId& member) const;

@@ -316,7 +316,9 @@ bool RoundService::settle_slice(Round& round) {
 void RoundService::note_early_decision(Swarm& swarm, const Round& round,
                                        const Settlement& settlement) {
   const Round::Asking& asking = round.asking;
-  if (!round.settling.early || round.request.all || asking.answered == asking.roster.size()) return;
+  if (round.phase != Round::Phase::kSettlingEarly || round.request.all ||
+      asking.answered == asking.roster.size())
+    return;
   EarlyDecisions::Decision decision{
       round.id, asking.head, asking.hlc, HlcClock().tick(step_.wall_millis()), {}};
   for (const KeyReport& report : settlement.reports) {
@@ -352,7 +354,7 @@ void RoundService::report_or_ask_again(Round round) {
     if (round.request.min_offers > 0)
       round.request.min_offers =
           std::min(round.request.min_offers, members_offering(round, round.settling.moved));
-    round.request.again = true;
+    round.attempt = Round::Attempt::kMovedKeys;
     round.request.all = false;
     round.request.wanted = std::move(round.settling.moved);
     step_.count("rounds_asked_again");

@@ -225,7 +225,7 @@ void RoundService::ask_member(const Round& round, const AgentId& member) {
 
 void RoundService::ask_returned(const Session& member) {
   for (Round* round : rounds_.unfinished()) {
-    if (round->request.swarm != member.swarm || round->settling.over ||
+    if (round->request.swarm != member.swarm || round->is_settling() ||
         !round->misses(member.agent))
       continue;
     // Its rights may have changed while it was away.
@@ -238,7 +238,7 @@ void RoundService::ask_returned(const Session& member) {
 void RoundService::poll_for_offers(Round& round) {
   const std::size_t members = round.asking.roster.size();
   extend_roster(*swarms_.find(round.request.swarm), round);
-  if (round.asking.roster.size() > members) round.asking.waited = true;
+  if (round.asking.roster.size() > members) round.phase = Round::Phase::kOffersChanged;
   for (const AgentId& member : round.asking.roster)
     if (!round.asking.offering.contains(member)) ask_member(round, member);
   round.request.poll_at = next_poll(round, step_.now());
@@ -260,12 +260,14 @@ void RoundService::ask_after_wait(RoundId id) {
 
 void RoundService::ask(Round round) {
   Swarm* const found = swarms_.find(round.request.swarm);
+  round.phase = Round::Phase::kAsked;
   round.asking = {};
   round.settling = {};
   if (found != nullptr) extend_roster(*found, round);
   if (round.request.min_offers > 0) round.request.poll_at = next_poll(round, step_.now());
   // Not even the swarm need exist before its first member joins.
-  if (round.request.min_offers > 0 && round.asking.roster.empty() && !round.request.again)
+  if (round.request.min_offers > 0 && round.asking.roster.empty() &&
+      round.attempt == Round::Attempt::kFirst)
     return rounds_.defer(std::move(round));
   if (found == nullptr)
     return report(round, RoundOutcome::kNoAgents, Code::kCommitted, "the swarm was deleted");

@@ -115,26 +115,27 @@ std::vector<RoundId> Rounds::over(Instant now, const SwarmState& state) {
   for (auto& [id, round] : open_) {
     if (round.request.swarm != state.id() || round.settling.jobs.wanted) continue;
     if (round.lacks_offers() && now < round.request.deadline) continue;
-    if (!round.settling.over) round.settling.early = now < round.request.deadline;
-    if (now >= round.request.deadline ||
-        round.asking.answered + round.asking.failed.size() == round.asking.roster.size())
-      round.settling.over = true;
-    if (round.settling.over) {
-      over.push_back(id);
-      continue;
-    }
-    if (round.request.all || round.asking.answered == 0)
-      continue;  // a missing member may still name a key
-    if (const auto& last = round.asking.unsettled;
-        last && (round.asking.answered < last->answers || now < last->recount_at) &&
-        asked_version(round, state.find(last->key).get(), state.floor()) == last->version)
-      continue;
-    round.asking.unsettled = find_unsettled(round, state);
-    if (round.asking.unsettled) round.asking.unsettled->recount_at = now + round.recount_pause();
-    round.settling.over = !round.asking.unsettled;
-    if (round.settling.over) over.push_back(id);
+    if (!round.is_settling() && now >= round.request.deadline)
+      round.phase = Round::Phase::kSettlingLate;
+    else if (!round.is_settling() && has_enough_answers(round, now, state))
+      round.phase = Round::Phase::kSettlingEarly;
+    if (round.is_settling()) over.push_back(id);
   }
   return over;
+}
+
+bool Rounds::has_enough_answers(Round& round, Instant now, const SwarmState& state) const {
+  Round::Asking& asking = round.asking;
+  if (asking.answered + asking.failed.size() == asking.roster.size()) return true;
+  // A missing member may still name a key.
+  if (round.request.all || asking.answered == 0) return false;
+  if (const auto& last = asking.unsettled;
+      last && (asking.answered < last->answers || now < last->recount_at) &&
+      asked_version(round, state.find(last->key).get(), state.floor()) == last->version)
+    return false;
+  asking.unsettled = find_unsettled(round, state);
+  if (asking.unsettled) asking.unsettled->recount_at = now + round.recount_pause();
+  return !asking.unsettled;
 }
 
 std::optional<Round::Unsettled> Rounds::find_unsettled(const Round& round,
@@ -235,7 +236,8 @@ void Rounds::settle_key(Survey& survey, const Asked& asked, const SettleContext&
   const bool skips = asked.named.skipped.total() > 0;
   if (skips) decision.joined = true;
   if (q.roster == 0) decision.outcome = RoundOutcome::kNoAgents;
-  if (decision.outcome == RoundOutcome::kMoved && !survey.round().request.again) {
+  if (decision.outcome == RoundOutcome::kMoved &&
+      survey.round().attempt == Round::Attempt::kFirst) {
     settlement.moved.push_back(key);
     return;
   }

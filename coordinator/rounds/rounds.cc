@@ -91,7 +91,7 @@ std::vector<Round*> Rounds::unfinished() {
 
 std::size_t Rounds::abandon(const std::function<bool(const Round&)>& selected) {
   const auto ends = [&](const Round& round) {
-    return !round.settling.over && !round.request.again && selected(round);
+    return !round.is_settling() && round.attempt == Round::Attempt::kFirst && selected(round);
   };
   return std::erase_if(waiting_, ends) +
          std::erase_if(open_, [&](const auto& entry) { return ends(entry.second); });
@@ -130,12 +130,13 @@ bool Rounds::answer(RoundId id, const SwarmId& swarm, const AgentId& agent, Memb
   Round* round = find(id);
   // An agent of another swarm may have the same id.
   if (round == nullptr || round->request.swarm != swarm) return false;
-  if (round->settling.over)
+  if (round->is_settling())
     return round->misses(agent) &&
            round->settling.belated.try_emplace(agent, std::move(answer)).second;
   if (!round->awaits(agent)) return false;
   const bool first = round->misses(agent);
-  if (take_answer(*round, agent, std::move(answer)) && first && round->asking.reminded)
+  if (take_answer(*round, agent, std::move(answer)) && first &&
+      round->phase == Round::Phase::kReminded)
     round->asking.late.insert(agent);
   return true;
 }
@@ -147,7 +148,7 @@ bool Rounds::take_answer(Round& round, const AgentId& agent, MemberAnswer answer
   } else if (round.awaits(agent)) {
     if (round.asking.unsettled) round.asking.unsettled->answers = 0;
     if (answer.usable && round.lacks_offers() && !round.asking.offering.contains(agent))
-      round.asking.waited = true;
+      round.phase = Round::Phase::kOffersChanged;
   } else {
     return false;
   }
@@ -177,10 +178,9 @@ std::vector<Round> Rounds::starved(Instant now) {
 std::vector<std::pair<RoundId, AgentId>> Rounds::reminders(Instant now) {
   std::vector<std::pair<RoundId, AgentId>> reminders;
   for (auto& [id, round] : open_) {
-    if (round.settling.over || round.asking.reminded || round.lacks_offers() ||
-        now < round.asking.remind_at)
+    if (round.phase != Round::Phase::kAsked || round.lacks_offers() || now < round.asking.remind_at)
       continue;
-    round.asking.reminded = true;
+    round.phase = Round::Phase::kReminded;
     for (const AgentId& member : round.asking.roster)
       if (round.misses(member)) reminders.emplace_back(id, member);
   }
@@ -197,7 +197,7 @@ std::vector<RoundId> Rounds::due_polls(Instant now) const {
 std::vector<RoundId> Rounds::done_waiting() const {
   std::vector<RoundId> done;
   for (const auto& [id, round] : open_)
-    if (round.asking.waited && !round.lacks_offers()) done.push_back(id);
+    if (round.phase == Round::Phase::kOffersChanged && !round.lacks_offers()) done.push_back(id);
   return done;
 }
 
@@ -255,12 +255,12 @@ Instant Rounds::next_wake(Instant now) const {
   }
   for (const auto& [id, round] : open_) {
     if (round.settling.jobs.wanted) continue;
-    next = std::min(next, round.settling.over ? now : round.request.deadline);
+    next = std::min(next, round.is_settling() ? now : round.request.deadline);
     if (const auto& last = round.asking.unsettled; last && last->recount_at > now)
       next = std::min(next, last->recount_at);
     if (round.lacks_offers())
       next = std::min(next, round.request.poll_at.value_or(now));
-    else if (!round.asking.reminded)
+    else if (round.phase == Round::Phase::kAsked)
       next = std::min(next, round.asking.remind_at);
   }
   for (const DecidedRound& decided : decided_)

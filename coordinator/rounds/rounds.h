@@ -212,6 +212,7 @@ class Rounds {
   };
   void settle_key(Survey& survey, const Asked& asked, const SettleContext& context,
                   Settlement& settlement) const;
+  [[nodiscard]] bool has_enough_answers(Round& round, Instant now, const SwarmState& state) const;
   // Empty if no missing answer can change the result for any of its keys.
   [[nodiscard]] std::optional<Round::Unsettled> find_unsettled(const Round& round,
                                                                const SwarmState& state) const;
