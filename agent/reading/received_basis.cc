@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "agent/reading/received_versions.h"
+#include "base/check.h"
 #include "resolver/apply.h"
 #include "resolver/update.h"
 
@@ -155,6 +156,8 @@ Basis ReceivedVersions::received_basis(const Entry& entry) const {
   } else if (unconditional && received->reads == 0) {
     basis.absent = true;
   }
+  // The derived writes form a range.
+  WAGGLE_CHECK(bool{received->first_derived.seq} == bool{received->last_derived.seq});
   if (received->first_derived.seq) basis.unknown_from = received->first_derived;
   if (const OwnThrough& write = received->first_field_write;
       write.seq && (overwrites(entry.op) || is_condition(entry)) &&

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/limits.h"
 
 namespace waggle::agent_core {
@@ -92,6 +93,7 @@ void StandingOffers::remove(const Key& key) {
   if (!held) return;
   const Offer& offer = held.mapped().offer;
   bytes_ -= key.value().size() + offer.bytes();
+  WAGGLE_CHECK(offers_.empty() == (bytes_ == 0));
   if (!step_.resumable()) return;
   const std::uint64_t number = step_.save(ResumeEntry::Kind::kOffer, key.value(), {});
   Hlc& oldest = unconfirmed_.try_emplace(number, offer.id()).first->second;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "coordinator/limits.h"
 #include "protocol/detached.h"
 #include "protocol/shape.h"
@@ -14,6 +15,8 @@ namespace waggle::coord {
 
 void EarlyDecisions::add(Decision decision, const std::vector<AgentId>& missing) {
   if (decision.keys.empty()) return;
+  // A decision is dropped with its last missing member, and its keys are searched.
+  WAGGLE_CHECK(!missing.empty() && std::ranges::is_sorted(decision.keys, {}, &AskedKey::key));
   ByteWriter out;
   out.fixed64(decision.round.value());
   out.number(decision.head.value());
@@ -83,6 +86,8 @@ EarlyDecisions::ByMember::iterator EarlyDecisions::erase(ByMember::iterator miss
     bytes_ -= decision->second.bytes;
     rows_.erase(AuxTable::kEarlyDecisions, decision->first);
     decisions_.erase(decision);
+    WAGGLE_CHECK(decisions_.empty() == (bytes_ == 0) &&
+                 decisions_.empty() == (missed_.size() == 1));
   }
   return missed_.erase(missed);
 }

@@ -6,6 +6,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/check.h"
+
 namespace waggle::coord {
 
 OfferOutcome compare_offer(const Answer& answer, const Record* record) {
@@ -140,10 +142,14 @@ void OfferResults::send(StepContext& step) {
     std::ranges::inplace_merge(result.outcomes, result.outcomes.begin() + others, {},
                                &OfferOutcome::key);
     const SpentOffers::Process process = round_.process_of(member);
-    if (kind_ == Kind::kAmendment)
+    if (kind_ == Kind::kAmendment || step.options().check_rounds)
       std::erase_if(result.outcomes, [&](const OfferOutcome& outcome) {
         const auto* last = swarm_.spent_offers.last(process, outcome.key);
-        return outcome.hlc != Hlc{} && last != nullptr && last->outcome.hlc >= outcome.hlc;
+        if (outcome.hlc == Hlc{} || last == nullptr) return false;
+        if (kind_ == Kind::kAmendment) return last->outcome.hlc >= outcome.hlc;
+        WAGGLE_CHECK(last->round == round_.id || !last->covers(outcome.hlc),
+                     "a round has weighed a spent offer");
+        return false;
       });
     // The agent may have a new session since it answered. The caller's result precedes its report.
     const Session* const session =

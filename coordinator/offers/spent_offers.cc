@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
 #include "coordinator/limits.h"
 #include "protocol/shape.h"
 
@@ -121,6 +122,7 @@ void SpentOffers::on_heartbeat(const Session& member, const AgentHeartbeat& hear
       entries.erase(entry);
     }
   }
+  WAGGLE_CHECK(entries.empty() == (found->second.bytes == 0));
   if (entries.empty()) members_.erase(found);
   send_offer_results(step_, member, std::move(missed));
 }
@@ -162,6 +164,7 @@ void SpentOffers::evict() {
 
 void SpentOffers::flush() {
   if (bytes_ > limits::kSpentOfferBytes) evict();
+  WAGGLE_CHECK(bytes_ <= limits::kSpentOfferBytes && members_.empty() == (bytes_ == 0));
   end_row();
   // On a full disk, a rewrite would use the reserve for deletions.
   const std::size_t allowed = step_.writable() ? kObsoleteLogBytes : limits::kSpentOfferBytes;

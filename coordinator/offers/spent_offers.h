@@ -3,6 +3,8 @@
 // The offers that have their outcome, until their agents have confirmed it. An agent keeps sending
 // an offer while its outcome is lost or on its way, and no round may weigh it again.
 //
+// Invariant: a round weighs an offer only if no entry of another round covers it.
+//
 // A process has one offer for a key, so it has one entry here. The entries are stored as a log,
 // which is rewritten once most of it is obsolete. A restart can therefore bring back confirmed
 // entries, which match no offer.
