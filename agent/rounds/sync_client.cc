@@ -11,6 +11,7 @@ namespace waggle::agent_core {
 namespace {
 
 constexpr std::int64_t kSyncResendMillis = 1'000;
+constexpr std::int64_t kSyncResendsAtOnce = 10;
 // For a request without a timeout: the time to find a coordinator.
 constexpr std::int64_t kConnectMillis = 10'000;
 
@@ -39,7 +40,10 @@ Status SyncClient::check(const SyncCommand& command) const {
 }
 
 void SyncClient::send(OpenSync& sync) {
-  sync.resend_at = step_.in_about(kSyncResendMillis);
+  // Repeats pile up on a stalled link, and must not exceed the rate limit when they arrive at once.
+  sync.resend_at = step_.in_about(
+      std::clamp<std::int64_t>(kSyncResendMillis * std::ssize(open_) / kSyncResendsAtOnce,
+                               kSyncResendMillis, 10 * kSyncResendMillis));
   if (!link_.attached()) return;
   const SyncCommand& command = sync.command;
   if (std::exchange(sync.sent_in, link_.session()) != link_.session())

@@ -491,6 +491,18 @@ BOOST_AUTO_TEST_CASE(waiting_synchronisations_are_bounded_and_an_answer_makes_ro
   BOOST_TEST((bench.told<CommandFailed>() != nullptr));
 }
 
+BOOST_AUTO_TEST_CASE(many_open_rounds_are_repeated_less_often) {
+  Bench bench;
+  bench.attach();
+  for (std::uint64_t n = 1; n <= 100; ++n) bench.feed(Command{sync_command(RequestId(n), {})});
+  std::size_t repeats = 0;
+  for (int tick = 0; tick < 80; ++tick) {
+    bench.wait(100);
+    repeats += bench.ups<SyncRequest>().size();
+  }
+  BOOST_TEST((repeats > 0 && repeats < 200), repeats << " repeats in 8 s");
+}
+
 BOOST_AUTO_TEST_CASE(waiting_reads_are_bounded_and_an_answer_makes_room) {
   Bench bench;
   // All but the first wait for more than the agent gets.
