@@ -41,6 +41,7 @@ def steps_of(commit: str) -> dict[str, list[str]]:
         "bookworm": ["fresh bookworm"],
         "trixie": ["fresh trixie"],
         "compat": [f"compat {previous}"],
+        "instructions": ["bench instructions"],
         "package": ["package"],
     }
 
